@@ -119,7 +119,7 @@ bool CancelDesk::act(shmem::CancelNote& note) {
     if (session->login_info() == nullptr) return false; // the console has no server role
     note.secret = session->cancel_key().secret;
     note.role.assign(session->identity().key.user);
-    note.role_namespace = role_namespace(*session->login_info());
+    note.role_namespace = session->login_info()->servers->role_namespace();
     break;
   }
   return true;

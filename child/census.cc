@@ -276,7 +276,7 @@ void take_census(const LoginServices& services, const SessionTable& table, std::
   if (wants(wanted, admin::Asked::Clients)) taker.list_clients();
   if (wants(wanted, admin::Asked::Servers)) taker.list_servers();
   if (!wants(wanted, admin::Asked::Network)) return;
-  for (const HostResolver::Cached& name : services.hosts.names())
+  for (const HostResolver::Cached& name : services.groups.hosts().names())
     into.hosts.push_back(
         {name.host, name.ttl.count(), fmt::format("{}", fmt::join(name.addresses, ","))});
   std::int64_t mapped = 0;

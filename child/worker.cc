@@ -285,6 +285,7 @@ void Worker::tick() {
   backends_.leases().sweep();
   logins_.expire(now,
                  [this](const DatabaseTarget& target) { return backends_.forget_pair(target); });
+  groups_.forget_unused();
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
   hba_hosts_.refresh();
   survey_.sweep();

@@ -84,16 +84,18 @@ private:
   SharedRows rows_{context_};
   Siblings siblings_{context_};
   Cluster cluster_{runtime_, rows_, [this] { refresh_nodes(); }};
+  DirectHosts hosts_{runtime_, [this] { backends_.check_addresses(); }};
+  ServerGroups groups_{cluster_, hosts_};
   CredentialStore credentials_{runtime_, siblings_};
-  LoginCache logins_{runtime_, [this](const LoginInfo& info) { keep_reported_parameters(info); },
+  LoginCache logins_{runtime_, groups_,
+                     [this](const LoginInfo& info) { keep_reported_parameters(info); },
                      [this](const LoginInfo& info) { backends_.login_has_changed(info); }};
   WaitQueue waiters_{runtime_.loop()};
   ReplayQueue replay_queue_{runtime_};
   BackendRows backend_rows_{context_};
-  DirectHosts hosts_{runtime_, [this] { backends_.check_addresses(); }};
   PoolerView control_{*context_.mapping};
   const BackendServices backend_services_{runtime_,          cluster_, credentials_, backend_rows_,
-                                          detached_cancels_, hosts_,   control_};
+                                          detached_cancels_, groups_,  control_};
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};

@@ -52,7 +52,7 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
                                                  const std::optional<auth::Secret>& secret,
                                                  const Backend& backend,
                                                  const LoginFailure* failure) {
-  const int primary = backend.is_direct() ? shmem::kDirectNode : cluster_.nodes().primary;
+  const int primary = backend.servers()->writer();
   if (backend.node() != primary && cluster_.node_accepts(primary)) return std::nullopt;
   if (failure != nullptr && failure->kind != LoginFailure::Kind::NeedPassword) {
     if (failure->is_refusal()) table_.erase(id(key, secret));

@@ -60,10 +60,11 @@ bool legal(BackendState from, BackendState to) {
 
 } // namespace
 
-bool is_direct(const config::Config& config, const BackendKey& key) {
-  if (key.on_nodes) return false;
-  const auto route = config::database_route(config, key.database);
-  return !route || route->direct();
+config::RoutePtr route_of(const BackendServices& services, const BackendKey& key) {
+  if (!key.on_nodes) return services.runtime.route(key.database, key.user);
+  auto route = std::make_shared<config::Route>();
+  route->catalog = route->server.emplace().dbname = key.database;
+  return route;
 }
 
 bool only_unasked(Bytes bytes) {
@@ -111,11 +112,6 @@ Backend::~Backend() {
 
 bool Backend::has_moved() const {
   return finishes_read || !services_.cluster.has_place(node_, place_);
-}
-
-std::string Backend::name() const {
-  return is_direct() ? fmt::format("server {}:{}", server.host, server.port)
-                     : fmt::format("node {}", node_);
 }
 
 bool Backend::connect() {

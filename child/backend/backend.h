@@ -48,8 +48,11 @@ struct BackendKey {
   bool operator==(const BackendKey&) const = default;
 };
 
-// Whether its connections go to kDirectNode. For an unknown database they do, and fail there.
-bool is_direct(const config::Config& config, const BackendKey& key);
+// Where its connections go now.
+config::RoutePtr route_of(const BackendServices& services, const BackendKey& key);
+inline ServerGroupPtr servers_of(const BackendServices& services, const BackendKey& key) {
+  return services.groups.of(*route_of(services, key));
+}
 
 // Who uses the backend now.
 class BackendUser {
@@ -118,9 +121,9 @@ public:
   void leave_to_another();
 
   int node() const { return node_; }
-  bool is_direct() const { return node_ == shmem::kDirectNode; }
-  // For messages: "node 1", or the host and port of a direct connection.
-  std::string name() const;
+  // Where its route led when it was opened.
+  const ServerGroupPtr& servers() const { return servers_; }
+  std::string name() const { return servers_->name_of(node_, server); }
   // Nothing new is sent here: the node has another address by now, or see `finishes_read`.
   bool has_moved() const;
   // What it was when this was opened (Cluster::place).
@@ -237,6 +240,7 @@ private:
   const std::uint64_t place_;
   const std::uint32_t tls_version_ = services_.runtime.server_tls_version();
   const BackendKey key_;
+  const ServerGroupPtr servers_ = servers_of(services_, key_);
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;
   mutable std::int64_t round_trip_us_ = -1;

@@ -30,24 +30,14 @@ void BackendLogin::start() {
   });
   next_step_.set(services_.runtime.loop(), [this] { await_address(); });
   const BackendKey& key = backend_.key();
-  route_.dbname = key.database;
-  if (!key.on_nodes) {
-    auto route = config::database_route(services_.runtime.config(), key.database);
-    if (!route)
-      return fail_later(
-          make_fatal(sqlstate::kInvalidCatalogName, "no such database: " + key.database),
-          LoginFailure::Kind::Refused);
-    if (route->direct() != backend_.is_direct())
-      return fail_later(make_error(sqlstate::kConnectionFailure, "database configuration changed"),
-                        LoginFailure::Kind::Refused);
-    route_ = std::move(*route);
-  }
-  if (backend_.is_direct()) {
-    backend_.server = {services_.hosts.next_host(key.database, route_), {}, route_.port};
-  } else {
-    const Endpoint node = services_.cluster.endpoint(backend_.node());
-    backend_.server = {std::string(node.host), std::string(node.address), node.port};
-  }
+  if (!route_->server)
+    return fail_later(
+        make_fatal(sqlstate::kInvalidCatalogName, "no such database: " + key.database),
+        LoginFailure::Kind::Refused);
+  if (!backend_.servers()->contains(backend_.node()))
+    return fail_later(make_error(sqlstate::kConnectionFailure, "database configuration changed"),
+                      LoginFailure::Kind::Refused);
+  backend_.server = backend_.servers()->next_server(*route_, backend_.node());
   secret_ && secret_->is_token() ? fetch_token() : begin_connection();
 }
 
@@ -56,8 +46,8 @@ void BackendLogin::fetch_token() {
   const security::TokenSource source = security::TokenSource::of(services_.runtime.context())
                                            .for_user(services_.runtime.config(), user);
   if (!source) { // a reload has removed the command since the client logged in
-    secret_ = route_.user == user ? services_.credentials.forced(route_)
-                                  : services_.credentials.find(user);
+    secret_ = route_->server->user == user ? services_.credentials.forced(*route_->server)
+                                           : services_.credentials.find(user);
     return begin_connection();
   }
   token_.fetch(source, {backend_.server.host, backend_.server.port, user},
@@ -85,17 +75,15 @@ void BackendLogin::begin_connection() {
   if (!token_.text().empty()) secret_ = auth::Secret::from_plain(token_.text());
   const Milliseconds timeout(services_.cluster.connect_timeout(backend_.node()));
   deadline_.arm(timeout.count() > 0 ? timeout : kDefaultTimeout);
-  backend_.server.address.empty() && backend_.is_direct() ? await_address() : connect();
+  backend_.server.address.empty() ? await_address() : connect();
 }
 
 void BackendLogin::await_address() {
   constexpr Milliseconds kPoll{1};
   ServerAddress& server = backend_.server;
-  if (services_.hosts.resolving(server.host)) {
-    return next_step_.arm(kPoll);
-  }
-  server.address = services_.hosts.address(server.host);
-  if (!server.address.empty()) return connect();
+  const ServerGroup::Lookup lookup = backend_.servers()->resolve(server);
+  if (lookup == ServerGroup::Lookup::Pending) return next_step_.arm(kPoll);
+  if (lookup == ServerGroup::Lookup::Done) return connect();
   fail_later(make_error(sqlstate::kConnectionFailure, "server DNS lookup failed",
                         fmt::format("The host name \"{}\" has no address.", server.host)));
 }
@@ -132,9 +120,10 @@ void BackendLogin::on_backend_drained(Backend& backend) {
 }
 
 void BackendLogin::send_startup() {
-  std::vector<std::pair<std::string, std::string>> parameters = {{"user", backend_.key().user},
-                                                                 {"database", route_.dbname}};
-  parameters.insert(parameters.end(), route_.startup.begin(), route_.startup.end());
+  std::vector<std::pair<std::string, std::string>> parameters = {
+      {"user", backend_.key().user}, {"database", route_->server->dbname}};
+  parameters.insert(parameters.end(), route_->server->startup.begin(),
+                    route_->server->startup.end());
   if (!backend_.key().replication.empty())
     parameters.emplace_back("replication", backend_.key().replication);
   // Otherwise the server would keep the locks of a dead member's sessions for two hours.
@@ -263,7 +252,7 @@ void BackendLogin::on_backend_lost(Backend& backend, const Error& error) {
   LoginFailure failure;
   // A server that fails TLS negotiation is alive, and waiting for it does not help. But the next
   // host or address of a direct entry may have a valid certificate.
-  if ((error.sqlstate == sqlstate::kConnectionException && !backend.is_direct()) ||
+  if ((error.sqlstate == sqlstate::kConnectionException && backend.servers()->replicates()) ||
       error.sqlstate == sqlstate::kProtocolViolation)
     failure.kind = LoginFailure::Kind::Refused;
   failure.error = error;
@@ -282,8 +271,8 @@ void BackendLogin::finish(const LoginFailure* failure) {
   next_step_.disarm();
   if (failure == nullptr) token_.accepted();
   token_.cancel();
-  if (failure != nullptr && failure->is_outage() && backend_.is_direct())
-    services_.hosts.failed(backend_.key().database, route_, backend_.server);
+  if (failure != nullptr && failure->is_outage())
+    backend_.servers()->on_failed(*route_, backend_.server);
   Done done = std::move(done_);
   done(failure);
 }

@@ -86,7 +86,7 @@ private:
   TlsNegotiation tls_;
   std::optional<auth::BackendAuth> auth_; // after the handshake, which gives the channel binding
   Done done_;
-  config::DatabaseRoute route_;
+  const config::RoutePtr route_ = route_of(services_, backend_.key());
   Timer deadline_;
   Timer next_step_;
   bool connected_ = false;

@@ -6,7 +6,7 @@
 #include "child/runtime/runtime.h"
 #include "child/servers/cluster.h"
 #include "child/servers/credential_store.h"
-#include "child/servers/direct_hosts.h"
+#include "child/servers/server_group.h"
 
 namespace weir::child {
 
@@ -18,7 +18,7 @@ struct BackendServices {
   CredentialStore& credentials;
   BackendRows& backend_rows;
   DetachedCancels& detached_cancels;
-  DirectHosts& hosts;
+  ServerGroups& groups;
   const PoolerView& control;
 };
 

@@ -74,7 +74,7 @@ void ClientSampler::serve_requests() {
   if (!query_ || running_ || samples_.wanted_us < sent_at_us_) return;
   const int primary = services_.cluster.nodes().primary;
   // The samples of all clients must not depend on this one's database.
-  const bool is_unusable = is_direct(services_.runtime.config(), query_->login) ||
+  const bool is_unusable = !servers_of(services_, query_->login)->replicates() ||
                            services_.control.state().paused(query_->login.database);
   if (is_unusable || !services_.cluster.node_accepts(primary)) return resign();
   query_->as_client.node = primary;

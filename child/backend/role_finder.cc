@@ -40,8 +40,7 @@ RoleFinder::RoleFinder(const BackendServices& services, ServiceClient& client)
 
 bool RoleFinder::must_identify(const Backend& backend) const {
   const Cluster& cluster = services_.cluster;
-  if (backend.is_direct() || !backend.key().replication.empty() || !cluster.knows_roles())
-    return false;
+  if (!backend.key().replication.empty() || !backend.servers()->knows_roles()) return false;
   const bool is_standby = backend.parameters.standby().value_or(false);
   return is_standby || !cluster.is_primary(backend.node()) ||
          shmem::has_client_roles(cluster.nodes());
@@ -58,7 +57,7 @@ void RoleFinder::on_identified(Backend& backend, const InternalResult& result, M
 
 void RoleFinder::offer(const BackendKey& key, const std::optional<auth::Secret>& secret) {
   if (!shmem::has_client_roles(services_.cluster.nodes()) || !key.replication.empty() ||
-      is_direct(services_.runtime.config(), key))
+      !servers_of(services_, key)->replicates())
     return;
   login_ = {{key.database, key.user, {}, {}}, secret};
   if (!timer_.armed()) timer_.arm(Milliseconds::zero());
@@ -67,7 +66,7 @@ void RoleFinder::offer(const BackendKey& key, const std::optional<auth::Secret>&
 void RoleFinder::query_due_nodes() {
   const shmem::NodeView& view = services_.cluster.nodes();
   if (!login_) return;
-  if (!shmem::has_client_roles(view) || is_direct(services_.runtime.config(), login_->key))
+  if (!shmem::has_client_roles(view) || !servers_of(services_, login_->key)->replicates())
     return login_.reset();
   timer_.arm(kRoleTick);
   const Monotonic now = services_.runtime.loop().now();

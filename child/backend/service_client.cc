@@ -15,12 +15,11 @@ namespace {
 constexpr Milliseconds kServiceTick{100};
 
 // A standby's catalog is current only while there is no primary that could change it.
-int service_node(const Cluster& cluster, ledger::ServiceUse use) {
-  if (use == ledger::ServiceUse::Login) return cluster.login_node();
-  const shmem::NodeView& view = cluster.nodes();
+int service_node(const ServerGroup& servers, ledger::ServiceUse use) {
+  if (use == ledger::ServiceUse::Login) return servers.login_node();
+  const shmem::NodeView& view = servers.nodes();
   for (int id = 0; view.primary < 0 && id < view.count; ++id) {
-    if (cluster.node_accepts(id) && !view.nodes[static_cast<std::size_t>(id)].not_following())
-      return id;
+    if (view.at(id).usable() && !view.at(id).not_following()) return id;
   }
   return view.primary;
 }
@@ -132,9 +131,7 @@ void ServiceClient::expire(Channel& channel) {
 // Takes the channel's next step: request a slot, connect, send, idle or close.
 void ServiceClient::advance(Channel& channel) {
   const Monotonic now = services_.runtime.loop().now();
-  int node = is_direct(services_.runtime.config(), channel.login)
-                 ? shmem::kDirectNode
-                 : service_node(services_.cluster, channel.use);
+  int node = service_node(*servers_of(services_, channel.login), channel.use);
   if (channel.as_client.node >= 0)
     node = channel.as_client.node < services_.cluster.nodes().count ? channel.as_client.node : -1;
   if (is_paused(channel)) node = -1;

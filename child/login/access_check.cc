@@ -33,9 +33,8 @@ AccessCheck::AccessCheck(const LoginServices& services, BackendKey key,
 int AccessCheck::node_to_ask() const {
   if (services_.control.state().paused(key_.database) && !key_.on_nodes)
     return -1; // the pool makes it wait
-  if (is_direct(services_.runtime.config(), key_)) return shmem::kDirectNode;
-  return key_.replication.empty() ? services_.cluster.login_node()
-                                  : services_.cluster.nodes().primary;
+  const ServerGroupPtr servers = servers_of(services_, key_);
+  return key_.replication.empty() ? servers->login_node() : servers->writer();
 }
 
 void AccessCheck::poll() {

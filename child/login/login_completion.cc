@@ -174,7 +174,7 @@ void LoginCompletion::note_fingerprint(std::string fingerprint, std::uint64_t ch
 // A statement may have changed the defaults of this login. If it has, the connections that are open
 // now must not serve this client or later ones.
 void LoginCompletion::check_defaults() {
-  int primary = info_->direct ? shmem::kDirectNode : services_.cluster.nodes().primary;
+  int primary = info_->servers->writer();
   if (services_.control.state().paused(identity_.database)) primary = -1;
   if (backend_ == nullptr && primary >= 0) return open_backend(false);
   if (backend_ == nullptr || backend_->node() != primary) { // the next login will check

@@ -22,9 +22,9 @@ PoolRequest::~PoolRequest() {
 }
 
 void PoolRequest::start() {
-  int node = is_direct(services_.runtime.config(), key_) ? shmem::kDirectNode
-                                                         : services_.cluster.nodes().primary;
-  if (node < 0 && key_.replication.empty()) node = services_.cluster.login_node();
+  const ServerGroupPtr servers = servers_of(services_, key_);
+  int node = servers->writer();
+  if (node < 0 && key_.replication.empty()) node = servers->login_node();
   if (node < 0 && services_.cluster.nothing_reachable() &&
       !services_.control.state().paused(key_.database))
     return fail(nothing_is_reachable());

@@ -112,8 +112,8 @@ void BackendCache::control_changed() {
 void BackendCache::check_addresses() {
   bool any = false;
   for (Backend* backend : services_.backend_rows.backends()) {
-    if (backend == nullptr || !backend->is_direct() || !backend->alive() ||
-        is_out_of_date(*backend) || services_.hosts.is_current(backend->server))
+    if (backend == nullptr || !backend->alive() || is_out_of_date(*backend) ||
+        backend->servers()->still_lists(backend->server))
       continue;
     backend->generation = 0;
     any = true;
@@ -212,7 +212,7 @@ void BackendCache::add_forced_pools() {
   for (const std::string& name : *forced_entries_) {
     const config::DatabaseRoute route = *config::database_route(config, name);
     const BackendKey key{name, *route.user, {}, {}};
-    const int node = route.direct() ? shmem::kDirectNode : services_.cluster.nodes().primary;
+    const int node = servers_of(services_, key)->writer();
     if (node < 0 || (!reloaded && groups_.contains({key.target(), node}))) continue;
     Group& pool = group(key, node);
     pool.secret = security::uses_token(config, key.user) ? auth::Secret::token()

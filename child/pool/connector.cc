@@ -79,8 +79,8 @@ void Connector::read_baseline(Attempt& attempt) {
 // Once connect_query has failed on every host, a connection is used in spite of the error.
 bool Connector::skip_host(Backend& backend) {
   const auto& route = backend.home->route->server;
-  if (!backend.is_direct() || !route || route->hosts.size() < 2) return false;
-  services_.hosts.failed(backend.key().database, *route, backend.server);
+  if (!route || route->hosts.size() < 2) return false;
+  backend.servers()->on_failed(*backend.home->route, backend.server);
   std::set<std::string>& failing = backend.home->failing_hosts;
   failing.insert(backend.server.host);
   return std::ranges::any_of(route->hosts,
@@ -140,9 +140,7 @@ void Connector::query_lost(Attempt& attempt, const InternalResult& result, std::
   failure.error = make_error(sqlstate::kConnectionFailure,
                              fmt::format("{} {} {}", attempt.backend->name(), verb, what));
   const Backend& backend = *attempt.backend;
-  const auto& route = backend.home->route->server;
-  if (backend.is_direct() && route)
-    services_.hosts.failed(backend.key().database, *route, backend.server);
+  backend.servers()->on_failed(*backend.home->route, backend.server);
   update_gate(backend.home->key, &failure);
   finish(attempt, Outcome::LoginFailed, failure);
 }

@@ -42,21 +42,6 @@ Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_is
       isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)),
       load_(std::make_unique<lb::ClusterLoad>(secure_random_u64())) {}
 
-const shmem::NodeView& Cluster::direct_nodes() {
-  static const auto view = [] {
-    auto made = std::make_unique<shmem::NodeView>();
-    made->count = shmem::kMaxNodes;
-    made->primary = shmem::kDirectNode;
-    shmem::Node& node = made->nodes.back();
-    node.status = shmem::NodeStatus::Up;
-    node.role = shmem::NodeRole::Primary;
-    node.weight = 1;
-    node.always_primary = true;
-    return made;
-  }();
-  return *view;
-}
-
 bool Cluster::is_outdated() const {
   shmem::Mapping& mapping = *runtime_.context().mapping;
   return mapping.node_table().epoch() != nodes_.epoch ||

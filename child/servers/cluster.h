@@ -58,8 +58,6 @@ public:
   TopologyChange refresh();
 
   const shmem::NodeView& nodes() const { return nodes_; }
-  // What the clients of a [databases] entry with host= see: kDirectNode as a healthy primary.
-  static const shmem::NodeView& direct_nodes();
   // Clients wait for such a node instead of going elsewhere.
   bool is_primary(int node) const { return node == nodes_.primary || node == shmem::kDirectNode; }
   // The primary, while DRAIN NODE withholds it from nodes(); otherwise -1.

@@ -18,13 +18,10 @@ std::chrono::seconds unused_lifetime(const config::Config& config, const LoginIn
              : LoginCache::kUnusedLifetime;
 }
 
-void configure(LoginInfo& info, const Runtime& runtime) {
+void configure(LoginInfo& info, const Runtime& runtime, ServerGroups& groups) {
   info.route = runtime.route(info.target.database, info.target.user);
   info.limits = time_limits(*info.route);
-  if (!info.route->server) return;
-  if (info.route->catalog != *info.catalog)
-    info.catalog = std::make_shared<const std::string>(info.route->catalog);
-  info.direct = info.route->server->direct();
+  if (info.route->server || info.servers == nullptr) info.servers = groups.of(*info.route);
 }
 
 // The key includes the change counter, so invalidate() hides all earlier records. No part but the
@@ -67,8 +64,8 @@ LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
   if (slot == nullptr) {
     slot = LoginInfoPtr(new LoginInfo);
     slot->target = target;
-    configure(*slot, runtime_);
-    if (slot->route->server && slot->route->server->automatic && slot->direct)
+    configure(*slot, runtime_, groups_);
+    if (slot->route->server && slot->route->server->automatic && !slot->servers->replicates())
       log::info("registered new auto-database: {}", target.database);
   }
   slot->used_at = runtime_.loop().now();
@@ -209,7 +206,7 @@ void LoginCache::config_changed() {
   bool rerouted = false;
   for (auto& [target, info] : logins_) {
     const config::RoutePtr before = info->route;
-    configure(*info, runtime_);
+    configure(*info, runtime_, groups_);
     if (config::compare(*before, *info->route) != config::RouteChange::Server) continue;
     // Another server may have the same role settings, and still report other parameters.
     info->fingerprint.clear();

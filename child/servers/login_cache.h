@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "child/runtime/runtime.h"
+#include "child/servers/server_group.h"
 #include "child/state/login_info.h"
 #include "child/state/session_snapshot.h"
 
@@ -22,8 +22,9 @@ public:
   // `before_update` is called before the reported parameters of an entry change, so that its
   // sessions can keep the values that their clients have seen. `on_new_defaults` is called when its
   // open connections must not serve new sessions.
-  LoginCache(Runtime& runtime, Callback before_update, Callback on_new_defaults)
-      : runtime_(runtime), before_update_(std::move(before_update)),
+  LoginCache(Runtime& runtime, ServerGroups& groups, Callback before_update,
+             Callback on_new_defaults)
+      : runtime_(runtime), groups_(groups), before_update_(std::move(before_update)),
         on_new_defaults_(std::move(on_new_defaults)) {}
 
   // Creates the entry if there is none.
@@ -71,6 +72,7 @@ private:
   };
 
   Runtime& runtime_;
+  ServerGroups& groups_;
   Callback before_update_;
   Callback on_new_defaults_;
   std::map<DatabaseTarget, LoginInfoPtr, UserFirst> logins_;

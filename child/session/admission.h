@@ -13,22 +13,22 @@ namespace weir::child {
 
 // Another proxy has made a switchover, so the node that this one calls the primary lacks commits.
 inline bool awaits_new_primary(const ClientContext& client) {
-  return client.causal_mode() == config::CausalMode::Strict &&
-         client.services.cluster.positions().primary_is_replaced(
-             monotonic_microseconds(client.now()));
+  const shmem::WalPositions* positions = client.servers->positions();
+  return positions != nullptr && client.causal_mode() == config::CausalMode::Strict &&
+         positions->primary_is_replaced(monotonic_microseconds(client.now()));
 }
 
 // A switchover holds new transactions. Without contact to the watchdog's quorum an open one stops
 // too, because the primary may have been replaced and its commit would be lost.
 inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
-  const Cluster& cluster = client.services.cluster;
-  if (node < 0 || client.direct) return node >= 0;
+  const ServerGroup& servers = *client.servers;
+  if (node < 0) return false;
   if (node != transaction.node())
-    return node != cluster.nodes().primary ||
-           (!cluster.nodes().held && !cluster.is_out_of_touch() && !awaits_new_primary(client));
+    return node != servers.nodes().primary ||
+           (!servers.nodes().held && !servers.is_out_of_touch() && !awaits_new_primary(client));
   if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
     return true;
-  return !cluster.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
+  return !servers.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
 }
 
 // An isolated pgweir has no primary to run a read of names that it has not looked up yet. True if

@@ -76,7 +76,7 @@ std::string_view CacheAccess::objection() const {
   if (!router_.takes_new_snapshot()) return "the transaction is not READ COMMITTED";
   if (has_unknown_state()) return "the session's settings are not all known";
   if (needs_server_activity()) return "the server has an idle timeout for the session's connection";
-  if (!client_.direct && client_.services.cluster.is_out_of_touch())
+  if (client_.servers->is_out_of_touch())
     return "this proxy has lost contact with the other members";
   return {};
 }
@@ -91,7 +91,8 @@ std::string CacheAccess::explain(std::string_view text) const {
   if (!lb::may_cache(statement.bar, hint))
     why = hint == lb::CacheHint::Never ? "it has the hint NO QUERY CACHE" : lb::explain(statement);
   if (!why.empty()) return "query cache: not cached, because " + why;
-  if (!client_.direct && client_.services.cluster.positions().unavailable())
+  if (const auto* positions = client_.servers->positions();
+      positions != nullptr && positions->unavailable())
     return "query cache: can be cached, but only the primary's results are stored, because "
            "sr_check_user cannot read WAL positions";
   return "query cache: can be cached";
@@ -145,7 +146,7 @@ Freshness CacheAccess::freshness(const Resolution& text) const {
                   .last_write = last_write(text),
                   .max_staleness_us = std::int64_t{config.memqcache_max_staleness} * 1000,
                   .lifetime_us = std::int64_t{config.memqcache_expire} * 1'000'000};
-  if (!client_.direct) rules.quiet = client_.services.cluster.positions().quiet_period();
+  if (const auto* positions = client_.servers->positions()) rules.quiet = positions->quiet_period();
   return rules;
 }
 
@@ -153,8 +154,8 @@ std::int64_t CacheAccess::stamp_us(const Backend& backend) const {
   if (has_outdated_defaults(backend) || backend.has_moved()) return 0;
   const std::optional<bool> is_standby = backend.parameters.standby(); // unknown before version 14
   const std::int64_t now_us = monotonic_microseconds(client_.now());
-  if (client_.direct) return is_standby == false ? now_us : 0;
-  if (client_.is_primary(backend)) return is_standby == true ? 0 : now_us;
+  if (client_.is_primary(backend))
+    return is_standby.value_or(!client_.servers->replicates()) ? 0 : now_us;
   const shmem::Replay standby = client_.services.cluster.positions().standby(backend.node());
   const bool is_sampled = backend.server_id != 0 && backend.server_id == standby.server &&
                           standby.expires_at > monotonic_milliseconds(client_.now());

@@ -30,7 +30,7 @@ CachedReader::Outcome CachedReader::serve(Batch& batch, Monotonic since) {
   if (!access_.objection().empty() || !access_.make_key(batch, key)) return Outcome::Miss;
 
   // The samples show that nothing has changed, and how far the standbys have replayed.
-  if (!client_.direct && cache().wants_sample())
+  if (client_.servers->replicates() && cache().wants_sample())
     client_.services.cluster.request_sample_after_read(monotonic_milliseconds(client_.now()));
   const Lookup lookup{batch, *facts, cache().key_of(key), access_.freshness(text)};
   const ResultStore::Result* result = cache().find(lookup.key);

@@ -68,7 +68,7 @@ void CausalReads::add_barrier(lb::Visibility& wanted) const {
 }
 
 lb::Visibility CausalReads::wanted(const Resolution& text) const {
-  if (client_.direct) return {};
+  if (!client_.servers->replicates()) return {};
   lb::Visibility wanted{.lsn = min_lsn()};
   const CausalMode mode = this->mode();
   if (mode == CausalMode::Off) return wanted;
@@ -330,7 +330,7 @@ std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {
 std::optional<std::uint64_t> CausalReads::last_lsn() const {
   const std::uint64_t given = min_lsn() == UINT64_MAX ? 0 : min_lsn();
   if (writes_.last_write() == 0) return given;
-  if (client_.direct) return std::nullopt;
+  if (!client_.servers->replicates()) return std::nullopt;
   const std::uint64_t sampled = client_.services.cluster.primary_lsn_after(writes_.last_write());
   return sampled != 0 ? std::optional(std::max(sampled, given)) : std::nullopt;
 }

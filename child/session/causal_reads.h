@@ -23,10 +23,7 @@ public:
         attempt_(attempt) {}
 
   // The mode that takes effect for this session now.
-  config::CausalMode mode() const {
-    return client_.services.runtime.checks_replay() && !client_.direct ? client_.causal_mode()
-                                                                       : config::CausalMode::Off;
-  }
+  config::CausalMode mode() const { return client_.effective_causal_mode(); }
   std::uint64_t min_lsn() const; // 0 if it is not set
   // What the read must see, and what a snapshot of the whole database must see.
   lb::Visibility wanted(const Resolution& text) const;

@@ -118,8 +118,7 @@ void ClientContext::restore(SessionSnapshot& snapshot) {
   pool_mode = snapshot.pool_mode;
   check_deferred = snapshot.check_deferred;
   login = &services.logins.entry(identity.key.target());
-  direct = login->direct;
-  catalog_name = login->catalog;
+  servers = login->servers;
   traffic.resume(statistics_row());
   if (snapshot.pair) services.logins.merge(*login, *snapshot.pair, snapshot.told);
 }

@@ -29,10 +29,8 @@ struct ClientContext {
   std::optional<auth::Secret> secret;
   bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
   PoolMode pool_mode = PoolMode::Session;
-  // It uses the own server of a [databases] entry. After a reload these two follow `login`
-  // once the session holds no connection.
-  bool direct = false;
-  std::shared_ptr<const std::string> catalog_name;
+  // After a reload it follows `login` once the session holds no connection. Null without `login`.
+  ServerGroupPtr servers;
   SessionSettings overrides; // PGPOOL SET
   SessionTraffic traffic;
   mutable std::size_t checked_memory = 0; // by the last check_memory()
@@ -45,15 +43,10 @@ struct ClientContext {
   }
   const config::Route& route() const { return *login->route; }
   const lb::Policy& policy() const { return services.runtime.policy(); }
-  const shmem::NodeView& nodes() const {
-    return direct ? Cluster::direct_nodes() : services.cluster.nodes();
-  }
-  bool has_other_nodes() const { return !direct && nodes().count > 1; }
-  // The name of its database in the caches of catalog facts and recent writes.
-  const std::string& catalog() const {
-    return catalog_name != nullptr ? *catalog_name : *login->catalog;
-  }
-  bool is_rerouted() const { return catalog_name != login->catalog; }
+  const shmem::NodeView& nodes() const { return servers->nodes(); }
+  bool has_other_nodes() const { return servers->has_readers(); }
+  const std::string& catalog() const { return servers->catalog(); }
+  bool is_rerouted() const { return servers != login->servers; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
   EventLoop& loop() const { return services.runtime.loop(); }
   Monotonic now() const { return loop().now(); }
@@ -62,6 +55,11 @@ struct ClientContext {
 
   config::CausalMode causal_mode() const {
     return overrides.causal_reads().value_or(route().client.causal_reads);
+  }
+  // The mode that takes effect, which needs WAL positions.
+  config::CausalMode effective_causal_mode() const {
+    return services.runtime.checks_replay() && servers->replicates() ? causal_mode()
+                                                                     : config::CausalMode::Off;
   }
   // If not, no setting asks for a log of this client's statements or messages.
   bool may_log_traffic() const {
@@ -83,9 +81,8 @@ struct ClientContext {
   // By the health checks.
   bool is_primary(const Backend& backend) const { return backend.node() == nodes().primary; }
   // By the server's own report. Before PostgreSQL 14: unless it is known to be a standby.
-  // A direct entry may lead to a standby, which then takes the primary's place for the session.
   bool is_writable(const Backend& backend) const {
-    if (direct) return true;
+    if (!servers->replicates()) return true;
     const auto standby = backend.parameters.standby();
     return standby ? !*standby : nodes().primary < 0 || is_primary(backend);
   }

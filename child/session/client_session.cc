@@ -270,7 +270,7 @@ ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const Rou
   bool displaced = attempt_.is_read();
   if (exchange_.idle()) {
     displaced = router_.choose_node().node != backend.node();
-    if (!client_.is_writable(backend) && !(client_.direct && exchange_.completed_any()) &&
+    if (!client_.is_writable(backend) &&
         (displaced || !preparer_.has_statements(backend, batch, plan)))
       return add_sync(); // the standby has only read
   } else if (!client_.is_primary(backend) || client_.nodes().held || transaction_.on_standby() ||
@@ -337,8 +337,9 @@ ClientSession::Step ClientSession::request_connection(int node) {
 void ClientSession::hold(std::unique_ptr<Backend> backend) {
   client_.traffic.holds(client_.now(), connections_.empty());
   // A reload has come while it waited.
-  if (client_.is_rerouted() && connections_.empty() && client_.direct && client_.login->direct) {
-    client_.catalog_name = client_.login->catalog;
+  if (client_.is_rerouted() && connections_.empty() &&
+      backend->servers() == client_.login->servers) {
+    client_.servers = backend->servers();
     parsing_.refresh();
   }
   Backend& held = connections_.add(std::move(backend));
@@ -548,8 +549,7 @@ bool ClientSession::between_transactions() const {
 // Returns the connections to the pool if the session is between transactions and not pinned.
 void ClientSession::release() {
   const bool shares = client_.shares_connections();
-  if (effects_.awaits_catalog() && !closing() &&
-      (shares || (client_.services.cluster.knows_roles() && !client_.direct)))
+  if (effects_.awaits_catalog() && !closing() && (shares || client_.servers->knows_roles()))
     client_.services.waiters.wait(*this);
   // A transaction that has moved may have kept its standby until now.
   if (connections_.all().size() > 1 && exchange_.at_sync_point() && phase_ == ClientState::Idle) {

@@ -400,8 +400,7 @@ bool ClientSession::follow_route() {
   if (!client_.is_rerouted() || !connections_.empty() || connections_.acquiring() ||
       transaction_.node() >= 0 || commit_.pending())
     return false;
-  client_.direct = client_.login->direct;
-  client_.catalog_name = client_.login->catalog;
+  client_.servers = client_.login->servers;
   parsing_.refresh();
   attempt_.choose_again();
   plain_.allow(false);
@@ -421,7 +420,7 @@ void ClientSession::leave_drained_node() {
 }
 
 void ClientSession::nodes_changed(bool grown) {
-  if (client_.direct) return;
+  if (client_.servers == nullptr || !client_.servers->replicates()) return;
   balancer_.on_nodes_changed(grown);
   leave_drained_node();
   const shmem::NodeView& nodes = client_.nodes();

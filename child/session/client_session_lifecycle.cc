@@ -150,8 +150,7 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   client_.secret = std::move(login.secret);
   client_.check_deferred = login.check_deferred;
   client_.login = std::move(login.info);
-  client_.direct = login.backend != nullptr ? login.backend->is_direct() : client_.login->direct;
-  if (client_.direct == client_.login->direct) client_.catalog_name = client_.login->catalog;
+  client_.servers = login.backend != nullptr ? login.backend->servers() : client_.login->servers;
   restrict_messages();
   if (!identity().is_replication()) {
     client_.pool_mode = client_.route().pool.pool_mode;
@@ -405,7 +404,7 @@ bool ClientSession::is_pinned_to(int node) const {
 }
 
 const Backend* ClientSession::switchover_blocker() {
-  if (client_.direct) return nullptr;
+  if (connections_.empty() || !client_.servers->replicates()) return nullptr;
   const bool has_primary = client_.nodes().primary >= 0;
   Backend* backend = connections_.find([&](Backend& one) {
     const bool is_source =

@@ -6,16 +6,6 @@
 
 namespace weir::child {
 
-std::uint64_t role_namespace(const LoginInfo& login) {
-  if (!login.direct) return 0;
-  std::string servers =
-      login.route->server ? std::to_string(login.route->server->port) : login.target.database;
-  if (login.route->server) {
-    for (const std::string& host : login.route->server->hosts) (servers += ',') += host;
-  }
-  return std::hash<std::string>()(servers) | 1U;
-}
-
 ClientSignal::ClientSignal(const ClientContext& client, SignalRequest request)
     : client_(client), request_(request) {
   client_.services.host.locate_client(
@@ -29,7 +19,7 @@ void ClientSignal::enter(Stage stage) {
 }
 
 void ClientSignal::on_located(const std::optional<LocatedClient>& target) {
-  if (!target || target->role_namespace != role_namespace(*client_.login))
+  if (!target || target->role_namespace != client_.login->servers->role_namespace())
     return enter(Stage::Ignored);
   target_ = *target;
   enter(Stage::Unchecked);

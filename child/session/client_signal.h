@@ -54,7 +54,4 @@ private:
   CallbackGuard guard_;
 };
 
-// Equal for clients whose role names refer to the same servers' roles.
-std::uint64_t role_namespace(const LoginInfo& login);
-
 } // namespace weir::child

@@ -22,8 +22,8 @@ public:
   // Call for each batch. True if kXidQuery must precede it.
   bool on_send(const Batch& batch) {
     xid_ = 0;
-    // A direct entry's next connection may reach an unrelated server.
-    return client_.config().resolve_commit && !client_.direct && is_plain_commit(batch);
+    return client_.config().resolve_commit && client_.servers->replicates() &&
+           is_plain_commit(batch);
   }
   void on_xid_row(Bytes body);
   bool knows_xid() const { return xid_ != 0; }

@@ -92,7 +92,8 @@ bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
   if (active() && state_->channels.listens(channel)) return true;
   const std::string_view encoding = parameters_.value("client_encoding");
   const bool utf8 = encoding == "UTF8" && parameters_.value("server_encoding") == "UTF8";
-  if (encoding.empty() || client_.direct || !is_certain_channel(channel, utf8)) return true;
+  if (encoding.empty() || !client_.servers->replicates() || !is_certain_channel(channel, utf8))
+    return true;
   if (!active())
     state_ = std::make_unique<State>(
         State{SharedListener::Place(client_.catalog(), encoding),

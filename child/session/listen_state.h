@@ -33,8 +33,8 @@ public:
 
   bool active() const { return state_ != nullptr; }
   bool applies() const {
-    return active() ||
-           (client_.shares_connections() && client_.config().shared_listen && !client_.direct);
+    return active() || (client_.shares_connections() && client_.config().shared_listen &&
+                        client_.servers->replicates());
   }
   bool listens() const { return active() && state_->channels.listens(); }
   bool is_shared(std::string_view channel) const {

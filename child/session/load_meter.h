@@ -21,7 +21,7 @@ public:
   static std::uint64_t read_key(const ClientContext& client, const Batch& batch);
   // The same for one read. It can take much longer in another database.
   static std::uint64_t read_key(const ClientContext& client, const FactsPtr& facts) {
-    return std::hash<const void*>()(&client.catalog()) +
+    return std::hash<const void*>()(client.login.get()) +
            (facts->pattern != nullptr ? facts->pattern : facts)->digest.fingerprint;
   }
 

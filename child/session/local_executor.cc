@@ -53,7 +53,7 @@ bool LocalExecutor::handles(const Batch& batch) const {
 
 bool LocalExecutor::awaits_sample(const Batch& batch) const {
   return batch.any_executed([](auto& one) { return one.identifier == CausalReads::kLastLsn; }) &&
-         client_.services.cluster.knows_roles() && !client_.direct && !causal_.last_lsn();
+         client_.servers->knows_roles() && !causal_.last_lsn();
 }
 
 Result<LocalAnswer> LocalExecutor::show_last_lsn() const {

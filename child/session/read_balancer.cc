@@ -69,7 +69,7 @@ lb::Redirect ReadBalancer::redirect() const {
 }
 
 bool ReadBalancer::has_standby() const {
-  return !client_.direct &&
+  return client_.servers->replicates() &&
          lb::choose(client_.nodes(),
                     lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
 }
@@ -208,7 +208,7 @@ ReadBalancer::Choice ReadBalancer::place(const lb::ReaderInputs& in,
 
 std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current,
                                           const lb::NodeSet& behind) const {
-  if (client_.direct) return {shmem::kDirectNode};
+  if (!client_.servers->replicates()) return {client_.servers->writer()};
   const shmem::NodeView& view = client_.nodes();
   lb::ReaderInputs choice = inputs(target.prefer_standby);
   choice.excluded |= behind;

@@ -81,7 +81,7 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
       client_.nodes().held || (client_.nodes().primary < 0 && shmem::all_checked(client_.nodes()));
   effects_.describe(session);
   session.open_cursor &= !transaction_.on_standby(); // it is the transaction's own
-  session.allows_ties = !client_.direct;
+  session.allows_ties = client_.servers->replicates();
   // pg_dump, which sets this parameter, also reads unlogged tables and sequences.
   session.repeatable_reads =
       client_.config().load_balance_repeatable_read && !state_.has_set("synchronize_seqscans");
@@ -131,7 +131,7 @@ bool Router::takes_new_snapshot() const {
 
 // The transaction is READ ONLY, and is or could be on a standby.
 bool Router::is_read_only() const {
-  return (transaction_.deferred() || transaction_.on_standby()) && !client_.direct &&
+  return (transaction_.deferred() || transaction_.on_standby()) && client_.servers->replicates() &&
          session_facts(false).block_modes.read_only == parser::Tristate::Yes;
 }
 
@@ -381,7 +381,7 @@ Router::Choice Router::choose_node() {
   if (attempt_.tied() && target.aside) return {{target.node}};
   const int primary = client_.nodes().primary;
   Choice choice{{primary}};
-  if (client_.direct) return choice;
+  if (!client_.servers->replicates()) return choice;
   if (target.scope == lb::Scope::AnyReadable && !attempt_.primary_only()) {
     choice = balancer_.choose(target.prefer_standby);
   } else if (target.scope == lb::Scope::Node && !attempt_.primary_only() &&

@@ -16,7 +16,7 @@ bool is_single(const Batch& batch) {
 bool SharedReader::is_eligible() const {
   const bool is_enabled = client_.route().client.read_pipelining && client_.shares_connections() &&
                           client_.config().track_statements;
-  const bool may_be_writable = client_.direct || attempt_.node() == client_.nodes().primary;
+  const bool may_be_writable = attempt_.node() == client_.nodes().primary;
   const PlainRead& read = plain_.read();
   return is_enabled && read.is_repeatable() && !(may_be_writable && read.calls_user_functions());
 }

@@ -65,7 +65,8 @@ void StatementRecorder::log_slow(const FactsPtr& facts, const shmem::StatementCa
   const auto milliseconds = [](std::uint64_t time) { return static_cast<double>(time) / 1000; };
   std::string place = "node: none";
   if (node >= 0) {
-    place = fmt::format("node: {}  reason: {}", client_.direct ? "host" : std::to_string(node),
+    place = fmt::format("node: {}  reason: {}",
+                        !client_.servers->replicates() ? "host" : std::to_string(node),
                         lb::reason_name(static_cast<lb::Reason>(call.reason)));
   }
   const parser::Digest& digest = digest_of(facts);

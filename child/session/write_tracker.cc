@@ -47,7 +47,8 @@ bool may_write_temp(const Resolution& text, const PinSet& pins) {
 
 void WriteTracker::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
                                const Attempt& attempt) {
-  if (client_.direct && backend.parameters.standby() == true) return; // nothing can be written
+  if (!client_.servers->replicates() && backend.parameters.standby() == true)
+    return; // nothing can be written
   if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
   const bool first = keys_.empty() && exchange_.at_sync_point();
@@ -225,9 +226,7 @@ void WriteTracker::publish() {
     add_unknown();
   has_known_write_ = had_known_write;
   client_.services.recent_tables.note(keys_, now);
-  if (client_.causal_mode() == config::CausalMode::Off ||
-      !client_.services.runtime.checks_replay() || client_.direct)
-    return;
+  if (client_.effective_causal_mode() == config::CausalMode::Off) return;
   client_.services.cluster.request_sample(now);
   client_.services.client_sampler.request(ClientSampler::Urgency::Soon, client_.identity.key,
                                           client_.secret);

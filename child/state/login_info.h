@@ -24,6 +24,7 @@ namespace weir::child {
 using ParameterList = std::vector<std::pair<std::string, std::string>>;
 
 struct BackendGroup;
+class ServerGroup;
 
 struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_counter> {
   DatabaseTarget target;
@@ -31,10 +32,8 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   Monotonic used_at{};               // see LoginCache::expire()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   config::RoutePtr route;
-  TimeLimits limits; // of the route
-  // DatabaseRoute::catalog_name(). It is replaced only when the text changes.
-  std::shared_ptr<const std::string> catalog = std::make_shared<const std::string>();
-  bool direct = false; // DatabaseRoute::direct()
+  TimeLimits limits;                          // of the route
+  std::shared_ptr<const ServerGroup> servers; // the last to which the route has led
   bool from_primary = false;
   ParameterList parameters; // ParameterStatus of a fresh connection, in the server's order
   // What the server makes of startup parameters that clients sent, by their encoded list: the

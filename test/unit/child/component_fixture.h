@@ -23,6 +23,7 @@ struct ComponentFixture : SessionFixture, StreamHandler {
     publish_nodes();
     client.pool_mode = PoolMode::Transaction;
     client.login = &client.services.logins.entry({});
+    client.servers = client.login->servers = servers_of(client.services, {{}, {}, {}, {}, true});
     client.login->defaults_known = true;
     client.login->unusual_isolation = client.login->serializable_default = false;
     client.login->parameters = {{"client_encoding", "UTF8"}, {"TimeZone", "UTC"}};

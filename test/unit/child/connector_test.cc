@@ -96,13 +96,14 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   Siblings siblings{context};
   Cluster cluster{runtime, rows, [] {}};
   CredentialStore credentials{runtime, siblings};
-  LoginCache logins{runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {}};
+  DirectHosts hosts{runtime, [] {}};
+  ServerGroups groups{cluster, hosts};
+  LoginCache logins{runtime, groups, [](const LoginInfo&) {}, [](const LoginInfo&) {}};
   BackendRows backend_rows{context};
   AccessCache access{runtime, cluster};
-  DirectHosts hosts{runtime, [] {}};
   PoolerView control{*context.mapping};
   const BackendServices backend_services{runtime, cluster, credentials, backend_rows,
-                                         cancels, hosts,   control};
+                                         cancels, groups,  control};
   DetachedCancels cancels{backend_services, [] {}};
   ServiceClient service_client{backend_services};
   RoleFinder roles{backend_services, service_client};

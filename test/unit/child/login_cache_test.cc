@@ -25,8 +25,10 @@ struct LoginCacheTest : SessionFixture {
   const DatabaseTarget target = {"db", "ann"};
   int retirements = 0;
   Runtime runtime{configure("")};
-  LoginCache writer{runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {}};
-  LoginCache reader{runtime, [](const LoginInfo&) {}, [this](const LoginInfo&) { ++retirements; }};
+  LoginCache writer{runtime, worker().services().groups, [](const LoginInfo&) {},
+                    [](const LoginInfo&) {}};
+  LoginCache reader{runtime, worker().services().groups, [](const LoginInfo&) {},
+                    [this](const LoginInfo&) { ++retirements; }};
 };
 
 TEST_F(LoginCacheTest, FactsApplyOnlyToTheirTargetAndStartupSet) {

@@ -41,7 +41,7 @@ TEST_F(WorkerTest, AnOversizePasswordIsRefusedFromItsHeader) {
 TEST_F(WorkerTest, LoginFactsExpireOnlyWithoutClientsAndConnections) {
   Runtime runtime(configure(""));
   LoginCache cache(
-      runtime, [](const LoginInfo&) {}, [](const LoginInfo&) {});
+      runtime, worker().services().groups, [](const LoginInfo&) {}, [](const LoginInfo&) {});
   const LoginInfoPtr client(&cache.entry({"db", "connected"}));
   cache.entry({"db", "pooled"});
   cache.entry({"db", "unused"});
