@@ -13,8 +13,6 @@
 namespace weir::child {
 namespace {
 
-using Action = shmem::CancelNote::Action;
-
 constexpr std::chrono::seconds kDeskPatience{1};
 
 } // namespace
@@ -55,23 +53,27 @@ void CancelDesk::route(CancelKey key, const Over& over) {
     return over();
   case CancelRoute::Kind::Own: break;
   }
-  ask(key, Action::Cancel, [over](const shmem::CancelNote*) { over(); });
+  ask(key, shmem::CancelNote::Action::Cancel, [over](const shmem::CancelNote*) { over(); });
 }
 
 void CancelDesk::locate(std::uint32_t login_id, Located done) {
-  ask({login_id, 0}, Action::Locate, [done = std::move(done)](const shmem::CancelNote* answer) {
-    if (answer == nullptr) return done(std::nullopt);
-    done(LocatedClient{
-        {answer->pid, answer->secret}, std::string(answer->role.view()), answer->role_namespace});
-  });
+  ask({login_id, 0}, shmem::CancelNote::Action::Locate,
+      [done = std::move(done)](const shmem::CancelNote* answer) {
+        if (answer == nullptr) return done(std::nullopt);
+        done(LocatedClient{{answer->pid, answer->secret},
+                           std::string(answer->role.view()),
+                           answer->role_namespace});
+      });
 }
 
 void CancelDesk::signal(CancelKey key, parser::Signal signal, std::function<void(bool)> done) {
-  ask(key, signal == parser::Signal::Cancel ? Action::Cancel : Action::Terminate,
+  ask(key,
+      signal == parser::Signal::Cancel ? shmem::CancelNote::Action::Cancel
+                                       : shmem::CancelNote::Action::Terminate,
       [done = std::move(done)](const shmem::CancelNote* answer) { done(answer != nullptr); });
 }
 
-void CancelDesk::ask(CancelKey key, Action action, Answered over) {
+void CancelDesk::ask(CancelKey key, shmem::CancelNote::Action action, Answered over) {
   if (!is_login_id(key.pid)) return over(nullptr);
   const process::RoleContext& context = services_.runtime.context();
   const shmem::CancelNote note{.pid = key.pid,
@@ -109,13 +111,14 @@ void CancelDesk::look() {
 // False if this child does not have the client.
 bool CancelDesk::act(shmem::CancelNote& note) {
   const LoginIds& ids = sessions_.login_ids();
-  ClientSession* session = sessions_.awake(
-      note.action == Action::Locate ? ids.find_id(note.pid) : ids.find({note.pid, note.secret}));
+  ClientSession* session = sessions_.awake(note.action == shmem::CancelNote::Action::Locate
+                                               ? ids.find_id(note.pid)
+                                               : ids.find({note.pid, note.secret}));
   if (session == nullptr) return false;
   switch (note.action) {
-  case Action::Cancel: session->cancel(note.received_ms); break;
-  case Action::Terminate: session->shut_down(); break;
-  case Action::Locate:
+  case shmem::CancelNote::Action::Cancel: session->cancel(note.received_ms); break;
+  case shmem::CancelNote::Action::Terminate: session->shut_down(); break;
+  case shmem::CancelNote::Action::Locate:
     if (session->login_info() == nullptr) return false; // the console has no server role
     note.secret = session->cancel_key().secret;
     note.role.assign(session->identity().key.user);

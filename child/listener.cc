@@ -25,7 +25,7 @@
 namespace weir::child {
 namespace {
 
-constexpr Milliseconds kPause{10};
+constexpr Milliseconds kAcceptPause{10};
 constexpr Milliseconds kLongPause{50}; // for one that has nothing else to do, unless it is stuck
 // a session that ends in the meantime ends the pause too
 constexpr Milliseconds kExhaustedPause{200};
@@ -146,7 +146,7 @@ Listener::Turn Listener::turn() {
       gathers_clients() ? whose_gathered_client(me, loads_, runtime.smallest_pool(), max_pool)
                         : std::nullopt;
   if (gathered) {
-    pause_ = gathered == NewClient::Anothers ? kLongPause : kPause;
+    pause_ = gathered == NewClient::Anothers ? kLongPause : kAcceptPause;
     // A burst of TLS handshakes makes clients overdue. One that strays would stay apart for good.
     if (gathered == NewClient::Anothers) return Turn::Never;
     return gathered == NewClient::Mine ? Turn::Now : Turn::IfOverdue;
@@ -158,7 +158,7 @@ Listener::Turn Listener::turn() {
   const bool measured = services_.runtime.loop().now() - created_at_ > std::chrono::seconds(1);
   NewClient whose = movable && measured ? whose_new_client(me, loads_) : NewClient::Whoevers;
   if (whose == NewClient::Whoevers) whose = whose_spread_client(me, loads_, spread_, max_pool);
-  pause_ = whose == NewClient::Anothers ? kLongPause : kPause;
+  pause_ = whose == NewClient::Anothers ? kLongPause : kAcceptPause;
   if (whose == NewClient::Mine) return Turn::Now;
   return is_overfull(me, loads_, max_pool) ? Turn::Never : Turn::IfOverdue;
 }
@@ -199,7 +199,7 @@ void Listener::accept_from(std::size_t index) {
            : !services_.pending_logins.make_room(most_pending, now))
     return exhausted(full ? "too many open files"
                           : "too many clients are logging in; see max_pending_logins",
-                     kPause);
+                     kAcceptPause);
   auto& socket = services_.runtime.context().sockets->at(index);
   sockaddr_storage address{};
   socklen_t size = sizeof address;

@@ -18,12 +18,13 @@ namespace weir::child {
 namespace {
 
 constexpr std::size_t kMaxMessage = 16U << 10U;
-constexpr std::size_t kMaxNames = 1000; // statements, and portals, of a client
+constexpr std::size_t kMaxConsoleNames = 1000; // statements, and portals, of a client
 constexpr std::size_t kNameShown = 63;
 
 Error too_many(const char* what) {
-  return make_error(sqlstate::kProgramLimitExceeded, fmt::format("too many {}", what),
-                    fmt::format("The admin console allows at most {} per client.", kMaxNames));
+  return make_error(
+      sqlstate::kProgramLimitExceeded, fmt::format("too many {}", what),
+      fmt::format("The admin console allows at most {} per client.", kMaxConsoleNames));
 }
 
 // The value of SET can be a secret. The parent logs the change without secrets.
@@ -176,7 +177,7 @@ bool ConsoleClient::parse(Bytes body) {
                                   message->name.substr(0, kNameShown))));
     return true;
   }
-  if (statements_.size() >= kMaxNames) return refuse(too_many("prepared statements")), true;
+  if (statements_.size() >= kMaxConsoleNames) return refuse(too_many("prepared statements")), true;
   statements_.insert_or_assign(std::string(message->name), std::move(*command));
   std::string out;
   wire::encode_parse_complete(out);
@@ -214,7 +215,7 @@ bool ConsoleClient::bind(Bytes body) {
                                   portal.result.formats().size(), columns)));
     return true;
   }
-  if (portals_.size() >= kMaxNames) return refuse(too_many("portals")), true;
+  if (portals_.size() >= kMaxConsoleNames) return refuse(too_many("portals")), true;
   portals_.insert_or_assign(std::string(message->portal), std::move(portal));
   std::string out;
   wire::encode_bind_complete(out);

@@ -45,7 +45,7 @@ template <typename Visit> void visit_cursors(const Batch& batch, Visit visit) {
   }
 }
 
-bool ends_transaction(const Statement& statement) {
+bool commits_or_rolls_back(const Statement& statement) {
   return is_one_of(statement.kind, Commit, Rollback);
 }
 
@@ -118,7 +118,7 @@ bool begins_with_end(const Batch& batch) {
   const auto first = std::ranges::find_if(batch.items, &BatchItem::executes);
   if (first == batch.items.end() || first->text_facts() == nullptr) return false;
   const auto& statements = first->text_facts()->facts.statements;
-  return !statements.empty() && ends_transaction(statements.front());
+  return !statements.empty() && commits_or_rolls_back(statements.front());
 }
 
 bool is_driver_cursor(const Batch& batch) {
@@ -146,7 +146,7 @@ std::optional<Error> objection_of_snapshot(const Batch& batch, const RoutePlan& 
   };
   bool ended = false;
   const bool runs_after_end = batch.any_executed([&](const Statement& statement) {
-    return std::exchange(ended, ends_transaction(statement));
+    return std::exchange(ended, commits_or_rolls_back(statement));
   });
   if (!runs_after_end && !plan.any_statement(needs_primary_session) &&
       !plan.any([&](auto& one) { return leaves_state(one.text) || leaves_state(one.executed); }))
