@@ -142,6 +142,7 @@ void Worker::apply_control() {
   }
   if (was_paused || has_pause(state)) query_cache_.clear(); // likewise
   backends_.control_changed();
+  shared_listener_.nodes_changed();
   service_client_.on_wake();
   if (kills->any()) disconnect(*kills);
   if (state.shutdown != shmem::PoolerAction::None) listener_.stop_tcp();

@@ -24,11 +24,11 @@ constexpr std::chrono::seconds kUnused{3}; // DROP DATABASE waits 5 s for other 
 // A server that says nothing for so long is asked whether it is there.
 constexpr std::chrono::seconds kSilence{10};
 
-NotificationPtr gap_notice() {
-  Error notice = make_error(
-      sqlstate::kWarning, "notifications may have been lost",
-      "The shared LISTEN connection to the server was lost. pgweir has reconnected and listens on all channels again.",
-      "Check the data for changes that the lost notifications would have reported.");
+NotificationPtr gap_notice(std::string_view state) {
+  Error notice =
+      make_error(sqlstate::kWarning, "notifications may have been lost",
+                 "The shared LISTEN connection to the server was lost. " + std::string(state),
+                 "Check the data for changes that the lost notifications would have reported.");
   notice.severity = Severity::Warning;
   auto told = std::make_shared<Notification>();
   wire::encode_notice(told->message, notice);
@@ -42,7 +42,8 @@ public:
   Connection(const BackendServices& services, WaitQueue& waiters, const Place& place)
       : services_(services), waiters_(waiters), place_(place) {}
 
-  Answer subscribe(std::string_view channel, Subscriber& who) {
+  Answer subscribe(const Login& login, std::string_view channel, Subscriber& who) {
+    login_ = login;
     if (subscriptions_.is_heard(channel)) {
       subscriptions_.add(channel, who);
       return Answer::Listens;
@@ -78,7 +79,9 @@ public:
     // Reconnecting may lose notifications, so an encrypted connection outlives a new certificate.
     if (backend.tls() == nullptr && backend.has_old_tls_settings())
       return lose(make_error(sqlstate::kConnectionFailure, "the server TLS settings changed"));
-    const int primary = services_.cluster.nodes().primary;
+    if (listens() && is_superseded(backend))
+      return lose(make_error(sqlstate::kConnectionFailure, "the database may have another server"));
+    const int primary = place_.servers->writer();
     // The transactions that finish on a drained primary may still notify.
     const bool may_stay = services_.cluster.node_accepts(backend.node()) ||
                           services_.cluster.drained_primary() == backend.node();
@@ -89,6 +92,7 @@ public:
   }
 
   void sweep(Monotonic now) {
+    look_at_nodes();
     if (!subscriptions_.empty()) open();
     if (now - wanted_at_ >= kUnused && asked_.empty()) {
       close();
@@ -100,7 +104,7 @@ public:
     } else if (now - asked_.front().at >
                Milliseconds(services_.runtime.config().internal_query_timeout)) {
       lose(make_error(sqlstate::kConnectionFailure,
-                      fmt::format("node {} is not responding", connection_->backend().node())));
+                      connection_->backend().name() + " is not responding"));
     }
   }
 
@@ -113,21 +117,40 @@ private:
 
   void open() {
     const Monotonic now = services_.runtime.loop().now();
-    const int primary = services_.cluster.nodes().primary;
+    const int primary = place_.servers->writer();
     wanted_at_ = now;
     if (connection_ != nullptr || now < retry_at_ || primary < 0) return;
-    const std::string& user = services_.credentials.service_user();
-    auto secret = services_.credentials.for_service(user);
-    if (user.empty() || !secret)
-      return refuse("sr_check_user is not set or has no usable password");
-    if (!slot_ && !take_slot(primary))
-      return refuse("the primary has no free connection for a listener; see its max_connections");
+    BackendKey key{place_.database,
+                   login_.user,
+                   {},
+                   {{"client_encoding", place_.encoding}},
+                   place_.servers->replicates()};
+    Result<std::optional<auth::Secret>> secret =
+        services_.credentials.for_server(key.target(), login_.secret);
+    if (key.on_nodes) {
+      key.user = services_.credentials.service_user();
+      secret = services_.credentials.for_service(key.user);
+      if (key.user.empty() || !secret)
+        return refuse("sr_check_user is not set or has no usable password");
+      if (!slot_ && !take_slot(primary))
+        return refuse("the primary has no free connection for a listener; see its max_connections");
+    } else if (services_.control.state().paused(key.database)) {
+      return;
+    }
     retry_at_ = now + kRetry;
+    reconnect_at_ = services_.control.state().reconnect_at(key.database);
     connection_ = std::make_unique<UnpooledConnection>(
-        services_, primary,
-        BackendKey{place_.first, user, {}, {{"client_encoding", place_.second}}, true},
-        std::move(*secret), ServiceSettings{},
+        services_, primary, std::move(key), std::move(*secret), ServiceSettings{},
         [this](const LoginFailure* failure) { logged_in(failure); });
+  }
+
+  // Without health checks, only these show that the clients' writes may go to another server now.
+  bool is_superseded(const Backend& backend) const {
+    const shmem::PoolerState& state = services_.control.state();
+    const bool by_operator =
+        state.paused(place_.database) || state.reconnect_at(place_.database) > reconnect_at_;
+    return !place_.servers->replicates() &&
+           (by_operator || !place_.servers->still_lists(backend.server));
   }
 
   bool take_slot(int primary) {
@@ -147,7 +170,8 @@ private:
     if (!std::exchange(refused_, true)) {
       log::warning(
           "cannot open a shared LISTEN connection to database \"{}\", so clients that run LISTEN stay pinned: {}",
-          place_.first, why);
+          place_.database, why);
+      if (gap_) tell_of_gap("None arrives until pgweir can reconnect; see its log.");
       waiters_.wake_soon();
     }
   }
@@ -160,6 +184,10 @@ private:
       close();
       if (!server_is_away) refuse(failure->error.one_line());
       return;
+    }
+    if (connection_->backend().parameters.standby() == true) {
+      close();
+      return refuse("the server is a standby");
     }
     refused_ = false;
     connection_->backend().set_user(this);
@@ -242,14 +270,14 @@ private:
       subscriptions_.confirm(answered.changes);
       if (!answered.changes.listen.empty()) waiters_.wake_soon();
       if (answered.done) services_.runtime.loop().defer(answered.done);
-      if (std::exchange(gap_, false)) tell_of_gap();
+      if (std::exchange(gap_, false))
+        tell_of_gap("pgweir has reconnected and listens on all channels again.");
     }
     return std::nullopt;
   }
 
-  // All channels are there again: whoever looks now what it has missed misses nothing more.
-  void tell_of_gap() {
-    const NotificationPtr notice = gap_notice();
+  void tell_of_gap(std::string_view state) {
+    const NotificationPtr notice = gap_notice(state);
     for (Subscriber* subscriber : subscriptions_.everybody()) subscriber->on_notification(notice);
   }
 
@@ -260,7 +288,7 @@ private:
     const bool worked = worked_;
     if (worked && !subscriptions_.empty()) {
       log::warning("lost the shared LISTEN connection of this child process to database \"{}\": {}",
-                   place_.first, error.one_line());
+                   place_.database, error.one_line());
       gap_ = true;
     }
     close();
@@ -285,6 +313,8 @@ private:
 
   WaitQueue& waiters_;
   const Place place_;
+  Login login_;
+  std::int64_t reconnect_at_ = 0; // of the last RECONNECT before the connection was opened
   Subscriptions subscriptions_;
   Monotonic wanted_at_{};
   std::optional<ledger::ListenerSlot> slot_; // kept while a lost connection is replaced
@@ -302,11 +332,11 @@ SharedListener::SharedListener(const BackendServices& services, WaitQueue& waite
     : services_(services), waiters_(waiters) {}
 SharedListener::~SharedListener() = default;
 
-SharedListener::Answer SharedListener::subscribe(const Place& place, std::string_view channel,
-                                                 Subscriber& who) {
+SharedListener::Answer SharedListener::subscribe(const Place& place, const Login& login,
+                                                 std::string_view channel, Subscriber& who) {
   auto& connection = connections_[place];
   if (connection == nullptr) connection = std::make_unique<Connection>(services_, waiters_, place);
-  return connection->subscribe(channel, who);
+  return connection->subscribe(login, channel, who);
 }
 
 void SharedListener::give_up(const Place& place, std::string_view channel, Subscriber& who) {

@@ -537,6 +537,9 @@ void ClientSession::enforce_limits() {
     fail(make_fatal(
         sqlstate::kProgramLimitExceeded, "too many notifications are queued for this client",
         "The queue exceeded shared_listen_buffer while the client was not reading or was in a transaction."));
+  if (listen_.is_stranded() && between_transactions())
+    fail(make_fatal(sqlstate::kAdminShutdown, "database configuration changed",
+                    "The database has another server now, on which the session does not listen."));
   const std::size_t local = console_ != nullptr ? console_->memory() : commands_.memory();
   if (const auto error = client_.check_memory(relay_.session_memory() + local)) fail(*error);
 }

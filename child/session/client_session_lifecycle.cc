@@ -212,6 +212,7 @@ void ClientSession::config_changed() {
   if (client_.login == nullptr || closing()) return;
   if (!client_.route().server) return kill("database removed");
   restrict_messages();
+  if (listen_.is_stranded()) resume();
   if (between_transactions()) follow_route();
 }
 

@@ -92,13 +92,18 @@ bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
   if (active() && state_->channels.listens(channel)) return true;
   const std::string_view encoding = parameters_.value("client_encoding");
   const bool utf8 = encoding == "UTF8" && parameters_.value("server_encoding") == "UTF8";
-  if (encoding.empty() || !client_.servers->replicates() || !is_certain_channel(channel, utf8))
-    return true;
+  // Of several hosts, only the session's own has its notifications.
+  const bool has_one_writer =
+      !client_.is_rerouted() && client_.route().server && client_.route().server->hosts.size() <= 1;
+  if (encoding.empty() || !has_one_writer || !is_certain_channel(channel, utf8)) return true;
+  const BackendKey& key = client_.identity.key;
+  const std::string& database = client_.servers->replicates() ? client_.catalog() : key.database;
   if (!active())
     state_ = std::make_unique<State>(
-        State{SharedListener::Place(client_.catalog(), encoding),
+        State{{client_.servers, database, std::string(encoding)},
               NotificationQueue(static_cast<std::size_t>(client_.config().shared_listen_buffer))});
-  const Answer answer = listener().subscribe(state_->place, channel, *this);
+  const Answer answer =
+      listener().subscribe(state_->place, {key.user, client_.secret}, channel, *this);
   if (answer != Answer::Never) state_->channels.reserve(channel);
   if (answer == Answer::Listens) return true;
   if (answer == Answer::Soon &&
@@ -203,7 +208,7 @@ void ListenState::on_notification(const NotificationPtr& notification) {
   if (channel.empty() ? !listens() : !state_->channels.listens(channel) && !may_listen) return;
   note_notification(client_);
   constexpr std::size_t kBinaryBytes = 9; // the type, the length and the sender's process ID
-  const bool readable = state_->place.second == parameters_.value("client_encoding") ||
+  const bool readable = state_->place.encoding == parameters_.value("client_encoding") ||
                         is_ascii(std::string_view(notification->message).substr(kBinaryBytes));
   if (!readable) {
     state_->queue.add(unreadable(*notification));

@@ -33,10 +33,11 @@ public:
 
   bool active() const { return state_ != nullptr; }
   bool applies() const {
-    return active() || (client_.shares_connections() && client_.config().shared_listen &&
-                        client_.servers->replicates());
+    return active() || (client_.shares_connections() && client_.config().shared_listen);
   }
   bool listens() const { return active() && state_->channels.listens(); }
+  // A reload has moved the database away from the server on which its channels are.
+  bool is_stranded() const { return active() && state_->place.servers != client_.login->servers; }
   bool is_shared(std::string_view channel) const {
     return active() && state_->channels.is_reserved(channel);
   }
