@@ -289,6 +289,7 @@ void Worker::tick() {
   groups_.forget_unused();
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
   hba_hosts_.refresh();
+  probes_.sweep();
   survey_.sweep();
   cancels_.sweep(now);
   memory_.check();

@@ -9,6 +9,7 @@
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
 #include "child/listener.h"
+#include "child/login/login_probe.h"
 #include "child/login/lookup_monitor.h"
 #include "child/memory_guard.h"
 #include "child/node_work.h"
@@ -109,9 +110,10 @@ private:
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};
   HbaHosts hba_hosts_{runtime_};
-  const LoginServices login_services_{pool_services_, backends_,       service_client_,
-                                      auth_threads_,  pending_logins_, hba_hosts_,
-                                      *this};
+  const LoginServices login_services_{pool_services_,  backends_, service_client_, auth_threads_,
+                                      pending_logins_, probes_,   hba_hosts_,      *this};
+
+  LoginProbes probes_;
 
   CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};

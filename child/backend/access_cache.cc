@@ -3,7 +3,6 @@
 #include <cstring>
 
 #include "common/auth/scram.h"
-#include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -38,14 +37,23 @@ AccessCache::Id AccessCache::id(const BackendKey& key,
   return result;
 }
 
-std::optional<AccessVerdict> AccessCache::find(Id id) const {
+std::optional<AccessVerdict> AccessCache::find(Id id, Monotonic arrival) const {
   const auto found = table_.find(id);
+  if (!found) return std::nullopt;
   const Monotonic now = runtime_.loop().now();
-  if (!found || !table_.is_current(*found, now) ||
-      now - found->began >= Milliseconds(runtime_.config().login_cache_ttl))
-    return std::nullopt;
+  const bool is_recent = now - found->began < Milliseconds(runtime_.config().login_cache_ttl);
+  if (found->began < arrival && !(is_recent && table_.is_current(*found, now))) return std::nullopt;
   return AccessVerdict{found->accepted, static_cast<auth::AskedMethod>(found->method),
                        found->began};
+}
+
+std::optional<AccessVerdict> AccessCache::find_expired(Id id) const {
+  const Milliseconds ttl(runtime_.config().login_cache_ttl);
+  const std::chrono::seconds grace(runtime_.config().login_cache_grace);
+  const auto found = table_.find(id);
+  if (ttl.count() == 0 || grace.count() == 0 || !found || table_.is_revoked(*found))
+    return std::nullopt;
+  return find(id, runtime_.loop().now() - ttl - grace);
 }
 
 std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
@@ -56,9 +64,6 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
   if (backend.node() != primary && cluster_.node_accepts(primary)) return std::nullopt;
   if (failure != nullptr && failure->kind != LoginFailure::Kind::NeedPassword) {
     if (failure->is_refusal()) table_.erase(id(key, secret));
-    if (failure->error.sqlstate == sqlstate::kInvalidPassword)
-      std::tie(refused_, refused_at_, refusal_) =
-          std::tuple(id(key, secret), runtime_.loop().now(), failure->error);
     return std::nullopt;
   }
   const bool trusted = backend.auth_method == auth::AskedMethod::Trust;
@@ -74,18 +79,6 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
     table_.store(id(key, secret), {backend.connected_at, method, failure == nullptr});
   table_.store(anonymous, {backend.connected_at, method, trusted});
   return AccessVerdict{failure == nullptr, backend.auth_method, backend.connected_at};
-}
-
-std::shared_ptr<void> AccessCache::claim_probe(Id id, bool overdue) {
-  constexpr int kMaxProbes = 4;
-  if (probes_ >= kMaxProbes) return nullptr;
-  const bool claimed = table_.claim(id, runtime_.loop().now());
-  if (!claimed && !overdue && runtime_.config().login_cache_ttl > 0) return nullptr;
-  ++probes_;
-  return {this, [id, claimed](AccessCache* self) {
-            --self->probes_;
-            if (claimed) self->table_.release(id);
-          }};
 }
 
 } // namespace weir::child

@@ -22,19 +22,15 @@ public:
   AccessCache(Runtime& runtime, const Cluster& cluster);
 
   Id id(const BackendKey& key, const std::optional<auth::Secret>& secret) const;
-  std::optional<AccessVerdict> find(Id id) const;
+  // A login that began after the client's `arrival` counts whatever has happened since.
+  std::optional<AccessVerdict> find(Id id, Monotonic arrival = Monotonic::max()) const;
+  // The last verdict within login_cache_grace, unless roles are known to have changed (rule 47).
+  std::optional<AccessVerdict> find_expired(Id id) const;
   // Records a finished login of `key` on `backend`; `failure` is null if it succeeded. Returns
   // nothing if the login was refused or is no evidence for the primary.
   std::optional<AccessVerdict> record(const BackendKey& key,
                                       const std::optional<auth::Secret>& secret,
                                       const Backend& backend, const LoginFailure* failure);
-
-  // The last refusal of a password in this child, if it was for `id` and came after `since`.
-  const Error* refusal(Id id, Monotonic since) const {
-    return refused_at_ >= since && refused_.bucket == id.bucket && refused_.tag == id.tag
-               ? &refusal_
-               : nullptr;
-  }
 
   // The login of `id` has failed, but its clients may use the pool: see AccessCheck::Fallback. A
   // waiver lasts as long as a verdict, and find() does not return it.
@@ -44,21 +40,12 @@ public:
   void invalidate() { table_.invalidate(monotonic_now()); }
   void invalidate_soon() { table_.invalidate_soon(monotonic_now()); }
 
-  // Permission to open a connection only to get a verdict: a few in each child, and unless
-  // `overdue` one for each id over all children. Ends when the result is destroyed; null if
-  // refused.
-  std::shared_ptr<void> claim_probe(Id id, bool overdue);
-
 private:
   static Id waiver_of(Id id) { return {id.bucket, ~id.tag}; }
 
   Runtime& runtime_;
   const Cluster& cluster_;
   shmem::LoginVerdicts& table_;
-  int probes_ = 0;
-  Id refused_{};
-  Monotonic refused_at_{};
-  Error refusal_;
 };
 
 } // namespace weir::child

@@ -85,7 +85,8 @@ bool BackendRows::has_connection(const BackendKey& key, int node, Among among) c
     if (among == Among::ThisChild && child != context_.slot) continue;
     for (const shmem::BackendSlot& slot : context_.mapping->used_backend_rows(child)) {
       shmem::BackendRow row;
-      if (!slot.read(row) || !row.in_use || row.pid == 0 || row.node != node) continue;
+      if (!slot.read(row) || !row.in_use || row.pid == 0 || (node >= 0 && row.node != node))
+        continue;
       if (row.database.view() == wanted.database.view() && row.user.view() == wanted.user.view())
         return true;
     }

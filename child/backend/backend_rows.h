@@ -26,6 +26,7 @@ public:
   void probe_connections(int node) const;
   // Whether the pool of `key` has a logged-in connection to `node`. It reads every row.
   enum class Among : std::uint8_t { ThisChild, AllChildren };
+  // Node -1 stands for any.
   bool has_connection(const BackendKey& key, int node, Among among) const;
   // By row; null for a free row.
   std::span<Backend* const> backends() const { return backends_; }

@@ -1,12 +1,12 @@
-// Finds out whether the server accepts a login now, when AccessCache does not know.
+// One client's wait for the server's verdict on its login, when AccessCache has no current one.
 //
-// It logs in on a short-lived connection outside the pool, so a full pool does not delay logins. If
-// the server is unreachable or out of slots it falls back to the pool, which waits and closes idle
-// connections. A verdict that another login records meanwhile also ends the check.
+//   the LoginProbe answers in time   its answer
+//   the pool has connections         the last verdict; without one, further probes
+//   the pool has none                the login of its first connection, which the client needs
+//   anyway
 #pragma once
 
-#include "child/backend/unpooled_connection.h"
-#include "child/login/pool_request.h"
+#include "child/login/login_probe.h"
 
 namespace weir::child {
 
@@ -25,18 +25,11 @@ public:
               Done done, Fallback fallback = Fallback::None);
 
 private:
-  int node_to_ask() const;
   void poll();
-  bool pool_lives() const;
-  void admit_to_pool();
-  void open_probe();
-  void on_probe_login(const LoginFailure* failure);
-  void compare_defaults();
-  void close_probe();
-  void conclude(const Backend& backend, const LoginFailure* failure);
-  void check_connection_limit(const Error& refusal);
+  bool pool_lives(int node) const;
+  void on_refused();
+  void on_overdue();
   void ask_pool();
-  void stop();
   void finish(Result<AccessVerdict> result);
 
   const LoginServices& services_;
@@ -46,10 +39,10 @@ private:
   const AccessCache::Id id_;
   const Monotonic began_;
   Done done_;
-  std::optional<int> asked_node_;
-  std::shared_ptr<void> claim_;
-  std::shared_ptr<ledger::ServiceSlot> slot_;
-  std::unique_ptr<UnpooledConnection> probe_;
+  std::optional<int> node_; // see deciding_node()
+  std::shared_ptr<LoginProbe> probe_;
+  bool started_probe_ = false;
+  std::optional<Monotonic> unanswered_since_;
   std::unique_ptr<PoolRequest> pooled_;
   Timer poll_;
   CallbackGuard guard_;

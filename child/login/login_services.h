@@ -10,6 +10,8 @@
 
 namespace weir::child {
 
+class LoginProbes;
+
 // Separate, so that a directory that hangs does not delay the other methods.
 struct AuthThreads {
   ThreadPool ldap;
@@ -22,6 +24,7 @@ struct LoginServices : PoolServices {
   ServiceClient& service_client;
   AuthThreads& threads;
   PendingLogins& pending_logins;
+  LoginProbes& probes;
   const HbaHosts& hba_hosts;
   SessionHost& host;
 };

@@ -54,6 +54,7 @@ public:
 
   // These apply to the pool's server: its node, or the hosts of its direct entry.
   bool may_login(const PoolKey& pool) const;
+  bool is_failing(const PoolKey& pool) const { return gate(pool).failing(); }
   // Set while logins are paused after a failure (server_login_retry).
   std::optional<AcquireFailure> cached_failure(const PoolKey& pool) const;
   // What waiters are told about a failed login.

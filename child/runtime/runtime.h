@@ -34,6 +34,10 @@ public:
     return routes_.find(database, user);
   }
   const security::Settings& security() const { return *security_; }
+  // How long clients wait for a server that cannot be reached.
+  std::chrono::seconds login_wait() const {
+    return std::chrono::seconds(config_->server_login_retry);
+  }
   // Increases whenever a reload changes the TLS settings for servers.
   std::uint32_t server_tls_version() const { return server_tls_version_; }
   const lb::Policy& policy() const { return policy_; }

@@ -7,6 +7,12 @@ namespace {
 
 constexpr std::int64_t kVerdictSecondUs = 1'000'000;
 
+void advance_verdict_time(std::atomic<std::int64_t>& time_us, std::int64_t to_us) {
+  std::int64_t old = time_us;
+  while (old < to_us && !time_us.compare_exchange_weak(old, to_us)) {
+  }
+}
+
 } // namespace
 
 std::optional<LoginVerdicts::Verdict> LoginVerdicts::find(Key key) const {
@@ -48,18 +54,12 @@ void LoginVerdicts::erase(Key key) {
 bool LoginVerdicts::is_current(const Verdict& verdict, Monotonic now) const {
   const std::int64_t began = monotonic_microseconds(verdict.began);
   const std::int64_t scheduled = scheduled_us_;
-  return began > invalid_through_us_ &&
+  return !is_revoked(verdict) && began > invalid_through_us_ &&
          (began > scheduled || monotonic_microseconds(now) < scheduled);
 }
 
-void LoginVerdicts::invalidate_through(std::int64_t time_us) {
-  std::int64_t old = invalid_through_us_;
-  while (old < time_us && !invalid_through_us_.compare_exchange_weak(old, time_us)) {
-  }
-}
-
 void LoginVerdicts::invalidate(Monotonic now) {
-  invalidate_through(monotonic_microseconds(now));
+  advance_verdict_time(revoked_through_us_, monotonic_microseconds(now));
 }
 
 void LoginVerdicts::invalidate_soon(Monotonic now) {
@@ -67,7 +67,7 @@ void LoginVerdicts::invalidate_soon(Monotonic now) {
   std::int64_t last = scheduled_us_;
   while (last < now_us) {
     const std::int64_t next = std::max(now_us, last + kVerdictSecondUs);
-    invalidate_through(next == now_us ? next : last);
+    advance_verdict_time(invalid_through_us_, next == now_us ? next : last);
     if (scheduled_us_.compare_exchange_weak(last, next)) return;
   }
 }
@@ -77,6 +77,11 @@ bool LoginVerdicts::claim(Key key, Monotonic now) {
   const std::int64_t now_us = monotonic_microseconds(now);
   std::int64_t old = until;
   return old <= now_us && until.compare_exchange_strong(old, now_us + kVerdictSecondUs);
+}
+
+void LoginVerdicts::renew(Key key, Monotonic now) {
+  buckets_[key.bucket % buckets_.size()].claimed_until_us =
+      monotonic_microseconds(now) + kVerdictSecondUs;
 }
 
 void LoginVerdicts::release(Key key) {

@@ -30,12 +30,17 @@ public:
 
   // Whether no invalidation has taken effect since that login began.
   bool is_current(const Verdict& verdict, Monotonic now) const;
+  // Whether invalidate() has been called since then.
+  bool is_revoked(const Verdict& verdict) const {
+    return monotonic_microseconds(verdict.began) <= revoked_through_us_;
+  }
   void invalidate(Monotonic now);
   // The same for frequent callers: takes effect within a second, and at most once a second.
   void invalidate_soon(Monotonic now);
 
   // Advisory: lets one process perform a login that several need. A claim lapses after a second.
   bool claim(Key key, Monotonic now);
+  void renew(Key key, Monotonic now);
   void release(Key key);
 
 private:
@@ -48,8 +53,7 @@ private:
     std::atomic<std::int64_t> claimed_until_us;
   };
 
-  void invalidate_through(std::int64_t time_us);
-
+  std::atomic<std::int64_t> revoked_through_us_;
   std::atomic<std::int64_t> invalid_through_us_;
   std::atomic<std::int64_t> scheduled_us_;
   std::array<Bucket, 8192> buckets_;
