@@ -38,6 +38,10 @@ void BackendCache::refuse_at_once(Waiting& waiting) {
 
 void BackendCache::serve_waiters(Group& group, bool ask) {
   notice_limits();
+  if (!group.idle.empty() && connector_.has_jobs()) {
+    if (auto overdue = connector_.take_overdue_waiter(*group.idle.back()))
+      group.waiters.push_front(std::move(*overdue));
+  }
   // Who was told to wait asks again when there is news, and not whenever somebody else is served.
   bool may_ask = ask || services_.runtime.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
@@ -95,7 +99,7 @@ void BackendCache::serve_later() {
 void BackendCache::serve_all() {
   if (waiting_ == 0) return;
   for (auto& [key, group] : groups_) {
-    if (!group->waiters.empty()) serve_waiters(*group, true);
+    if (!group->waiters.empty() || connector_.has_job(*group)) serve_waiters(*group, true);
   }
 }
 
@@ -302,16 +306,21 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
   if (failure.kind == LoginFailure::Kind::Saturated) {
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
-    evict_on_server(group.key);
+    // Another program may take that slot, so the pool's own connections get a moment to come free.
+    const bool can_share =
+        group.route->shares_connections() && waiting.key.is_default() && !waiting.request.fresh &&
+        services_.backend_rows.has_connection(waiting.key, node, BackendRows::Among::ThisChild);
+    const bool needs_slot =
+        !can_share || services_.runtime.loop().now() - waiting.since >= kSaturatedPause;
+    if (needs_slot) evict_on_server(group.key);
     const bool awaits_slot = waiting.request.may_wait && !waiting.request.has_alternative;
     // The slots may be held by idle connections of other pools.
     if (waiting.request.has_alternative && group.total == 0) services_.cluster.recall_idle(node);
     if (awaits_slot && waiting.request.deadline > services_.runtime.loop().now()) {
-      services_.cluster.recall_idle(node);
+      if (needs_slot) services_.cluster.recall_idle(node);
       group.waiters.push_front(std::move(waiting));
       group.ask_at = services_.runtime.loop().now() + kSaturatedRetry;
-      leases_->waiters_changed(group);
-      return arm_deadlines(group);
+      return serve_waiters(group);
     }
     if (!awaits_slot) told.kind = AcquireFailure::Kind::Full;
   }

@@ -21,6 +21,9 @@ void Connector::open(Job job) {
   attempt.login = std::make_unique<BackendLogin>(
       services_, *attempt.backend, attempt.waiting.secret,
       [this, &attempt](const LoginFailure* failure) { on_login(attempt, failure); });
+  attempt.overdue = std::make_unique<Timer>();
+  attempt.overdue->set(services_.runtime.loop(), on_capacity_);
+  attempt.overdue->arm(kSlowLogin);
   attempt.login->start();
 }
 
@@ -178,6 +181,19 @@ void Connector::abort(int node, bool logins_only, const Error& reason) {
 bool Connector::has_job(const BackendGroup& group) const {
   return std::ranges::any_of(attempts_,
                              [&](const Job& job) { return job.backend->home == &group; });
+}
+
+std::optional<Connector::Waiting> Connector::take_overdue_waiter(const Backend& idle) {
+  for (Attempt& attempt : attempts_) {
+    const bool is_slow = attempt.login != nullptr && !attempt.overdue->armed();
+    const bool fits = attempt.backend->home == idle.home && attempt.waiting.key == idle.key();
+    if (!is_slow || !fits || attempt.waiting.waiter == nullptr || attempt.waiting.request.fresh)
+      continue;
+    Waiting waiting = attempt.waiting;
+    attempt.waiting.waiter = nullptr;
+    return waiting;
+  }
+  return std::nullopt;
 }
 
 LoginGate Connector::gate(const PoolKey& pool) const {

@@ -39,8 +39,9 @@ public:
 
   // More concurrent logins to one node would only compete for the server's CPUs.
   static constexpr int kMaxLogins = 16;
+  static constexpr Milliseconds kSlowLogin{200};
 
-  // `on_capacity` is called when may_login() may have become true.
+  // `on_capacity` is called when may_login() or take_overdue_waiter() may have a new result.
   Connector(const PoolServices& services, Done done, std::function<void()> on_capacity)
       : services_(services), done_(std::move(done)), on_capacity_(std::move(on_capacity)) {}
 
@@ -51,6 +52,10 @@ public:
   // Fails the node's jobs now; with `logins_only`, just those that have not logged in yet.
   void abort(int node, bool logins_only, const Error& reason);
   bool has_job(const BackendGroup& group) const;
+  bool has_jobs() const { return !attempts_.empty(); }
+  // A request whose login is slow, and which can use `idle` instead. The login continues without
+  // it.
+  std::optional<Waiting> take_overdue_waiter(const Backend& idle);
 
   // These apply to the pool's server: its node, or the hosts of its direct entry.
   bool may_login(const PoolKey& pool) const;
@@ -64,6 +69,7 @@ public:
 private:
   struct Attempt : Job {
     std::unique_ptr<BackendLogin> login; // null after the login
+    std::unique_ptr<Timer> overdue{};
   };
 
   using Server = std::pair<int, std::string>; // the node, and the name of a direct entry
