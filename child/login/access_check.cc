@@ -18,8 +18,15 @@ AccessCheck::AccessCheck(const LoginServices& services, BackendKey key,
 }
 
 void AccessCheck::poll() {
-  if (const auto verdict = services_.access.find(id_, began_)) return finish(*verdict);
   const int node = deciding_node(services_, key_);
+  const bool is_down = node >= 0 &&
+                       services_.backends.connector().is_failing({key_.target(), node}) &&
+                       !pool_lives(node);
+  // A client with a list of hosts tries the next one only if its login fails.
+  const bool refuses_all =
+      is_down && services_.backends.connector().gives_up({key_.target(), node});
+  if (const auto verdict = services_.access.find(id_, began_); verdict && !refuses_all)
+    return finish(*verdict);
   const bool takes_waiver = fallback_ == Fallback::LivePool || (secret_ && secret_->is_token());
   if (takes_waiver && services_.access.is_waived(id_) && pool_lives(node))
     return finish(AccessVerdict{.accepted = true, .began = began_, .waived = true});
@@ -30,8 +37,7 @@ void AccessCheck::poll() {
     pooled_.reset();
   }
   // The pool waits for a node, and paces the attempts during an outage.
-  if (node < 0 || (services_.backends.is_failing({key_.target(), node}) && !pool_lives(node)))
-    return ask_pool();
+  if (node < 0 || is_down) return ask_pool();
   if (probe_ != nullptr && probe_->state() == LoginProbe::State::Refused) return on_refused();
   if (pooled_ != nullptr && pool_lives(node)) pooled_.reset(); // it would replace a connection
   if (pooled_ != nullptr) return;

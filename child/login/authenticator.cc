@@ -318,7 +318,8 @@ bool Authenticator::may_use_token() const {
 void Authenticator::ask_server() {
   if (!route_ && !is_console()) return accept(); // which refuses it
   BackendKey key = server_key();
-  if (const auto known = services_.access.find(services_.access.id(key, result_.secret)))
+  if (const auto known = services_.access.find(services_.access.id(key, result_.secret));
+      known && !services_.backends.connector().has_outage())
     return on_verdict(*known);
   check_ = std::make_unique<AccessCheck>(
       services_, std::move(key), result_.secret,

@@ -62,10 +62,7 @@ void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
         services_.backends.leases().overrides_for(key_.database, key_.user), timeout_));
   }
   const LoginFailure& login = failure.login;
-  // PgBouncer refuses only new clients. Those that wait go on until client_login_timeout.
-  const bool stays = std::exchange(has_waited_, true) &&
-                     services_.runtime.modes().pgbouncer.waiting_logins_outlast_outage;
-  if (login.is_outage() && (!failure.give_up || stays)) return wait_for_node(login.error);
+  if (login.is_outage() && !failure.give_up) return wait_for_node(login.error);
   std::exchange(done_, nullptr)(nullptr, login);
 }
 

@@ -31,7 +31,6 @@ private:
   const BackendKey& key_;
   const std::optional<auth::Secret>& secret_;
   const bool fresh_;
-  bool has_waited_ = false;
   Done done_;
   const std::int64_t timeout_; // seconds; 0: none
   const Monotonic deadline_;

@@ -203,7 +203,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
     return {std::move(idle)};
   if (idle == nullptr && !held) {
     if (auto refused = connector_.cached_failure(wanted.key)) {
-      if (wanted.total > 0) refused->give_up = false;
+      if (wanted.total > (connector_.has_job(wanted) ? 1 : 0)) refused->give_up = false;
       note_refusal(wanted, request.secret != nullptr ? *request.secret : std::nullopt, true,
                    refused->login);
       return {nullptr, false, std::move(refused)};

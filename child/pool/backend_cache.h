@@ -35,8 +35,7 @@ public:
   };
   Acquired acquire(AcquireRequest request, BackendWaiter& waiter);
   void withdraw(BackendWaiter& waiter);
-  // The last attempt to reach the pool's server has failed.
-  bool is_failing(const PoolKey& pool) const { return connector_.is_failing(pool); }
+  const Connector& connector() const { return connector_; }
   // Takes back a connection that no session uses any more: reset, then cached, handed on or closed.
   void release(std::unique_ptr<Backend> backend);
   // Takes back a connection that is lent by the transaction, with the state that its image tells:

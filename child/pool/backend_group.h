@@ -22,7 +22,7 @@ struct AcquireFailure {
   LoginFailure login;
   // Timeout: which one; None: max_pool, or the server's answer
   ledger::Limit limit = ledger::Limit::None;
-  bool give_up = false; // Login: it has failed for server_login_retry, and nobody shall wait
+  bool give_up = false; // Login: it has failed for server_login_wait, and nobody shall wait
 };
 
 // One who asked for a backend. Told exactly once, unless it withdraws.

@@ -205,7 +205,7 @@ bool Connector::may_login(const PoolKey& pool) const {
   const auto logs_in = [&pool](const Attempt& one) {
     return one.login && one.backend->home->key.same_server(pool);
   };
-  return gate(pool).ask(now(), login_retry()) == LoginGate::Answer::Open &&
+  return gate(pool).ask(now(), services_.runtime.login_wait()) == LoginGate::Answer::Open &&
          std::ranges::count_if(attempts_, logs_in) < kMaxLogins;
 }
 
@@ -223,7 +223,7 @@ void Connector::update_gate(const PoolKey& pool, const LoginFailure* failure) {
 std::optional<AcquireFailure> Connector::cached_failure(const PoolKey& pool) const {
   if (gates_.empty()) return std::nullopt;
   const LoginGate state = gate(pool);
-  const LoginGate::Answer answer = state.ask(now(), login_retry());
+  const LoginGate::Answer answer = state.ask(now(), services_.runtime.login_wait());
   if (answer == LoginGate::Answer::Open) return std::nullopt;
   AcquireFailure failure{AcquireFailure::Kind::Login, {}};
   failure.login.error = login_has_been_failing(state.last_error());
@@ -233,7 +233,7 @@ std::optional<AcquireFailure> Connector::cached_failure(const PoolKey& pool) con
 
 AcquireFailure Connector::failure_for(const PoolKey& pool, const LoginFailure& failure) const {
   AcquireFailure result{AcquireFailure::Kind::Login, failure};
-  result.give_up = gate(pool).gives_up(now(), login_retry());
+  result.give_up = gate(pool).gives_up(now(), services_.runtime.login_wait());
   if (result.give_up) result.login.error = login_has_been_failing(failure.error);
   return result;
 }

@@ -60,6 +60,10 @@ public:
   // These apply to the pool's server: its node, or the hosts of its direct entry.
   bool may_login(const PoolKey& pool) const;
   bool is_failing(const PoolKey& pool) const { return gate(pool).failing(); }
+  bool gives_up(const PoolKey& pool) const {
+    return gate(pool).gives_up(now(), services_.runtime.login_wait());
+  }
+  bool has_outage() const { return !gates_.empty(); }
   // Set while logins are paused after a failure (server_login_retry).
   std::optional<AcquireFailure> cached_failure(const PoolKey& pool) const;
   // What waiters are told about a failed login.

@@ -97,7 +97,7 @@ Error nothing_is_reachable() {
   return make_error(
       sqlstate::kCannotConnectNow,
       "server login has been failing, cached error: no node can be reached (server_login_retry)",
-      "No node has been reachable for the duration of server_login_retry.",
+      "No node has been reachable for the duration of server_login_wait.",
       "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason.");
 }
 

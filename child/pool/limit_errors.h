@@ -17,7 +17,7 @@ Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
                             std::int64_t waited);
 // More connections, or names of databases and users, than pgweir keeps account of.
 Error no_room_in_ledger();
-// No node has been reachable for server_login_retry.
+// No node has been reachable for server_login_wait.
 Error nothing_is_reachable();
 // Of a write that would have to wait for a primary.
 Error is_isolated();

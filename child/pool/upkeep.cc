@@ -18,6 +18,8 @@ constexpr int kMostDoublings = 16;
 constexpr std::int64_t kUsualSize = 20;
 // An attempt that nobody has told the end of does not bar the way for ever.
 constexpr seconds kLongestAttempt{60};
+// After a long outage, clients wait only this long for an attempt that others have started.
+constexpr seconds kHopefulAttempt{1};
 
 } // namespace
 
@@ -35,12 +37,13 @@ std::string_view check_query(const config::Config& config) {
                                                 : std::string_view(config.server_check_query);
 }
 
-LoginGate::Answer LoginGate::ask(Monotonic now, seconds retry) const {
+LoginGate::Answer LoginGate::ask(Monotonic now, seconds wait) const {
   if (!failing()) return Answer::Open;
   if (under_way_since_ != Monotonic{} && now - under_way_since_ < kLongestAttempt)
-    return Answer::Hold;
+    return gives_up(now, wait) && now - under_way_since_ > kHopefulAttempt ? Answer::Fail
+                                                                           : Answer::Hold;
   if (now >= next_) return Answer::Open;
-  return gives_up(now, retry) ? Answer::Fail : Answer::Hold;
+  return gives_up(now, wait) ? Answer::Fail : Answer::Hold;
 }
 
 void LoginGate::failed(Error error, bool starting, Monotonic now, seconds retry, double luck) {

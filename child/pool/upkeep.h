@@ -37,10 +37,10 @@ public:
   enum class Answer {
     Open, // try
     Hold, // not now: whoever asks may wait a moment and ask again
-    Fail, // not now, and it has failed for server_login_retry: nobody waits
+    Fail, // not now, and it has failed for server_login_wait: nobody waits
   };
 
-  Answer ask(Monotonic now, std::chrono::seconds retry) const;
+  Answer ask(Monotonic now, std::chrono::seconds wait) const;
   void begun(Monotonic now) { under_way_since_ = now; }
   // LUCK in [0, 1) spreads those who have failed together. STARTING: the server answers that it
   // cannot be used yet (57P03), which makes nobody give up.
@@ -48,8 +48,8 @@ public:
   void succeeded() { *this = {}; }
   bool failing() const { return failures_ > 0; }
   // Has it failed for so long that whoever waits is told?
-  bool gives_up(Monotonic now, std::chrono::seconds retry) const {
-    return failing() && !starting_ && now - failing_since_ >= retry;
+  bool gives_up(Monotonic now, std::chrono::seconds wait) const {
+    return failing() && !starting_ && now - failing_since_ >= wait;
   }
   const Error& last_error() const { return error_; }
 

@@ -36,7 +36,8 @@ public:
   const security::Settings& security() const { return *security_; }
   // How long clients wait for a server that cannot be reached.
   std::chrono::seconds login_wait() const {
-    return std::chrono::seconds(config_->server_login_retry);
+    return std::chrono::seconds(config_->server_login_wait >= 0 ? config_->server_login_wait
+                                                                : config_->server_login_retry);
   }
   // Increases whenever a reload changes the TLS settings for servers.
   std::uint32_t server_tls_version() const { return server_tls_version_; }

@@ -129,9 +129,8 @@ bool Cluster::knows_roles() const {
 
 bool Cluster::nothing_reachable() const {
   // At the start health has not looked at any yet.
-  return no_node_since_ &&
-         runtime_.loop().now() - *no_node_since_ >=
-             std::chrono::seconds(std::max<std::int64_t>(runtime_.config().server_login_retry, 1));
+  return no_node_since_ && runtime_.loop().now() - *no_node_since_ >=
+                               std::max(runtime_.login_wait(), std::chrono::seconds(1));
 }
 
 bool Cluster::is_out_of_touch() const {

@@ -86,7 +86,7 @@ public:
   int login_node() const;
   // Health checks or clients' connections report the roles of the nodes.
   bool knows_roles() const;
-  // No node has been reachable for server_login_retry.
+  // No node has been reachable for server_login_wait.
   bool nothing_reachable() const;
   // Starts that time again. After RESUME, health may not have seen the restarted servers yet.
   void restart_outage() {

@@ -37,7 +37,6 @@ Modes modes_of(const Config& config) {
                         .limits_stats_users = ini,
                         .counts_only_tracked_statements = ini,
                         .query_timeout_ends_logins = ini,
-                        .waiting_logins_outlast_outage = ini,
                         .serial_ids = ini,
                         .lists_users_without_clients = ini}};
 }

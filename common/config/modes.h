@@ -20,7 +20,6 @@ struct Compatibility {
   bool limits_stats_users = false; // max_user_client_connections applies on the console
   bool counts_only_tracked_statements = false;
   bool query_timeout_ends_logins = false;
-  bool waiting_logins_outlast_outage = false;
   bool serial_ids = false; // in SHOW CLIENTS and SHOW SERVERS
   bool lists_users_without_clients = false;
 };
