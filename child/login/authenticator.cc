@@ -330,6 +330,7 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
   check_.reset();
   if (!verdict) return refuse(verdict.error());
   if (verdict->waived) return accept();
+  result_.verified_at = verdict->began;
   if (!verdict->accepted && !rule_ && !result_.secret) {
     server_method_ = verdict->method;
     return look_up_secret();

@@ -19,6 +19,7 @@ struct Authenticated {
   std::optional<auth::Secret> secret; // for server logins
   ConsoleAccess console = ConsoleAccess::None;
   bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
+  Monotonic verified_at{};     // of the server login on which the client was admitted
   std::string reply;           // still to be sent; ends with AuthenticationOk
 };
 

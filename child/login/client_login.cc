@@ -218,6 +218,7 @@ void ClientLogin::authenticated(Result<Authenticated> result) {
   so_far.startup = std::move(parameters_);
   so_far.secret = std::move(result->secret);
   so_far.check_deferred = result->check_deferred;
+  so_far.verified_at = result->verified_at;
   phase_ = Phase::Server;
   completion_.emplace(services_, identity_, std::move(so_far), [this](Result<LoginResult> done) {
     done ? finish(std::move(*done)) : fail(std::move(done.error()));

@@ -34,7 +34,8 @@ LoginCompletion::LoginCompletion(const LoginServices& services, const ClientIden
     : services_(services), identity_(identity), done_(std::move(done)),
       parameters_(std::move(authenticated.startup)), startup_set_(startup_set_key(parameters_)),
       info_(&services.logins.entry(identity.key.target())),
-      secret_(std::move(authenticated.secret)), check_deferred_(authenticated.check_deferred) {}
+      secret_(std::move(authenticated.secret)), verified_at_(authenticated.verified_at),
+      check_deferred_(authenticated.check_deferred) {}
 
 LoginCompletion::~LoginCompletion() = default;
 
@@ -69,6 +70,7 @@ void LoginCompletion::proceed() {
   }
   if (!defaults_checked_ && !replicates && services_.logins.is_stale(*info_))
     return check_defaults();
+  services_.logins.load_reported(*info_, verified_at_);
   clean_name();
   if (!startup_checked_ && !replicates) return check_startup_set();
   welcome();
@@ -310,7 +312,7 @@ void LoginCompletion::check_startup_set() {
 void LoginCompletion::startup_set_applied(const ParameterList& told) {
   backend_->applied = state_.version();
   for (const auto& [name, value] : backend_->parameters) {
-    if (name == "application_name") continue;
+    if (name == "application_name" || describes_server(name)) continue;
     const auto is_name = [&own = name](const auto& parameter) { return parameter.first == own; };
     const auto usual = std::find_if(info_->parameters.begin(), info_->parameters.end(), is_name);
     const bool differs = usual == info_->parameters.end() || usual->second != value;

@@ -23,7 +23,7 @@ public:
   // Called once, possibly from start(). After an error, the owner must call abandon().
   using Done = std::function<void(Result<LoginResult>)>;
 
-  // Takes `startup`, `secret` and `check_deferred` from `authenticated`.
+  // Takes `startup`, `secret`, `verified_at` and `check_deferred` from `authenticated`.
   LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
                   LoginResult authenticated, Done done);
   ~LoginCompletion();
@@ -72,6 +72,7 @@ private:
   InternalQuery* internal_ = nullptr;
   Timer retry_;
   ParameterList reported_;
+  Monotonic verified_at_;
   bool check_deferred_;
   bool opened_fresh_ = false; // the last request was for a new connection
   bool asked_defaults_ = false;

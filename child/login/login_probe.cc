@@ -97,6 +97,9 @@ void LoginProbe::on_login(const LoginFailure* failure) {
 // belong to the old role.
 void LoginProbe::compare_defaults() {
   if (node_ != servers_->writer() || !key_.replication.empty() || key_.on_nodes) return close();
+  const ReportedParameters& reported = connection_->backend().parameters;
+  if (key_.is_default())
+    services_.logins.share_reported(*route_, {reported.begin(), reported.end()});
   const LoginInfo* info = services_.logins.find(key_.target());
   if (info == nullptr || info->fingerprint.empty() || services_.logins.is_stale(*info))
     return close();

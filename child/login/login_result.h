@@ -34,6 +34,7 @@ struct LoginResult {
   ParameterList reported;           // ParameterStatus values that differ from the pair's
   std::unique_ptr<Backend> backend; // a connection opened with this client's startup parameters
   bool check_deferred = false;      // no server has confirmed the login: see DeferredCheck
+  Monotonic verified_at{};          // of the server login on which the client was admitted
 };
 
 } // namespace weir::child

@@ -29,6 +29,11 @@ void Connector::open(Job job) {
 
 void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
   const Backend& backend = *attempt.backend;
+  if (failure == nullptr && backend.key().is_default() &&
+      backend.node() == backend.servers()->writer() &&
+      backend.generation == backend.home->generation)
+    services_.logins.share_reported(*backend.home->route,
+                                    {backend.parameters.begin(), backend.parameters.end()});
   services_.access.record(backend.key(), attempt.waiting.secret, backend, failure);
   services_.runtime.loop().destroy_later(std::move(attempt.login));
   update_gate(backend.home->key, failure);

@@ -24,15 +24,23 @@ void configure(LoginInfo& info, const Runtime& runtime, ServerGroups& groups) {
   if (info.route->server || info.servers == nullptr) info.servers = groups.of(*info.route);
 }
 
+shmem::LoginFacts::Key facts_key(const Runtime& runtime, const std::string& text) {
+  shmem::LoginFacts::Key key;
+  std::memcpy(key.data(), auth::sha256(runtime.context().salt_seed + text).data(), sizeof key);
+  return key;
+}
+
 // The key includes the change counter, so invalidate() hides all earlier records. No part but the
 // last contains a zero byte.
 shmem::LoginFacts::Key shared_facts_key(const Runtime& runtime, const LoginInfo& info,
                                         std::uint64_t change, const std::string& startup_set) {
   std::string text = std::to_string(change) + '\0' + info.target.database + '\0' + info.target.user;
   if (!startup_set.empty()) text += '\0' + startup_set + '\0' + info.fingerprint;
-  shmem::LoginFacts::Key key;
-  std::memcpy(key.data(), auth::sha256(runtime.context().salt_seed + text).data(), sizeof key);
-  return key;
+  return facts_key(runtime, text);
+}
+
+shmem::LoginFacts::Key reported_key(const Runtime& runtime, const config::Route& route) {
+  return facts_key(runtime, fmt::format("reported {} {}", route.fingerprint, route.user));
 }
 
 std::string encode_facts(PairFacts facts) {
@@ -91,6 +99,30 @@ void LoginCache::update(LoginInfo& info, ParameterList parameters) {
   if (!info.parameters.empty()) before_update_(info);
   info.parameters = std::move(parameters);
   info.shared_at = {};
+}
+
+void LoginCache::share_reported(const config::Route& route, ParameterList parameters) {
+  PairFacts facts;
+  facts.parameters = std::move(parameters);
+  runtime_.context().mapping->login_facts().store(
+      reported_key(runtime_, route), {0, encode_facts(std::move(facts))}, runtime_.loop().now());
+}
+
+void LoginCache::load_reported(LoginInfo& info, Monotonic verified_at) {
+  if (verified_at <= info.verified_at) return;
+  info.verified_at = verified_at;
+  const auto facts = decode_facts(runtime_.context().mapping->login_facts().find(
+      reported_key(runtime_, *info.route), runtime_.loop().now()));
+  if (!facts) return;
+  ParameterList parameters = info.parameters;
+  for (auto& [name, value] : parameters) {
+    const auto current =
+        std::ranges::find(facts->parameters, name, &ParameterList::value_type::first);
+    const bool is_default = name != "application_name" && info.route->connect_query.empty();
+    if (current != facts->parameters.end() && (is_default || describes_server(name)))
+      value = current->second;
+  }
+  update(info, std::move(parameters));
 }
 
 void LoginCache::forget_defaults(LoginInfo& info, std::uint64_t change) {

@@ -31,6 +31,10 @@ public:
   LoginInfo& entry(const DatabaseTarget& target);
   const LoginInfo* find(const DatabaseTarget& target) const;
   void update(LoginInfo& info, ParameterList parameters);
+  // The writer has reported these at a login of the route, before any connect_query.
+  void share_reported(const config::Route& route, ParameterList parameters);
+  // Applies the last of those in any child, once for each newer time of a server's verdict.
+  void load_reported(LoginInfo& info, Monotonic verified_at);
   void config_changed();
   bool has_user(const std::string& user) const;
 

@@ -23,6 +23,11 @@ namespace weir::child {
 
 using ParameterList = std::vector<std::pair<std::string, std::string>>;
 
+// A reported parameter that can change, although no session can set it.
+inline bool describes_server(std::string_view name) {
+  return name == "in_hot_standby" || name == "server_version";
+}
+
 struct BackendGroup;
 class ServerGroup;
 
@@ -30,6 +35,7 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   DatabaseTarget target;
   Monotonic shared_at{};             // see LoginCache::share()
   Monotonic used_at{};               // see LoginCache::expire()
+  Monotonic verified_at{};           // see LoginCache::load_reported()
   std::vector<BackendGroup*> groups; // the cache's, by node, as far as they were asked for
   config::RoutePtr route;
   TimeLimits limits;                          // of the route
