@@ -2,7 +2,7 @@
 
 #include "child/backend/role_finder.h"
 #include "child/console/console_client.h"
-#include "child/session/admission.h"
+#include "child/session/routing/admission.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {

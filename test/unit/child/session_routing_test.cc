@@ -1,4 +1,4 @@
-#include "child/session/admission.h"
+#include "child/session/routing/admission.h"
 #include "test/unit/child/component_fixture.h"
 
 namespace weir::child {

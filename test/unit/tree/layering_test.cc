@@ -26,8 +26,28 @@ struct Rule {
 // Each subfolder of child/ may include what child/ may, and the subfolders listed before it.
 std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table) {
   Rule& child = table.at("child");
-  for (const std::string name : {"protocol", "state", "runtime", "servers", "backend", "pool",
-                                 "routing", "read", "notify", "console", "login", "session"}) {
+  for (const std::string name : {"protocol",
+                                 "state",
+                                 "runtime",
+                                 "servers",
+                                 "backend",
+                                 "pool",
+                                 "routing",
+                                 "read",
+                                 "notify",
+                                 "console",
+                                 "login",
+                                 "session/core",
+                                 "session/tracking",
+                                 "session/prepared",
+                                 "session/routing",
+                                 "session/setup",
+                                 "session/statistics",
+                                 "session/recovery",
+                                 "session/relay",
+                                 "session/reads",
+                                 "session/local",
+                                 "session"}) {
     table["child/" + name] = child;
     child.folders.push_back("child/" + name);
   }
@@ -243,14 +263,18 @@ TEST(layering, every_folder_has_a_rule) {
   }
 }
 
-TEST(layering, no_component_sees_its_session) {
-  int found = 0;
-  for (const Include& include : includes_of("child/session")) {
-    if (include.header != "child/session/client_session.h") continue;
-    EXPECT_TRUE(include.file.starts_with("child/session/client_session")) << include.file;
-    ++found;
+TEST(layering, the_child_tests_no_dialect_and_a_session_no_kind_of_server) {
+  const fs::path child = fs::path(weir::test::source_dir()) / "child";
+  for (const auto& entry : fs::recursive_directory_iterator(child)) {
+    if (!entry.is_regular_file()) continue;
+    const bool in_session = *fs::relative(entry.path(), child).begin() == "session";
+    std::ifstream file(entry.path());
+    for (std::string line; std::getline(file, line);) {
+      const auto has = [&](const char* text) { return line.find(text) != std::string::npos; };
+      EXPECT_FALSE(has("Dialect::")) << entry.path();
+      EXPECT_FALSE(in_session && (has("kDirectNode") || has(">direct()"))) << entry.path();
+    }
   }
-  EXPECT_EQ(found, 4);
 }
 
 TEST(layering, rules_have_no_cycle) {

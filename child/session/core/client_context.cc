@@ -1,0 +1,126 @@
+#include "child/session/core/client_context.h"
+
+#include "child/login/auth_policy.h"
+#include "child/login/client_log.h"
+#include "common/base/sqlstate.h"
+#include "common/config/log_settings.h"
+#include "common/shmem/mapping.h"
+
+namespace weir::child {
+namespace {
+
+using SecretFrom = SessionSnapshot::SecretFrom;
+
+std::string text_of(const auth::Secret& secret) {
+  switch (secret.kind()) {
+  case auth::Secret::Kind::Md5: return secret.md5_hash();
+  case auth::Secret::Kind::Scram: return auth::format_scram_verifier(secret.scram());
+  case auth::Secret::Kind::Plain: break;
+  }
+  return secret.plain();
+}
+
+void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret,
+                 const std::optional<auth::Secret>& of_file) {
+  if (secret.is_token()) {
+    snapshot.secret_from = SecretFrom::Token;
+    return;
+  }
+  snapshot.client_key = secret.client_key();
+  if (of_file && of_file->kind() == secret.kind() && text_of(*of_file) == text_of(secret)) {
+    snapshot.secret_from = SecretFrom::File;
+    return;
+  }
+  snapshot.secret_from =
+      secret.kind() == auth::Secret::Kind::Plain ? SecretFrom::Plain : SecretFrom::Stored;
+  snapshot.secret = text_of(secret);
+}
+
+std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
+                                           const SessionServices& services) {
+  std::optional<auth::Secret> secret;
+  switch (snapshot.secret_from) {
+  case SecretFrom::None: return std::nullopt;
+  case SecretFrom::File: secret = services.credentials.find(snapshot.user); break;
+  case SecretFrom::Token: return auth::Secret::token();
+  case SecretFrom::Plain: secret = auth::Secret::from_plain(snapshot.secret); break;
+  case SecretFrom::Stored: secret = auth::Secret::from_stored(snapshot.secret); break;
+  }
+  if (secret && !snapshot.client_key.empty())
+    secret->set_client_key(std::move(snapshot.client_key));
+  return secret;
+}
+
+} // namespace
+
+std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
+  if (const std::size_t before = std::exchange(checked_memory, bytes); bytes > before)
+    services.host.on_state_growth(bytes - before);
+  const std::int64_t limit = config().max_client_state_size;
+  if (limit == 0 || std::cmp_less_equal(bytes, limit)) return nullptr;
+  return std::make_unique<Error>(make_fatal(
+      sqlstate::kProgramLimitExceeded, "session state exceeds max_client_state_size",
+      fmt::format(
+          "The session's prepared statements, portals, settings, savepoints and channels need more than {} bytes.",
+          limit),
+      "Close or release those that are no longer needed, or raise max_client_state_size."));
+}
+
+bool ClientContext::is_administrator() const {
+  return child::is_administrator(services.runtime.config(), identity.user);
+}
+
+shmem::DatabaseCounts* ClientContext::statistics_row() const {
+  const process::RoleContext& process = services.runtime.context();
+  return process.mapping->databases(process.slot).row_of(identity.database);
+}
+
+log::Context ClientContext::log_context() const {
+  log::Context context = log_context_of(identity);
+  if (overrides.config() != nullptr) {
+    context.min_level = config::log_level(config());
+    context.verbosity = config::log_verbosity(config());
+  }
+  return context;
+}
+
+void ClientContext::save(SessionSnapshot& snapshot) const {
+  snapshot.user = identity.user;
+  snapshot.database = identity.database;
+  snapshot.application_name = identity.application_name;
+  snapshot.peer = identity.peer;
+  snapshot.peer_port = identity.peer_port;
+  snapshot.serial = identity.serial;
+  snapshot.server_database = identity.key.database;
+  snapshot.server_user = identity.key.user;
+  snapshot.fixed = identity.key.fixed;
+  snapshot.connected_epoch = connected_epoch;
+  snapshot.cancel_pid = cancel_key.pid;
+  snapshot.cancel_secret = cancel_key.secret;
+  snapshot.pool_mode = pool_mode;
+  snapshot.check_deferred = check_deferred;
+  if (secret) save_secret(snapshot, *secret, services.credentials.find(identity.user));
+}
+
+void ClientContext::restore(SessionSnapshot& snapshot) {
+  secret = restore_secret(snapshot, services);
+  identity.user = std::move(snapshot.user);
+  identity.database = std::move(snapshot.database);
+  identity.application_name = std::move(snapshot.application_name);
+  identity.peer = std::move(snapshot.peer);
+  identity.peer_port = snapshot.peer_port;
+  identity.serial = snapshot.serial;
+  identity.key.database = std::move(snapshot.server_database);
+  identity.key.user = std::move(snapshot.server_user);
+  identity.key.fixed = std::move(snapshot.fixed);
+  connected_epoch = snapshot.connected_epoch;
+  cancel_key = {snapshot.cancel_pid, snapshot.cancel_secret};
+  pool_mode = snapshot.pool_mode;
+  check_deferred = snapshot.check_deferred;
+  login = &services.logins.entry(identity.key.target());
+  servers = login->servers;
+  traffic.resume(statistics_row());
+  if (snapshot.pair) services.logins.merge(*login, *snapshot.pair, snapshot.told);
+}
+
+} // namespace weir::child

@@ -1,0 +1,105 @@
+// Who the client is, and the services and configuration that apply to it.
+// ClientSession fills it at login. Components only read it.
+#pragma once
+
+#include "child/login/login_result.h"
+#include "child/protocol/cancel_key.h"
+#include "child/routing/resolver.h"
+#include "child/runtime/session_traffic.h"
+#include "child/session/core/session_services.h"
+#include "child/state/session_settings.h"
+#include "child/state/session_snapshot.h"
+#include "common/base/log.h"
+#include "common/config/section_settings.h"
+
+namespace weir::child {
+
+using config::PoolMode;
+
+struct ClientContext {
+  ClientContext(const SessionServices& shared, std::uint64_t session_number)
+      : services(shared), number(session_number) {}
+
+  const SessionServices& services;
+  const std::uint64_t number; // unique in this process
+  CancelKey cancel_key;
+  std::int64_t connected_epoch = 0;
+  ClientIdentity identity;
+  LoginInfoPtr login; // null before the login ends, and on the console
+  std::optional<auth::Secret> secret;
+  bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
+  PoolMode pool_mode = PoolMode::Session;
+  // After a reload it follows `login` once the session holds no connection. Null without `login`.
+  ServerGroupPtr servers;
+  SessionSettings overrides; // PGPOOL SET
+  SessionTraffic traffic;
+  mutable std::size_t checked_memory = 0; // by the last check_memory()
+
+  const config::Config& config() const {
+    return overrides.config() != nullptr ? *overrides.config() : services.runtime.config();
+  }
+  const config::Modes& modes() const {
+    return overrides.config() != nullptr ? overrides.modes() : services.runtime.modes();
+  }
+  const config::Route& route() const { return *login->route; }
+  const lb::Policy& policy() const { return services.runtime.policy(); }
+  const shmem::NodeView& nodes() const { return servers->nodes(); }
+  bool has_other_nodes() const { return servers->has_readers(); }
+  const std::string& catalog() const { return servers->catalog(); }
+  bool is_rerouted() const { return servers != login->servers; }
+  const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
+  EventLoop& loop() const { return services.runtime.loop(); }
+  Monotonic now() const { return loop().now(); }
+  std::uint64_t catalog_epoch() const { return services.resolver.catalog().epoch(); }
+  StatementRegistry& registry() const { return services.backends.statements(); }
+
+  config::CausalMode causal_mode() const {
+    return overrides.causal_reads().value_or(route().client.causal_reads);
+  }
+  // The mode that takes effect, which needs WAL positions.
+  config::CausalMode effective_causal_mode() const {
+    return services.runtime.checks_replay() && servers->replicates() ? causal_mode()
+                                                                     : config::CausalMode::Off;
+  }
+  // If not, no setting asks for a log of this client's statements or messages.
+  bool may_log_traffic() const {
+    return services.runtime.tells_statements() || overrides.config() != nullptr;
+  }
+  // The user is in admin_users.
+  bool is_administrator() const;
+  // Transaction or statement pooling.
+  bool shares_connections() const { return pool_mode != PoolMode::Session; }
+  // Catalog facts decide where a read runs, or which reads of any client a write affects.
+  bool reads_depend_on_facts() const {
+    return services.runtime.marks_writes() || (policy().load_balance() && has_other_nodes() &&
+                                               modes().clustering != config::Clustering::Raw);
+  }
+  // Prepared statements get pgweir's own names on the servers.
+  bool shares_statements() const {
+    return shares_connections() && config().max_prepared_statements > 0;
+  }
+  // By the health checks.
+  bool is_primary(const Backend& backend) const { return backend.node() == nodes().primary; }
+  // By the server's own report. Before PostgreSQL 14: unless it is known to be a standby.
+  bool is_writable(const Backend& backend) const {
+    if (!servers->replicates()) return true;
+    const auto standby = backend.parameters.standby();
+    return standby ? !*standby : nodes().primary < 0 || is_primary(backend);
+  }
+
+  // The FATAL error if that many bytes exceed max_client_state_size; otherwise null.
+  // Reports any growth to the host, which enforces the limit for all clients.
+  std::unique_ptr<Error> check_memory(std::size_t bytes) const;
+  shmem::DatabaseCounts* statistics_row() const;
+  log::Context log_context() const;
+  template <typename... Arguments>
+  void write_log(log::Level level, fmt::format_string<Arguments...> format,
+                 Arguments&&... arguments) const {
+    log::print(level, log_context(), format, std::forward<Arguments>(arguments)...);
+  }
+
+  void save(SessionSnapshot& snapshot) const;
+  void restore(SessionSnapshot& snapshot);
+};
+
+} // namespace weir::child

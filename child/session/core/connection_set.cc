@@ -1,0 +1,118 @@
+#include "child/session/core/connection_set.h"
+
+namespace weir::child {
+namespace {
+
+// Makes the image the whole description of the connection's state. False if it cannot be.
+bool reduce_to_image(Backend& backend, StateVersion version, const StateImagePtr& image) {
+  auto& prepared = backend.prepared;
+  if (backend.applied != version || prepared.size() > 1) return false;
+  if (!prepared.empty()) {
+    auto& [name, generation] = *prepared.begin();
+    if (!name.empty()) return false;
+    generation = 0; // the next session must not use this unnamed statement
+  }
+  if (backend.image != image) backend.image = image;
+  backend.applied = Backend::kAsImage;
+  return true;
+}
+
+void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateVersion version,
+                    const StateImagePtr& image) {
+  if (backend->status != 'I' || !backend->alive()) return pool.discard(std::move(backend));
+  if (!reduce_to_image(*backend, version, image)) return pool.release(std::move(backend));
+  pool.give_back(std::move(backend));
+}
+
+} // namespace
+
+BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
+                                              const Attempt& attempt, BackendWaiter& waiter) {
+  const bool primary = node == client_.nodes().primary;
+  // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
+  // session pooling a connection rarely becomes free.
+  const bool first_choice = attempt.excluded().none();
+  const Milliseconds patience(client_.config().standby_wait_timeout);
+  const bool queues =
+      !primary && first_choice && empty() && client_.shares_connections() && patience.count() > 0;
+  if (queues)
+    deadline =
+        client_.now() + std::min<Monotonic::duration>(patience, (deadline - client_.now()) / 2);
+  auto& groups = client_.login->groups;
+  const auto index = static_cast<std::size_t>(node);
+  if (groups.size() <= index) groups.resize(index + 1);
+  waiter_ = &waiter;
+  return client_.services.backends.acquire(
+      {.key = &client_.identity.key,
+       .group = &groups[index],
+       .node = node,
+       .secret = &client_.secret,
+       .may_wait = primary || queues,
+       .has_alternative = queues,
+       .lent = client_.shares_connections(),
+       .holds_another = !empty(),
+       .has_had_turn = attempt.was_declined(),
+       .image = std::move(image),
+       .server = node == attempt.wanted().read_node ? attempt.wanted().read_server : 0,
+       .deadline = deadline},
+      waiter);
+}
+
+void ConnectionSet::withdraw() {
+  if (acquiring()) client_.services.backends.withdraw(*std::exchange(waiter_, nullptr));
+}
+
+Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
+  waiter_ = nullptr;
+  return *set_.emplace_back(std::move(backend));
+}
+
+[[gnu::always_inline]] inline std::unique_ptr<Backend> ConnectionSet::take(Backend& backend) {
+  if (active_ == &backend) active_ = nullptr;
+  const auto it = std::ranges::find(set_, &backend, &std::unique_ptr<Backend>::get);
+  std::unique_ptr<Backend> taken = std::move(*it);
+  set_.erase(it);
+  return taken;
+}
+
+std::unique_ptr<Backend> ConnectionSet::share(Backend& backend, StateVersion version,
+                                              const StateImagePtr& image) {
+  const bool is_idle = backend.status == 'I' && backend.alive() && backend.quiet();
+  const bool is_reusable =
+      !backend.tainted && !backend.needs_reset && !client_.config().server_reset_query_always;
+  if (set_.size() != 1 || !is_idle || !is_reusable) return nullptr;
+  return reduce_to_image(backend, version, image) ? take(backend) : nullptr;
+}
+
+void ConnectionSet::close(Backend& backend) {
+  if (at(backend.node()) != &backend) return;
+  runner_.abandon(backend);
+  client_.services.backends.discard(take(backend));
+}
+
+void ConnectionSet::release_all() {
+  while (!empty()) {
+    Backend& backend = *set_.front();
+    if (is_busy(backend) || backend.state() != BackendState::Busy) {
+      close(backend);
+    } else {
+      client_.services.backends.release(take(backend));
+    }
+  }
+}
+
+bool ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image) {
+  for (std::size_t i = set_.size(); i-- > 0;) {
+    Backend& backend = *set_[i];
+    if (!is_busy(backend) && (pin == Pin::None || !client_.is_writable(backend)))
+      return_to_pool(client_.services.backends, take(backend), version, image);
+  }
+  // SHOW PINS counts each change of the reason.
+  if (empty()) pin = Pin::None;
+  if (pin == Pin::LookUp || std::exchange(counted_pin_, pin) == pin || pin == Pin::None)
+    return false;
+  client_.traffic.count_pin(static_cast<std::size_t>(pin));
+  return true;
+}
+
+} // namespace weir::child

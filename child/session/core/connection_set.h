@@ -1,0 +1,67 @@
+// The server connections that a session holds, at most one for each node.
+#pragma once
+
+#include "child/routing/attempt.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/setup_runner.h"
+#include "child/state/pin_set.h"
+
+namespace weir::child {
+
+class ConnectionSet {
+public:
+  ConnectionSet(const ClientContext& client, SetupRunner& runner)
+      : client_(client), runner_(runner) {}
+
+  bool empty() const { return set_.empty(); }
+  std::span<const std::unique_ptr<Backend>> all() const { return set_; }
+  template <typename Test> Backend* find(Test test) const {
+    for (const auto& backend : set_) {
+      if (test(*backend)) return backend.get();
+    }
+    return nullptr;
+  }
+  Backend* at(int node) const {
+    return find([node](Backend& one) { return one.node() == node; });
+  }
+  Backend* primary() const {
+    return find([this](Backend& one) { return client_.is_writable(one); });
+  }
+  // The connection of the latest exchange, while it is held.
+  Backend* active() const { return active_; }
+  void activate(Backend& backend) { active_ = &backend; }
+  // A setup query is running on it.
+  bool is_busy(const Backend& backend) const { return runner_.uses(backend); }
+
+  // Only a request for the primary queues (rule 12). If the result is empty, `waiter` is called,
+  // possibly before this returns. Follow with add(), request_failed() or withdraw().
+  BackendCache::Acquired request(int node, Monotonic deadline, StateImagePtr image,
+                                 const Attempt& attempt, BackendWaiter& waiter);
+  bool acquiring() const { return waiter_ != nullptr; }
+  void withdraw();
+  void request_failed() { waiter_ = nullptr; }
+  Backend& add(std::unique_ptr<Backend> backend);
+
+  void close(Backend& backend);
+  // Returns all connections to the pool for a reset, and closes the busy ones.
+  void release_all();
+  // Between transactions: returns the connections with their settings, which `version` and `image`
+  // describe. Keeps the primary's if there is a pin. True if that is a new one for SHOW PINS.
+  bool release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image);
+  // Gives up the only connection for use by any session with the same settings. Null, without any
+  // effect, if it has more of this session than those, or must be reset after each use.
+  std::unique_ptr<Backend> share(Backend& backend, StateVersion version,
+                                 const StateImagePtr& image);
+
+private:
+  std::unique_ptr<Backend> take(Backend& backend);
+
+  const ClientContext& client_;
+  SetupRunner& runner_;
+  std::vector<std::unique_ptr<Backend>> set_;
+  Backend* active_ = nullptr;
+  BackendWaiter* waiter_ = nullptr;
+  Pin counted_pin_ = Pin::None;
+};
+
+} // namespace weir::child

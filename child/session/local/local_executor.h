@@ -1,0 +1,66 @@
+// Executes pgweir's own commands in a session: SHOW POOL_*, SHOW ROUTE and PGPOOL.
+#pragma once
+
+#include "child/console/console.h"
+#include "child/protocol/local_replies.h"
+#include "child/session/core/client_context.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/reads/cache_access.h"
+#include "child/session/routing/read_balancer.h"
+#include "child/session/routing/router.h"
+#include "child/state/session_settings.h"
+#include "child/state/transaction.h"
+#include <map>
+
+namespace weir::child {
+
+class LocalExecutor {
+public:
+  LocalExecutor(const ClientContext& client, const Transaction& transaction,
+                const CausalReads& causal, ReadBalancer& balancer, const Router& router,
+                const CacheAccess& cache, ClientStatements& statements, SessionSettings& overrides)
+      : client_(client), transaction_(transaction), causal_(causal), balancer_(balancer),
+        router_(router), cache_(cache), statements_(statements), overrides_(overrides) {}
+
+  // All statements of the batch are such commands.
+  bool handles(const Batch& batch) const;
+  // The batch shows pgweir.last_lsn, which is not known yet.
+  bool awaits_sample(const Batch& batch) const;
+  // Runs at most one command, so that the caller can yield.  Does not append ReadyForQuery.
+  LocalReply execute(const Batch& batch, std::string& out);
+  void on_transaction_end() {
+    if (!portals_.empty()) portals_.clear();
+    memory_ = next_item_ = 0;
+  }
+  // A batch is partly executed, and may have closed the statements that it uses.
+  bool in_progress() const { return next_item_ > 0; }
+  bool idle() const { return portals_.empty(); }
+  std::size_t memory() const { return memory_; }
+
+private:
+  int load_balance_node(std::string_view command);
+  LocalPortal take_portal(std::string_view name);
+  Status answer(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
+  Status fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
+  Result<LocalAnswer> run(const Batch& batch, const parser::Statement& command);
+  Result<LocalAnswer> show_last_lsn() const;
+  config::Config shown_config() const;
+  admin::Rowset explain(const Batch& batch, std::string_view text) const;
+  LocalAnswer delete_cached(std::string_view text) const;
+  Result<LocalAnswer> run_pgpool(std::string_view words);
+  Result<std::vector<admin::Column>> describe(const parser::Statement& command) const;
+
+  const ClientContext& client_;
+  const Transaction& transaction_;
+  const CausalReads& causal_;
+  ReadBalancer& balancer_;
+  const Router& router_;
+  const CacheAccess& cache_;
+  ClientStatements& statements_;
+  SessionSettings& overrides_;
+  std::map<std::string, LocalPortal> portals_;
+  std::size_t memory_ = 0;
+  std::size_t next_item_ = 0;
+};
+
+} // namespace weir::child

@@ -1,0 +1,53 @@
+// Answers transaction control while no server has the transaction: a BEGIN that is deferred until
+// the first statement (rule 10), and everything in a transaction that was lost (rule 17).
+#pragma once
+
+#include "child/protocol/local_replies.h"
+#include "child/protocol/prepared.h"
+#include "child/session/core/client_context.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/routing/router.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/state_sync.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class LocalTransaction {
+public:
+  LocalTransaction(const ClientContext& client, const StatementNames& names, const Router& router,
+                   const StateSync& sync, SessionState& state, Transaction& transaction,
+                   SideEffectTracker& effects, ClientStatements& statements)
+      : client_(client), names_(names), router_(router), sync_(sync), state_(state),
+        transaction_(transaction), effects_(effects), statements_(statements) {}
+
+  bool may_handle(const Batch& batch) const {
+    // With autosave, JDBC sends BEGIN without a Sync and then SAVEPOINT as a Query.
+    const bool whole = batch.complete() || batch.end == Batch::End::BeforeQuery;
+    return transaction_.lost() || (transaction_.node() < 0 && whole);
+  }
+  // Answers all of the batch or nothing; `out` is meaningless in the second case. Does not append
+  // ReadyForQuery.
+  LocalReply execute(const Batch& batch, std::string& out);
+
+private:
+  struct Draft;
+  // These return false if a server is needed.
+  bool add_message(const Batch& batch, const BatchItem& item, Draft& draft);
+  bool add_statement(const FactsPtr& facts, Draft& draft);
+  void add_error(const Error& error, Draft& draft);
+  void apply(const Draft& draft);
+  LocalReply end_lost(const Batch& batch, std::string& out);
+
+  const ClientContext& client_;
+  const StatementNames& names_;
+  const Router& router_;
+  const StateSync& sync_;
+  SessionState& state_;
+  Transaction& transaction_;
+  SideEffectTracker& effects_;
+  ClientStatements& statements_;
+};
+
+} // namespace weir::child

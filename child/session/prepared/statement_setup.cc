@@ -1,0 +1,265 @@
+#include "child/session/prepared/statement_setup.h"
+
+#include "child/session/prepared/statement_mapper.h"
+#include "child/state/parse_settings.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+constexpr std::uint64_t kClosed = UINT64_MAX;
+constexpr std::uint64_t kPlaceholder = 0; // the name may exist, but not with the client's text
+
+// A statement that is there for its name alone.
+std::string stand_in(std::string_view name) {
+  std::string text = "PREPARE \"";
+  for (const char c : name) text.append(c == '"' ? 2 : 1, c);
+  return text + "\" AS SELECT 1";
+}
+
+} // namespace
+
+struct StatementSetup::Work {
+  std::string messages;
+  int ready_count = 0;
+  std::map<std::string, std::uint64_t, std::less<>> names; // with their new generation
+  std::set<std::uint64_t> shared;
+  bool closes_shared = false;
+  bool needs_primary = false;
+
+  void sync() {
+    wire::encode_sync(messages);
+    ++ready_count;
+  }
+  void add_synced(std::string_view more) {
+    messages += more;
+    ++ready_count;
+  }
+};
+
+bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& batch,
+                                           const RoutePlan& plan, bool after_sync) const {
+  constexpr std::size_t kMaxPending = 4096; // their memory is not counted yet
+  if (plan.shows_prepared || names_.pending() > kMaxPending) return true;
+  const auto depends = [&](const BatchItem& item) {
+    return item.parses()
+               ? item.shared_number() != 0 && names_.is_shared_pending(item.shared_number())
+               : needs_other_settings(backend, item) || (after_sync && awaits_parse(item));
+  };
+  return !names_.empty() &&
+         (statements_.parses_existing_name(batch) || batch.any(depends) ||
+          statements_.names_sql_statement(batch) || plan.any_statement(names_prepared));
+}
+
+// What the name means on the connection depends on whether an earlier batch fails.
+bool StatementSetup::awaits_parse(const BatchItem& item) const {
+  if (!item.uses_statement() || names_.nothing_pending() ||
+      (!item.statement_name.empty() && !names_.known().contains(item.statement_name)))
+    return false;
+  return item.last_parse == nullptr &&
+         (names_.is_pending(item.statement_name) || names_.is_shared_pending(item.shared_number()));
+}
+
+bool StatementSetup::has_statements(const Backend& backend, const Batch& batch,
+                                    const RoutePlan& plan) const {
+  if (!may_lack(backend, plan)) return true;
+  const Work work = missing(backend, batch, plan);
+  return work.ready_count == 0 && !work.needs_primary;
+}
+
+StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch& batch,
+                                             const RoutePlan& plan) const {
+  Work work;
+  if (plan.shows_prepared) {
+    add_all_names(backend, work);
+    return work;
+  }
+  for (const BatchItem& item : batch.items) {
+    if (needs_other_settings(backend, item)) add_with_settings(backend, *item.statement, work);
+  }
+  for (const RoutePlan::Entry& entry : plan.entries) add_sql_names(backend, *entry.text, work);
+  for (const BatchItem& item : batch.items) {
+    if (item.what != Sent::Close && !item.statement_name.empty() &&
+        names_.is_by_sql(item.statement_name))
+      add_name(backend, item.statement_name, item.parses(), work);
+  }
+  return work;
+}
+
+// pg_prepared_statements must show the client's names and no others. That takes two round trips.
+void StatementSetup::add_all_names(const Backend& backend, Work& work) const {
+  const auto close = [&](std::uint64_t number) {
+    wire::encode_close(work.messages, 'S', client_.registry().server_name(number));
+  };
+  for (const auto& entry : backend.shared) close(entry.first);
+  for (const std::uint64_t number : backend.unusable) close(number);
+  work.closes_shared = !work.messages.empty();
+  if (work.closes_shared) return work.sync();
+  for (const auto& [name, statement] : names_.known()) {
+    if (!name.empty()) add_name(backend, name, false, work);
+  }
+}
+
+void StatementSetup::add_sql_names(const Backend& backend, const Resolution& text,
+                                   Work& work) const {
+  using enum parser::StatementKind;
+  // Unknown code may execute any of them.
+  if (text.effects.opaque_state && client_.shares_connections() && client_.is_writable(backend)) {
+    for (const auto& [name, statement] : names_.known()) {
+      if (statement->by_sql) add_name(backend, name, false, work);
+    }
+  }
+  for (const parser::Statement& statement : text.facts->facts.statements) {
+    if (names_prepared(statement))
+      add_name(backend, statement.identifier, is_one_of(statement.kind, Prepare, Deallocate), work);
+  }
+}
+
+void StatementSetup::add_name(const Backend& backend, std::string_view name, bool name_only,
+                              Work& work) const {
+  const PreparedPtr statement = names_.find(name);
+  if (work.names.contains(name) ||
+      (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)))
+    return;
+  const auto there = backend.prepared.find(name);
+  const bool exists = there != backend.prepared.end();
+  if (statement == nullptr ? !exists
+                           : exists && (name_only || there->second == statement->generation))
+    return;
+  if (statement == nullptr) {
+    wire::encode_close(work.messages, 'S', name);
+    work.names.emplace(name, kClosed);
+    work.sync();
+  } else if (name_only) {
+    work.messages += prepare_messages(stand_in(name));
+    work.names.emplace(name, kPlaceholder);
+    work.sync();
+  } else {
+    add_definition(backend, *statement, work);
+  }
+}
+
+void StatementSetup::add_definition(const Backend& backend, const PreparedStatement& statement,
+                                    Work& work) const {
+  const bool primary = client_.is_writable(backend);
+  const bool repeatable =
+      statement.by_sql ? statements_.is_current(statement) ||
+                             (primary && statement.settings && !statement.prepare_text.empty())
+                       : !statement.parse_message.empty();
+  work.needs_primary |= !repeatable && !primary;
+  if (!repeatable) return;
+  if (backend.prepared.contains(statement.name))
+    wire::encode_close(work.messages, 'S', statement.name);
+  work.names.emplace(statement.name, statement.generation);
+  const std::string parse =
+      statement.by_sql ? prepare_messages(statement.prepare_text) : statement.parse_message;
+  if (statement.settings && settings_for_parse(state_) != statement.settings)
+    return work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
+                                   backend.status == 'T', current_names_));
+  work.messages += parse;
+  work.sync();
+}
+
+// The connection lacks the item's statement, and the settings have changed since its Parse.
+bool StatementSetup::needs_other_settings(const Backend& backend, const BatchItem& item) const {
+  if (!item.uses_statement() || item.statement == nullptr) return false;
+  const PreparedStatement& statement = *item.statement;
+  if (!statement.settings || statement.parse_message.empty()) return false;
+  if (statement.under.state == state_.version() && !statement.under.local && !state_.has_local())
+    return false;
+  if (backend.shared.contains(item.shared_number()) ||
+      names_.is_shared_pending(item.shared_number()) || names_.is_pending(statement.name))
+    return false;
+  if (has_own_copy(backend, statement)) return false;
+  return !item.follows_parse() && settings_for_parse(state_) != statement.settings;
+}
+
+void StatementSetup::add_with_settings(const Backend& backend, const PreparedStatement& statement,
+                                       Work& work) const {
+  if (statement.shared == nullptr || !client_.shares_statements()) {
+    if (!work.names.contains(statement.name)) add_definition(backend, statement, work);
+  } else if (work.shared.insert(statement.shared->number).second) {
+    // The server may have it even if it is not on record: an error skips a pipelined Close.
+    wire::encode_close(work.messages, 'S', statement.shared->server_name);
+    std::string parse;
+    encode_renamed(parse, as_bytes(statement.parse_message), statement.shared->server_name);
+    work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
+                            backend.status == 'T', current_names_));
+  }
+}
+
+void StatementSetup::use_primary(lb::Reason reason) {
+  attempt_.require_primary(reason);
+  attempt_.use(client_.nodes().primary);
+}
+
+SetupQueryPtr StatementSetup::prepare(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (!may_lack(backend, plan)) return nullptr;
+  Work work = missing(backend, batch, plan);
+  if (work.needs_primary && (transaction_.node() != backend.node() || transaction_.can_move())) {
+    use_primary(lb::Reason::PreparedBefore);
+    return nullptr;
+  }
+  if (work.ready_count == 0) return nullptr;
+  auto query = setup_messages(backend, std::exchange(work.messages, {}), {}, work.ready_count);
+  query->takes_locks = true;
+  query->handler = [this, &backend, work = std::move(work)](InternalResult& result) {
+    return on_prepared(backend, work, result);
+  };
+  return query;
+}
+
+SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
+                                         const InternalResult& result) {
+  for (const auto& [name, generation] : work.names) {
+    backend.shapes.erase(name);
+    backend.prepared.insert_or_assign(name, result.error ? kPlaceholder : generation);
+    if (generation == kClosed && !result.error) backend.prepared.erase(name);
+  }
+  if (result.error) return on_failure(backend, result);
+  if (work.closes_shared) {
+    backend.shared.clear();
+    backend.unusable.clear();
+  }
+  for (const std::uint64_t number : work.shared) {
+    backend.shared[number] = {++backend.shared_uses, client_.catalog_epoch()};
+    std::erase(backend.unusable, number);
+  }
+  return SetupOutcome::Continue;
+}
+
+// False if the transaction cannot leave the standby, or if that stands in for the primary.
+bool StatementSetup::leave_standby(const Backend& standby) {
+  if (client_.is_primary(standby)) return false;
+  if (transaction_.node() == standby.node()) {
+    if (!transaction_.can_move()) return false;
+    transaction_.detach();
+  }
+  use_primary(lb::Reason::RunAgain);
+  return true;
+}
+
+SetupOutcome StatementSetup::on_failure(const Backend& backend, const InternalResult& result) {
+  if (client_.is_writable(backend))
+    return result.status == 'I' && !std::exchange(current_names_, true) ? SetupOutcome::Continue
+                                                                        : SetupOutcome::Refuse;
+  if (!leave_standby(backend)) return SetupOutcome::Refuse;
+  client_.write_log(log::Level::Info,
+                    "could not prepare a statement on node {}; using the primary: {}",
+                    backend.node(), result.error->one_line());
+  return SetupOutcome::Continue;
+}
+
+SetupQueryPtr StatementSetup::read_settings(Backend& backend) {
+  if (!statements_.has_unread_settings() || backend.status != 'T' ||
+      backend.node() != transaction_.node())
+    return nullptr;
+  auto query = setup_messages(backend, ask_settings_for_parse(), [this](InternalResult& result) {
+    statements_.on_settings_read(result.error ? std::nullopt : settings_of_rows(result.rows));
+    return SetupOutcome::Continue;
+  });
+  query->keeps_unnamed = true;
+  return query;
+}
+
+} // namespace weir::child

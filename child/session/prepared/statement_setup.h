@@ -1,0 +1,65 @@
+// Prepares the statements that need a round trip of their own before a batch: those that SQL
+// names, and those that were parsed under other settings.
+#pragma once
+
+#include "child/protocol/prepared.h"
+#include "child/routing/attempt.h"
+#include "child/session/core/client_context.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class StatementSetup {
+public:
+  StatementSetup(const ClientContext& client, const SessionState& state,
+                 const StatementNames& names, const SideEffectTracker& effects,
+                 ClientStatements& statements, Transaction& transaction, Attempt& attempt)
+      : client_(client), state_(state), names_(names), effects_(effects), statements_(statements),
+        transaction_(transaction), attempt_(attempt) {}
+
+  // The batch cannot be pipelined behind outstanding replies. `after_sync`: they include a
+  // ReadyForQuery.
+  bool needs_idle_connection(const Backend& backend, const Batch& batch, const RoutePlan& plan,
+                             bool after_sync) const;
+  bool has_statements(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
+
+  // Reads the settings that code may have changed before statements were prepared.
+  SetupQueryPtr read_settings(Backend& backend);
+  // Sends the attempt to the primary if a statement cannot be prepared on this standby.
+  SetupQueryPtr prepare(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  void next_batch() { current_names_ = false; }
+
+private:
+  struct Work;
+  bool may_lack(const Backend& backend, const RoutePlan& plan) const {
+    return backend.status != 'E' &&
+           (plan.shows_prepared || !names_.empty() || !backend.prepared.empty());
+  }
+  Work missing(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
+  void add_all_names(const Backend& backend, Work& work) const;
+  void add_sql_names(const Backend& backend, const Resolution& text, Work& work) const;
+  void add_name(const Backend& backend, std::string_view name, bool name_only, Work& work) const;
+  void add_definition(const Backend& backend, const PreparedStatement& statement, Work& work) const;
+  void add_with_settings(const Backend& backend, const PreparedStatement& statement,
+                         Work& work) const;
+  bool awaits_parse(const BatchItem& item) const;
+  bool needs_other_settings(const Backend& backend, const BatchItem& item) const;
+  SetupOutcome on_prepared(Backend& backend, const Work& work, const InternalResult& result);
+  SetupOutcome on_failure(const Backend& backend, const InternalResult& result);
+  bool leave_standby(const Backend& standby);
+  void use_primary(lb::Reason reason);
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const StatementNames& names_;
+  const SideEffectTracker& effects_;
+  ClientStatements& statements_;
+  Transaction& transaction_;
+  Attempt& attempt_;
+  bool current_names_ = false; // the statement's original search path or role failed
+};
+
+} // namespace weir::child

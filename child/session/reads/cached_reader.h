@@ -1,0 +1,100 @@
+// A session's use of the query cache: answers a read from it, waits for another session that
+// fetches the same result, or copies the server's reply into it. A result is validated when it is
+// used, so a write sends no message to any cache (rule 40).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "child/read/query_cache.h"
+#include "child/read/read_shape.h"
+#include "child/session/reads/cache_access.h"
+#include "child/session/statistics/statement_recorder.h"
+
+namespace weir::child {
+
+class CachedReadHost {
+public:
+  // The batch must be served again. Must not run the session's loop at once.
+  virtual void serve_again_soon() = 0;
+
+protected:
+  ~CachedReadHost() = default;
+};
+
+class CachedReader final : private FillWaiter, private ReplyTap {
+public:
+  enum class Outcome : std::uint8_t {
+    Miss, // the batch takes the normal path
+    Hit,  // the client has its reply, including ReadyForQuery
+    Wait, // call serve() again after serve_again_soon(), and after a while in any case
+  };
+
+  CachedReader(const ClientContext& client, const ParseContext& parsing,
+               const Transaction& transaction, const ConnectionSet& connections,
+               const CacheAccess& access, SessionState& state, ClientWriter& output,
+               CausalReads& causal, ClientStatements& statements, StatementRecorder& recorder,
+               CachedReadHost& host)
+      : client_(client), parsing_(parsing), transaction_(transaction), connections_(connections),
+        access_(access), state_(state), output_(output), causal_(causal), statements_(statements),
+        recorder_(recorder), host_(host) {}
+  ~CachedReader() { abandon(); }
+  CachedReader(const CachedReader&) = delete;
+  CachedReader& operator=(const CachedReader&) = delete;
+
+  // Only while no reply is outstanding. `since`: when the batch arrived.
+  Outcome serve(Batch& batch, Monotonic since);
+  void stop_waiting() { unlink(); }
+  // The current batch is about to run on this connection.
+  void on_sent(const Backend& backend) {
+    if (stage_ == Stage::Filling && fill_ != nullptr) start_copy(backend);
+  }
+  void next_batch() { stage_ = Stage::New; }
+  // An exchange has ended. If the client got a whole reply without an error, it is stored.
+  void on_finished() {
+    if (fill_ != nullptr) store();
+  }
+  void abandon();
+
+private:
+  // Of the current batch.
+  enum class Stage : std::uint8_t { New, Waiting, HasWaited, Missed, Filling };
+  struct Lookup {
+    const Batch& batch;
+    const FactsPtr& facts;
+    CacheKey key;
+    Freshness rules;
+  };
+
+  void on_fill_ended() override;
+  void on_reply_bytes(Bytes bytes) override;
+
+  QueryCache& cache() const { return client_.services.query_cache; }
+  bool is_valid(const ResultOrigin& origin, Freshness rules) const;
+  void deliver(const Lookup& lookup, const ResultStore::Result& result);
+  bool may_wait(const Lookup& lookup, const CacheFill& fill, Monotonic since) const;
+  void start_fill(const Lookup& lookup);
+  void start_copy(const Backend& backend);
+  void store();
+
+  const ClientContext& client_;
+  const ParseContext& parsing_;
+  const Transaction& transaction_;
+  const ConnectionSet& connections_;
+  const CacheAccess& access_;
+  SessionState& state_;
+  ClientWriter& output_;
+  CausalReads& causal_;
+  ClientStatements& statements_;
+  StatementRecorder& recorder_;
+  CachedReadHost& host_;
+
+  std::unique_ptr<CacheFill> fill_;
+  // These three are of the fill.
+  std::uint64_t statement_ = 0; // see QueryCache::record_of()
+  std::int64_t last_write_ = 0;
+  ReadShape shape_;
+  Stage stage_ = Stage::New;
+};
+
+} // namespace weir::child

@@ -1,0 +1,89 @@
+#include "child/session/reads/plain_reader.h"
+
+#include <utility>
+
+#include "child/session/routing/load_meter.h"
+#include "child/session/statistics/message_log.h"
+#include "child/session/statistics/statement_log.h"
+#include "parser/signal_call.h"
+
+namespace weir::child {
+
+bool PlainReader::is_ready() const {
+  const bool is_first_try = !attempt_.resent() && !attempt_.overriding_reason();
+  const auto needs_care = [this](const Backend& held) {
+    const bool is_extra = client_.shares_connections() && held.node() != attempt_.node();
+    return is_extra || held.status != 'I' || held.has_moved();
+  };
+  return exchange_.at_sync_point() && is_first_try && connections_.find(needs_care) == nullptr;
+}
+
+bool PlainReader::route(Batch& batch) {
+  if (std::exchange(mode_, Mode::Off) == Mode::Off || !is_ready()) return false;
+  const FactsPtr* facts = statements_.resolve_single(batch);
+  if (facts == nullptr) return false;
+  client_.services.resolver.refresh();
+  const Resolution& text = parsing_.resolve(*facts);
+  if (!text.plain || parser::calls_signal_function((*facts)->facts.statements.front()))
+    return false;
+  attempt_.set_target(*text.plain);
+  attempt_.set_read_key(LoadMeter::read_key(client_, *facts));
+  attempt_.set_reads_tables(CausalReads::reads_tables(text));
+  const lb::Visibility wanted = causal_.wanted(text);
+  attempt_.set_behind(causal_.behind(wanted), wanted);
+  read_.emplace(batch, text);
+  mode_ = Mode::Routed;
+  return true;
+}
+
+void PlainReader::send(Backend& backend, Retention retention) {
+  const Batch& batch = read().batch();
+  exchange_.start(batch);
+  for (const BatchItem& item : batch.items) exchange_.sent(item, false);
+  exchange_.retain(retention);
+  effects_.on_exchange_start(backend);
+  record(backend);
+  if (!read().is_repeatable()) writes_.expect_lock_wait(read().facts());
+  if (!batch.extended() && !backend.prepared.empty()) backend.prepared.erase(std::string());
+  Bytes bytes = batch.bytes;
+  if (read().form() == PlainRead::Form::Prepared) {
+    std::string& out = client_.services.runtime.message_room();
+    out.clear();
+    read().append_messages(backend, out);
+    bytes = as_bytes(out);
+  }
+  backend.send_soon(sync_.with_prelude(bytes));
+  mode_ = Mode::Sent;
+}
+
+void PlainReader::record(const Backend& backend) {
+  const Batch& batch = read().batch();
+  if (batch.extended()) statements_.on_transient_bind(batch.items.front());
+  if (read().form() != PlainRead::Form::Prepared) statements_.on_sent(batch.items.front());
+  count_statements(client_, batch, attempt_, backend.node());
+  if (client_.may_log_traffic()) log_statements(client_, batch, attempt_, backend, output_);
+  meter_.on_sent(backend, batch);
+}
+
+bool PlainReader::take_reply(Backend& backend, Bytes bytes) {
+  if (mode_ != Mode::Sent) return false;
+  mode_ = Mode::Allowed;
+  if (output_.held() > 0 || output_.mid_message()) return false;
+  const std::optional<std::string_view> tag = read().match_reply(bytes);
+  if (!tag) return false;
+  exchange_.drop_replies();
+  forward(backend, bytes, *tag);
+  return true;
+}
+
+void PlainReader::forward(Backend& backend, Bytes reply, std::string_view tag) {
+  writes_.on_last_reply(backend);
+  meter_.on_message('Z', reply.size());
+  meter_.on_completed(tag);
+  output_.write_soon(reply);
+  client_.traffic.count(shmem::Traffic::Sent, reply.size());
+  if (client_.may_log_traffic()) log_server_messages(client_, backend.node(), reply);
+  if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
+}
+
+} // namespace weir::child

@@ -1,0 +1,139 @@
+#include "child/session/reads/shared_reader.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace weir::child {
+namespace {
+
+// A client that pipelines by itself is faster on one connection.
+bool is_single(const Batch& batch) {
+  return !batch.more_follows && batch.length <= kMaxSharedRequest;
+}
+
+} // namespace
+
+bool SharedReader::is_eligible() const {
+  const bool is_enabled = client_.route().client.read_pipelining && client_.shares_connections() &&
+                          client_.config().track_statements;
+  const bool may_be_writable = attempt_.node() == client_.nodes().primary;
+  const PlainRead& read = plain_.read();
+  return is_enabled && read.is_repeatable() && !(may_be_writable && read.calls_user_functions());
+}
+
+const BackendGroup* SharedReader::group() const {
+  const auto& groups = client_.login->groups;
+  const auto index = static_cast<std::size_t>(attempt_.node());
+  return index < groups.size() && !client_.is_rerouted() ? groups[index] : nullptr;
+}
+
+bool SharedReader::join() {
+  work_us_.reset();
+  statement_ = is_eligible() ? recorder_.key_of(plain_.read().facts()) : 0;
+  const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
+  if (runs == nullptr || !is_single(plain_.read().batch()) || attempt_.was_declined()) return false;
+  work_us_ = runs->expected_work_us(now_ms());
+  if (!work_us_ || !connections_.empty() || group() == nullptr) return false;
+  ReadChannel* channel = client_.services.read_channels.find(*group(), *this);
+  if (channel == nullptr) return false;
+  opened_channel_ = false;
+  enter(*channel);
+  return true;
+}
+
+// Everything that the set-up step would examine must be in order already.
+bool SharedReader::fits(const Backend& backend) const {
+  if (!work_us_) { // see on_waiting()
+    const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
+    if (runs == nullptr || !runs->expected_work_us(now_ms())) return false;
+  }
+  const PlainRead& read = plain_.read();
+  const bool has_settings = backend.key() == client_.identity.key && sync_.is_current(backend) &&
+                            parameters_.knows_defaults(backend);
+  if (!has_settings || !read.can_run_on(backend)) return false;
+  if (read.calls_user_functions() && client_.is_writable(backend)) return false;
+  if (!causal_.admits(backend) || backend.predates_outside_ddl()) return false;
+  return !setup_.may_check_definitions(backend, read.facts());
+}
+
+// A statement that may not share now often may again before its turn. Without a place in the line,
+// its read would wait for a whole connection while later reads passed it on channels.
+void SharedReader::on_waiting() {
+  const bool may_share =
+      statement_ != 0 && is_single(plain_.read().batch()) && !attempt_.was_declined();
+  if (may_share && connections_.empty() && group() != nullptr)
+    client_.services.read_channels.add_waiting(*group(), *this);
+}
+
+bool SharedReader::open_channel(Backend& backend) {
+  sent_at_ = client_.now();
+  // The time and the reports of a prelude say nothing about the statement.
+  if (sync_.in_prelude()) statement_ = 0;
+  const bool may_write = plain_.read().calls_user_functions() && client_.is_writable(backend);
+  if (!work_us_ || may_write || sync_.in_prelude()) return false;
+  ReadChannels& channels = client_.services.read_channels;
+  if (!channels.is_worth_opening(backend, sync_.image().get(), client_.number, *work_us_))
+    return false;
+  std::unique_ptr<Backend> shared = connections_.share(backend, state_.version(), sync_.image());
+  if (shared == nullptr) return false;
+  opened_channel_ = true;
+  enter(channels.open(std::move(shared)));
+  return true;
+}
+
+void SharedReader::enter(ReadChannel& channel) {
+  sent_at_ = client_.now();
+  channel_ = &channel;
+  place_ = channel.add(plain_.read(), work_us_.value_or(0), *this);
+}
+
+void SharedReader::leave() {
+  if (channel_ != nullptr) std::exchange(channel_, nullptr)->leave(place_);
+  statement_ = 0;
+}
+
+void SharedReader::on_own_reply(Backend& backend, std::size_t size, bool whole) {
+  shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
+  if (runs == nullptr) return;
+  if (!whole) return runs->add_irregular_run();
+  const std::int64_t time_us = monotonic_microseconds(client_.now()) -
+                               monotonic_microseconds(sent_at_) - backend.round_trip_us();
+  runs->add_run(time_us, size);
+  if (work_us_) client_.services.read_channels.add_start_delay(*backend.home, time_us - *work_us_);
+}
+
+void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing) {
+  // The normal path knows how to report an error or a notice, and when to try another node.
+  const std::optional<std::string_view> tag = plain_.read().match_reply(reply);
+  if (!tag) return on_declined(Cause::OwnReply, timing.stall_us);
+  channel_ = nullptr;
+  if (shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0))) {
+    runs->add_shared_run(timing.work_us, reply.size(), now_ms());
+    if (timing.stall_us > 0) runs->add_stall(timing.stall_us, now_ms());
+  }
+  reader_.next(); // the input has moved since the batch was routed
+  if (!opened_channel_) client_.traffic.count(shmem::Traffic::Assignments);
+  if (attempt_.take_replay_wait())
+    client_.traffic.waited_for_replay(monotonic_microseconds(sent_at_) - attempt_.arrived_at_us());
+  if (attempt_.reads_tables()) causal_.on_read_sent(backend);
+  client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Answered);
+  plain_.record(backend);
+  meter_.on_pipelined(std::max(sent_at_, timing.started_at));
+  plain_.forward(backend, reply, *tag);
+  host_.on_shared_read_done(sent_at_);
+}
+
+void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
+  const Backend& backend = std::exchange(channel_, nullptr)->backend();
+  client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Repeated);
+  shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
+  if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, now_ms());
+  attempt_.on_declined();
+  host_.serve_again_soon();
+}
+
+void SharedReader::on_overdue() {
+  if (shmem::RecentRuns* runs = recorder_.recent_runs(statement_)) runs->add_irregular_run();
+}
+
+} // namespace weir::child

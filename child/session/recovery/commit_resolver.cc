@@ -1,0 +1,74 @@
+#include "child/session/recovery/commit_resolver.h"
+
+#include "child/protocol/local_replies.h"
+#include "child/state/overruled_state.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/backend.h"
+#include "common/wire/encode.h"
+#include <charconv>
+
+namespace weir::child {
+
+// pgweir must be able to give the whole reply itself.
+bool CommitResolver::is_plain_commit(const Batch& batch) const {
+  if (!transaction_.on_primary() || transaction_.status() != 'T' || !batch.complete() ||
+      !exchange_.at_sync_point() ||
+      batch.any([](auto& item) { return item.parses_named() || item.what == Sent::Close; }))
+    return false;
+  const StatementList statements = statements_of(batch);
+  return statements.size() == 1 && statements[0]->kind == parser::StatementKind::Commit &&
+         !statements[0]->transaction.chain;
+}
+
+void CommitResolver::on_xid_row(Bytes body) {
+  const auto row = wire::parse_data_row(body);
+  if (!row || row->values.size() != 1 || !row->values[0]) return;
+  const std::string_view text = *row->values[0];
+  if (std::from_chars(text.begin(), text.end(), xid_).ptr != text.end()) xid_ = 0;
+}
+
+bool CommitResolver::begin(int node, Error unknown) {
+  if (!knows_xid() || exchange_.running().size() != 1 || exchange_.reply_begun()) return false;
+  lost_ = std::make_unique<LostCommit>(
+      LostCommit{node, client_.now(), exchange_.replies().outstanding(), std::move(unknown)});
+  return true;
+}
+
+AskOutcome CommitResolver::next_step(Monotonic deadline) const {
+  const auto waited = std::chrono::duration_cast<Milliseconds>(client_.now() - lost_->since);
+  return whom_to_ask(client_.nodes(), lost_->node, xid_, waited, deadline <= client_.now());
+}
+
+SetupQueryPtr CommitResolver::query(Backend& primary,
+                                    std::function<void(std::string_view)> done) const {
+  return setup_sql(primary, fmt::format("SELECT pg_catalog.txid_status({})", xid_),
+                   [done = std::move(done)](InternalResult& result) {
+                     const bool valid =
+                         !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
+                     done(valid ? result.rows[0][0].value_or("") : "");
+                     return SetupOutcome::Release;
+                   });
+}
+
+void CommitResolver::answer(std::string_view status) {
+  const std::unique_ptr<LostCommit> lost = std::move(lost_);
+  client_.write_log(log::Level::Log,
+                    "outcome of transaction {}, which was committing when node {} was lost: {}",
+                    std::exchange(xid_, 0), lost->node, status.empty() ? "unknown" : status);
+  std::string out;
+  if (status == "committed") {
+    for (const Sent message : lost->unanswered) encode_empty_reply(out, message, "COMMIT");
+  } else if (status == "aborted") {
+    wire::encode_error(out,
+                       make_error(sqlstate::kSerializationFailure,
+                                  "server connection was lost; the transaction was not committed",
+                                  lost->unknown.detail, "Retry the transaction."));
+  } else {
+    wire::encode_error(out, lost->unknown);
+  }
+  wire::encode_ready_for_query(out, 'I');
+  output_.write(out);
+  transaction_.on_local_ready('I', status != "committed");
+}
+
+} // namespace weir::child

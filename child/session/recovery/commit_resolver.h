@@ -1,0 +1,57 @@
+// resolve_commit: finds out whether a COMMIT took effect when its server was lost before the reply.
+// The transaction ID is queried in the COMMIT's own write, and the new primary knows its status.
+#pragma once
+
+#include "child/protocol/commit_outcome.h"
+#include "child/protocol/exchange.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/client_writer.h"
+#include "child/session/core/setup_runner.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class CommitResolver {
+public:
+  static constexpr std::string_view kXidQuery = "SELECT pg_catalog.txid_current_if_assigned()";
+
+  CommitResolver(const ClientContext& client, const Exchange& exchange, Transaction& transaction,
+                 ClientWriter& output)
+      : client_(client), exchange_(exchange), transaction_(transaction), output_(output) {}
+
+  // Call for each batch. True if kXidQuery must precede it.
+  bool on_send(const Batch& batch) {
+    xid_ = 0;
+    return client_.config().resolve_commit && client_.servers->replicates() &&
+           is_plain_commit(batch);
+  }
+  void on_xid_row(Bytes body);
+  bool knows_xid() const { return xid_ != 0; }
+
+  // The node is lost. True if the client waits for the outcome; it gets `unknown` if there is none.
+  bool begin(int node, Error unknown);
+  bool pending() const { return lost_ != nullptr; }
+  AskOutcome next_step(Monotonic deadline) const;
+  // Calls `done` with the transaction's status.
+  SetupQueryPtr query(Backend& primary, std::function<void(std::string_view)> done) const;
+  // Answers the client and ends its transaction. `status` is empty if it is unknown.
+  void answer(std::string_view status);
+
+private:
+  struct LostCommit {
+    int node = -1;
+    Monotonic since;
+    std::vector<Sent> unanswered;
+    Error unknown;
+  };
+  bool is_plain_commit(const Batch& batch) const;
+
+  const ClientContext& client_;
+  const Exchange& exchange_;
+  Transaction& transaction_;
+  ClientWriter& output_;
+  std::uint64_t xid_ = 0;
+  std::unique_ptr<LostCommit> lost_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,347 @@
+#include "child/session/recovery/recovery.h"
+
+#include "child/pool/leases.h"
+#include "child/protocol/local_replies.h"
+#include "child/protocol/pgbouncer_errors.h"
+#include "child/protocol/retry.h"
+#include "child/session/routing/admission.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+bool ends_exchange(Sent what) {
+  return is_one_of(what, Sent::Sync, Sent::Query, Sent::FunctionCall);
+}
+
+bool runs_statement(Sent what) {
+  return is_one_of(what, Sent::Execute, Sent::Query, Sent::FunctionCall);
+}
+
+const std::string& cause_of_loss(const Backend& backend, const Error& error) {
+  return backend.farewell.message.empty() ? error.message : backend.farewell.message;
+}
+
+Error lost_error(std::string_view code, const Backend& backend, const Error& error) {
+  if (code == sqlstate::kInFailedTransaction) return in_failed_transaction();
+  const std::string detail =
+      fmt::format("Node {}: {}.", backend.node(), cause_of_loss(backend, error));
+  if (code != sqlstate::kStatementCompletionUnknown)
+    return make_error(code, "server connection was lost; the request had no effect", detail,
+                      "Retry the transaction.");
+  return make_error(code, "server connection was lost; the outcome of the request is unknown",
+                    detail, "Check whether the changes were committed before you retry.");
+}
+
+// pgweir itself closed the connection, for example to enforce a lowered limit.
+bool is_deliberate(const Error& error) {
+  return error.sqlstate == sqlstate::kAdminShutdown;
+}
+
+} // namespace
+
+Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool fatal,
+                         bool reprepare) const {
+  if (!exchange_.retains() || exchange_.reply_begun() || attempt_.tied()) return Rerun::No;
+  if (reprepare && !attempt_.reprepared() && transaction_.idle()) {
+    client_.write_log(
+        log::Level::Info,
+        "preparing a statement again on node {}: it no longer exists there, or its result type has changed",
+        backend.node());
+    return Rerun::Reprepare;
+  }
+  // A read aside runs again inside its transaction, which then fails as it would directly.
+  const bool again =
+      attempt_.aside()
+          ? sqlstate != sqlstate::kQueryCanceled
+          : (exchange_.opening() && attempt_.failures() < kMaxRetries) ||
+                may_retry(sqlstate, fatal, transaction_.idle() || transaction_.can_move(),
+                          attempt_.failures());
+  if (!again || exchange_.retention() != Retention::ForRetry) return Rerun::No;
+  client_.write_log(log::Level::Info,
+                    "node {} rejected a read with SQLSTATE {}; retrying on another node",
+                    backend.node(), sqlstate);
+  return is_recovery_conflict(sqlstate) ? Rerun::Elsewhere : Rerun::OnPrimary;
+}
+
+void Recovery::prepare_retry(int node, Rerun rerun) {
+  if (rerun == Rerun::Reprepare) return;
+  if (exchange_.rerun() == Rerun::Elsewhere) attempt_.set_conflict_node(node);
+  attempt_.count_failure();
+  attempt_.exclude(node);
+  attempt_.override_reason(lb::Reason::RunAgain);
+  transaction_.ties().drop_unconfirmed();
+  if (transaction_.on_standby()) transaction_.detach();
+  if (rerun != Rerun::OnPrimary && !attempt_.aside()) return;
+  attempt_.require_primary(lb::Reason::RunAgain);
+  attempt_.use(attempt_.aside() ? transaction_.node() : client_.nodes().primary);
+}
+
+void Recovery::on_resent(const Backend& backend) const {
+  if (attempt_.conflict_node() < 0 || !client_.is_primary(backend)) return;
+  const auto count = client_.services.conflict_reports.happened(client_.now());
+  if (!count) return;
+  client_.write_log(log::Level::Log,
+                    "a read was canceled on node {} by a conflict with recovery, and runs again on "
+                    "the primary{}; see hot_standby_feedback and max_standby_streaming_delay",
+                    attempt_.conflict_node(),
+                    *count > 1 ? fmt::format(" ({} reads since the last message)", *count) : "");
+}
+
+Recovery::Verdict Recovery::on_lost(const Backend& backend, bool active, const Error& error) {
+  const bool busy = active && !exchange_.at_sync_point();
+  if (client_.is_writable(backend))
+    effects_.on_primary_lost((busy || backend.node() == transaction_.node()) &&
+                             !commit_.knows_xid());
+  if (active && output_.mid_message())
+    return {Action::Disconnect,
+            make_fatal(sqlstate::kConnectionFailure,
+                       fmt::format("connection to node {} was lost in the middle of a message",
+                                   backend.node()))};
+  if (active && exchange_.forwarded_fatal()) return {Action::Close, backend.farewell};
+  return busy ? on_lost_exchange(backend, error) : on_lost_idle(backend, error);
+}
+
+Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& error) {
+  if (backend.node() != transaction_.node())
+    return survives(backend) || client_.identity.is_replication() ? Verdict{}
+                                                                  : disconnect(backend, error);
+  if (transaction_.can_move()) {
+    transaction_.detach();
+    return {};
+  }
+  if (!survives(backend) || is_deliberate(error)) return disconnect(backend, error);
+  client_.write_log(log::Level::Log,
+                    "a transaction was aborted because its connection to node {} was lost: {}",
+                    backend.node(), error.one_line());
+  transaction_.on_lost(make_error(sqlstate::kSerializationFailure,
+                                  "server connection was lost; the transaction was aborted",
+                                  fmt::format("Node {}: {}.", backend.node(), error.message),
+                                  "Nothing was committed. Retry the transaction."));
+  return {};
+}
+
+Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error& error) {
+  const bool standby_read =
+      !client_.is_writable(backend) && exchange_.retention() == Retention::ForRetry &&
+      (transaction_.node() < 0 || transaction_.can_move() || attempt_.aside());
+  const bool primary_read = exchange_.retains() && attempt_.is_balanced() && transaction_.idle() &&
+                            client_.has_other_nodes() && survives(backend) &&
+                            error.sqlstate == sqlstate::kConnectionFailure;
+  // Any other reason for the primary, such as a standby's refusal, means that it may write.
+  const bool any_node_would_do =
+      attempt_.overriding_reason().value_or(lb::Reason::NotReplayed) == lb::Reason::NotReplayed;
+  const bool may_repeat = standby_read || (primary_read && any_node_would_do);
+  if (may_repeat && attempt_.failures() < kMaxRetries && !exchange_.reply_begun() &&
+      !attempt_.tied()) {
+    if (standby_read && is_recovery_conflict(backend.farewell.sqlstate))
+      attempt_.set_conflict_node(backend.node());
+    prepare_retry(backend.node(), Rerun::Elsewhere);
+    return {Action::Retry};
+  }
+  if (standby_read) return answer_lost_read(backend, error);
+  if (survives(backend) && !is_deliberate(error)) return answer_lost_exchanges(backend, error);
+  if (is_deliberate(error) || transaction_.node() >= 0 || !effects_.pins().survives_reconnect())
+    return disconnect(backend, error);
+  return {Action::Disconnect,
+          make_fatal(sqlstate::kConnectionFailure, error.message,
+                     fmt::format("The connection to node {} was lost in the middle of a request.",
+                                 backend.node()))};
+}
+
+Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& error) const {
+  if (is_deliberate(error)) return {Action::Disconnect, error};
+  const Pin pin = effects_.pins().lasting();
+  return {
+      Action::Disconnect,
+      make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
+                 fmt::format("Node {}: {}. The session cannot continue: {}.", backend.node(),
+                             cause_of_loss(backend, error),
+                             pin == Pin::None ? "its state cannot be restored on another connection"
+                                              : admin::pin_text(pin)))};
+}
+
+// The client has some of the rows, so the read cannot be repeated.
+Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error& error) {
+  client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
+                    backend.node(), error.one_line());
+  if (!exchange_.failed())
+    output_.error(make_error(
+        sqlstate::kSerializationFailure, "server connection was lost during a read",
+        fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement."));
+  if (attempt_.aside()) return {Action::FailTransaction};
+  transaction_.on_local_ready(
+      effective_status() != 'I' || reader_.batch().leaves_block_open() ? 'E' : 'I', true);
+  output_.ready(transaction_.status());
+  return {Action::Answered};
+}
+
+void Recovery::add_possible_work(const FactsPtr& facts, LostExchange& lost) const {
+  if (facts == nullptr) return add_what_was_done(nullptr, lost.did);
+  if (!parsing_.resolve(facts).plain) add_what_was_done(&facts->facts, lost.did);
+}
+
+// The exchanges whose end the client has not seen, in order.
+std::vector<LostExchange> Recovery::outstanding() const {
+  const std::vector<Sent> messages = exchange_.replies().outstanding();
+  std::span<const Exchange::Running> running = exchange_.running();
+  std::vector<LostExchange> all(1);
+  const auto add_next = [&] {
+    add_possible_work(running.front().facts, all.back());
+    running = running.subspan(1);
+  };
+  // Completed statements of an extended batch commit only at its Sync, and may have included a
+  // COMMIT.
+  if (exchange_.completed_any() &&
+      (messages.empty() || !is_one_of(messages[0], Sent::Query, Sent::FunctionCall)))
+    all[0].did.push_back(!transaction_.idle() && state_.block().empty()
+                             ? LostExchange::Did::Anything
+                             : LostExchange::Did::Write);
+  // The server's FATAL answered these, but the client has not seen it.
+  for (const auto open = std::ranges::count_if(messages, runs_statement);
+       std::ssize(running) > open;)
+    add_next();
+  for (const Sent message : messages) {
+    if (runs_statement(message) && !running.empty()) add_next();
+    if (message != Sent::Sync) all.back().unanswered.push_back(message);
+    all.back().asks = !all.back().unanswered.empty();
+    if (ends_exchange(message)) all.emplace_back().asks = false;
+  }
+  all[0].asks = !exchange_.failed();
+  if (exchange_.failed()) all[0].did.clear(); // the server skipped the rest
+
+  all.back().ended = false;
+  if (all.size() > 1 && !exchange_.replies().unsynced() && !exchange_.replies().skipping())
+    all.pop_back();
+  return all;
+}
+
+bool Recovery::may_commit(const Backend& backend) const {
+  return client_.is_writable(backend) && exchange_.may_write() &&
+         std::ranges::any_of(
+             answer_lost(outstanding(), effective_status()).answers,
+             [](auto& answer) { return answer.sqlstate == sqlstate::kStatementCompletionUnknown; });
+}
+
+Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const Error& error) {
+  const std::vector<LostExchange> exchanges = outstanding();
+  const LostAnswers lost = answer_lost(exchanges, effective_status());
+  const bool single = exchanges.size() == 1 && exchanges[0].ended;
+  if (single && defer_lost_begin(exchanges[0])) return {Action::Completed};
+  client_.write_log(log::Level::Log,
+                    "connection to node {} was lost in the middle of a request: {}", backend.node(),
+                    cause_of_loss(backend, error));
+  const std::string_view first = lost.answers[0].sqlstate;
+  if (single && first == sqlstate::kStatementCompletionUnknown && !transaction_.idle() &&
+      commit_.begin(backend.node(), lost_error(first, backend, error)))
+    return {Action::ResolveCommit};
+  std::string out;
+  for (std::size_t i = 0; i < exchanges.size(); ++i) {
+    const auto& [code, rolls_back, status] = lost.answers[i];
+    for (const Sent message : rolls_back ? exchanges[i].unanswered : std::vector<Sent>())
+      encode_empty_reply(out, message, "ROLLBACK");
+    end_lost_exchange(
+        out, code.empty() ? nullptr : std::make_unique<Error>(lost_error(code, backend, error)),
+        exchanges[i].ended, status);
+  }
+  output_.write(out);
+  if (!lost.same_block) transaction_.on_local_ready('I', true);
+  transaction_.on_local_ready(lost.answers.back().status, true);
+  state_.forget_savepoints();
+  return {Action::Answered};
+}
+
+void Recovery::end_lost_exchange(std::string& out, std::unique_ptr<Error> error, bool synced,
+                                 char status) {
+  // A client that waits for nothing gets the error with its next message.
+  if (error != nullptr && (!exchange_.idle() || exchange_.replies().skipping()))
+    wire::encode_error(out, *std::exchange(error, nullptr));
+  if (synced) return wire::encode_ready_for_query(out, status);
+  reader_.skip_to_sync(std::move(error));
+}
+
+// A lone BEGIN has done nothing, and drivers take its failure to mean that no transaction is open.
+bool Recovery::defer_lost_begin(const LostExchange& lost) {
+  if (effective_status() != 'I' || exchange_.failed() || client_.pool_mode == PoolMode::Statement ||
+      client_.identity.is_replication() || lost.did != std::vector{LostExchange::Did::Begin} ||
+      exchange_.running().size() != 1 || lost.unanswered.empty())
+    return false;
+  // Only a server can check and describe another statement.
+  const bool prepares_more =
+      std::count(lost.unanswered.begin() + 1, lost.unanswered.end(), Sent::Parse) > 0 ||
+      std::ranges::count(lost.unanswered, Sent::DescribeStatement) > 0;
+  if (prepares_more) return false;
+  const parser::Statement* begin = only_statement(exchange_.running()[0].facts);
+  if (begin == nullptr || begin->opaque_effects || !begin->sets.empty()) return false;
+  const std::string_view tag = begin->identifier.empty() ? "BEGIN" : "START TRANSACTION";
+  std::string out;
+  for (const Sent message : lost.unanswered) encode_empty_reply(out, message, tag);
+  wire::encode_ready_for_query(out, 'T');
+  output_.write(out);
+  state_.on_completed(*begin, tag);
+  transaction_.on_local_ready('T', false);
+  return true;
+}
+
+Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& failure,
+                                              Monotonic deadline) {
+  using Kind = AcquireFailure::Kind;
+  using Login = LoginFailure::Kind;
+  const bool primary = node == client_.nodes().primary;
+  if (failure.kind == Kind::NoRoom) return {Action::Refuse, no_room_in_ledger()};
+  if (failure.kind == Kind::Timeout && client_.now() < deadline) {
+    // A read has waited its short time for a standby, which may have been promoted meanwhile.
+    if (primary) return attempt_.choose_again(), Verdict{Action::Continue};
+    attempt_.exclude(node);
+    attempt_.override_reason(lb::Reason::StandbyBusy);
+    return {Action::Continue};
+  }
+  if (failure.kind == Kind::Timeout || (primary && failure.kind == Kind::Full)) {
+    const ledger::PoolName pool{client_.identity.key.database, client_.identity.key.user, node};
+    return {Action::Refuse, no_connection_in_time(failure.limit, pool, client_.config(),
+                                                  client_.services.backends.leases().overrides_for(
+                                                      pool.database, pool.user),
+                                                  client_.login->limits.query_wait.count())};
+  }
+  if (!primary) {
+    attempt_.exclude(node);
+    return {attempt_.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
+  }
+  if (failure.login.is_refusal() && client_.services.runtime.pgbouncer_errors())
+    return {Action::Disconnect, failure.login.error};
+  attempt_.choose_again();
+  const bool waits =
+      is_one_of(failure.login.kind, Login::Unreachable, Login::NotUsable, Login::Timeout) &&
+      !failure.give_up && client_.now() < deadline;
+  return {waits ? Action::AwaitPrimary : Action::Refuse, failure.login.error};
+}
+
+Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
+  const Batch& batch = reader_.batch();
+  error.severity = Severity::Error;
+  if (attempt_.aside()) {
+    output_.error(error);
+    return {Action::FailTransaction};
+  }
+  if (!on_server && transaction_.node() >= 0 &&
+      !is_admitted(client_, transaction_, transaction_.node()))
+    return {Action::DropTransaction, std::move(error)};
+  // The client and the server would disagree about what has failed.
+  if (!exchange_.at_sync_point() || (transaction_.on_primary() && !on_server))
+    return {Action::Disconnect, std::move(error)};
+  if (on_server) {
+    transaction_.fail();
+  } else if (!transaction_.idle() || batch.leaves_block_open()) {
+    transaction_.on_local_ready('E', true); // otherwise the next statements would autocommit
+  }
+  client_.write_log(log::Level::Error, "{}", error.one_line());
+  const bool no_connection =
+      is_one_of(error.sqlstate, sqlstate::kTooManyConnections, sqlstate::kCannotConnectNow);
+  output_.error(no_connection && client_.services.runtime.pgbouncer_errors() ? as_pgbouncer(error)
+                                                                             : error);
+  batch.ends_exchange() ? output_.ready(transaction_.status()) : reader_.skip_to_sync();
+  return {Action::Answered};
+}
+
+} // namespace weir::child

@@ -1,0 +1,98 @@
+// Decides what follows a refused read, a lost connection or a batch that gets no server, and
+// answers the client accordingly (rules 8 and 17). Nothing that may write ever runs twice.
+#pragma once
+
+#include "child/protocol/batch_reader.h"
+#include "child/protocol/exchange.h"
+#include "child/protocol/lost_exchange.h"
+#include "child/routing/attempt.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/client_writer.h"
+#include "child/session/core/parse_context.h"
+#include "child/session/recovery/commit_resolver.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class Recovery {
+public:
+  // What the session has to do.
+  enum class Action : std::uint8_t {
+    Continue,
+    Retry,           // send the retained batch again
+    Answered,        // the client has its replies
+    Completed,       // the same, but with success, so its Parse and Close count
+    FailTransaction, // a read aside has failed; the transaction on the primary must fail too
+    DropTransaction, // close the transaction's connection
+    ResolveCommit,
+    AwaitPrimary,
+    Refuse,     // with the error
+    Disconnect, // with the error
+    Close,      // the client already has the server's FATAL
+  };
+  struct Verdict {
+    Action action = Action::Continue;
+    Error error{};
+  };
+
+  Recovery(const ClientContext& client, const Exchange& exchange, const ParseContext& parsing,
+           SessionState& state, Transaction& transaction, Attempt& attempt, BatchReader& reader,
+           ClientWriter& output, SideEffectTracker& effects, CommitResolver& commit)
+      : client_(client), exchange_(exchange), parsing_(parsing), state_(state),
+        transaction_(transaction), attempt_(attempt), reader_(reader), output_(output),
+        effects_(effects), commit_(commit) {}
+
+  // Whether a server's error is hidden and the batch sent again. `reprepare`: the error concerns
+  // only a shared statement.
+  Rerun on_error(const Backend& backend, std::string_view sqlstate, bool fatal,
+                 bool reprepare) const;
+  // Updates the attempt and the transaction before a retry.
+  void prepare_retry(int node, Rerun rerun);
+  // Logs a read that a standby has canceled and that now loads the primary.
+  void on_resent(const Backend& backend) const;
+  // `active`: it is the connection of the latest exchange. The caller closes it afterwards.
+  Verdict on_lost(const Backend& backend, bool active, const Error& error);
+  Verdict on_acquire_failed(int node, const AcquireFailure& failure, Monotonic deadline);
+  // Answers the current batch with the error. `on_server`: the transaction has failed there too.
+  Verdict refuse(Error error, bool on_server);
+
+  // The session can continue without the connection, though its transaction may fail.
+  bool survives(const Backend& backend) const {
+    return !client_.is_writable(backend) ||
+           (effects_.pins().survives_reconnect() && !client_.identity.is_replication());
+  }
+  // What is in progress could commit without a further message from the client.
+  bool may_commit(const Backend& backend) const;
+
+private:
+  Verdict on_lost_idle(const Backend& backend, const Error& error);
+  Verdict on_lost_exchange(const Backend& backend, const Error& error);
+  Verdict disconnect(const Backend& backend, const Error& error) const;
+  Verdict answer_lost_read(const Backend& backend, const Error& error);
+  Verdict answer_lost_exchanges(const Backend& backend, const Error& error);
+  void end_lost_exchange(std::string& out, std::unique_ptr<Error> error, bool synced, char status);
+  bool defer_lost_begin(const LostExchange& lost);
+  std::vector<LostExchange> outstanding() const;
+  void add_possible_work(const FactsPtr& facts, LostExchange& lost) const;
+  // Includes the transaction control that has completed in the current exchange.
+  char effective_status() const {
+    const bool ended = exchange_.failed() && exchange_.ended_transaction();
+    if ((transaction_.idle() || ended) && state_.block().empty()) return 'I';
+    return state_.block_has_failed() ? 'E' : 'T';
+  }
+
+  const ClientContext& client_;
+  const Exchange& exchange_;
+  const ParseContext& parsing_;
+  SessionState& state_;
+  Transaction& transaction_;
+  Attempt& attempt_;
+  BatchReader& reader_;
+  ClientWriter& output_;
+  SideEffectTracker& effects_;
+  CommitResolver& commit_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,302 @@
+#include "child/session/relay/batch_sender.h"
+
+#include "child/routing/tie_use.h"
+#include "child/session/statistics/statement_log.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+// What a name means after the batch depends on the replies.
+bool changes_names(const Batch& batch, const RoutePlan& plan) {
+  using enum lb::NamedChange;
+  return plan.changes(DiscardAll, DeallocateAll, Deallocate, Prepare) ||
+         batch.any([](const BatchItem& item) {
+           return item.closes_statement() || (item.parses_named() && item.last_parse != nullptr);
+         });
+}
+
+bool may_need_supply(const ClientStatements& statements, const Batch& batch,
+                     const RoutePlan& plan) {
+  const auto copies = [](auto& one) { return one.kind == parser::StatementKind::CopyOther; };
+  // COPY FROM STDIN would swallow the Sync that a Query needs behind added messages.
+  return (plan.any_statement(names_prepared) || statements.names_sql_statement(batch)) &&
+         (batch.extended() || !plan.any_statement(copies));
+}
+
+// Appends the batch from `copied` up to `end`, which it returns.
+std::size_t copy_up_to(const Batch& batch, std::size_t end, std::size_t copied, std::string& out) {
+  out += as_text(batch.bytes.subspan(copied, end - copied));
+  return end;
+}
+
+// Preparing it now gives the same statement.
+bool can_repeat(const ClientStatements& statements, const PreparedStatement& statement,
+                const Batch& batch) {
+  if ((statement.by_sql ? statement.prepare_text : statement.parse_message).empty()) return false;
+  if (!statement.settings) return !statement.by_sql || statements.is_current(statement);
+  return statement.settings == statements.parse_settings(batch.changes_reading);
+}
+
+} // namespace
+
+void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  const bool skipped = exchange_.replies().skipping();
+  const bool set_up = exchange_.at_sync_point();
+  if (batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
+  exchange_.start(batch);
+  if (exchange_.idle() && !skipped && batch.complete()) exchange_.retain(retention(backend, batch));
+  if (exchange_.retains() &&
+      batch.any([](auto& item) { return item.parses_named() || item.closes_statement(); }))
+    names_.checkpoint();
+  if (sync_.resets_startup(plan) || changes_names(batch, plan) ||
+      statements_.parses_existing_name(batch))
+    exchange_.forbid_pipelining();
+  if (plan.any([](auto& one) { return !one.text->plain; }) ||
+      batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
+    exchange_.sent_possible_write();
+  batch.any_executed([this](const parser::Statement& statement) {
+    if (statement.needs_unused_database)
+      client_.services.cluster.recall_database(statement.identifier);
+    return false;
+  });
+  start_scan(batch);
+  effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
+  if (!skipped) {
+    report(backend, batch);
+    meter_.on_sent(backend, batch);
+  }
+  writes_.before_send(backend, batch, plan, attempt_);
+  write(backend, batch, plan, set_up);
+  if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
+    backend.prepared.erase(std::string());
+  if (!skipped && (attempt_.target().read_only || transaction_.ties().any()))
+    update_ties(backend, batch, plan);
+}
+
+void BatchSender::update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  StandbyTies& ties = transaction_.ties();
+  record_ties(batch, plan, attempt_.target(), backend.node(), !client_.is_writable(backend), ties);
+  if (exchange_.retention() != Retention::ForRetry || attempt_.tied()) ties.confirm();
+  // Only the primary is probed, so a standby that ran code with unknown effects is not reused.
+  const auto may_leave_state = [](const Resolution* text) {
+    return text != nullptr && (text->effects.opaque_state || !text->effects.unverified.empty());
+  };
+  if (ties.has_snapshot())
+    backend.tainted |= batch.calls_unknown() || plan.any([&](auto& one) {
+      return may_leave_state(one.text) || may_leave_state(one.executed);
+    });
+}
+
+// A batch runs twice only if the server itself reports that it cannot write, if the batch is a
+// plain read, or if nothing of it has run.
+Retention BatchSender::retention(const Backend& backend, const Batch& batch) const {
+  const bool movable =
+      transaction_.status() == 'T' && !transaction_.on_primary() && state_.block_is_repeatable();
+  if (!client_.is_writable(backend) &&
+      (attempt_.aside() || (transaction_.idle() ? attempt_.is_read() : movable)))
+    return Retention::ForRetry;
+  const bool alone = transaction_.idle() && !batch.more_follows && exchange_.at_sync_point();
+  if (alone && ((attempt_.is_balanced() && client_.has_other_nodes()) ||
+                (!attempt_.reprepared() && StatementMapper::relies_on_server(batch))))
+    return Retention::UnlessPipelined;
+  return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;
+}
+
+[[gnu::always_inline]] inline void BatchSender::report(const Backend& backend, const Batch& batch) {
+  count_statements(client_, batch, attempt_, backend.node());
+  if (client_.may_log_traffic()) log_statements(client_, batch, attempt_, backend, output_);
+}
+
+// Without a Sync, so that a failure makes the server skip the batch (rule 2).
+void BatchSender::inject(Backend& backend, std::string_view sql, std::string& out) {
+  wire::encode_run(out, sql);
+  for (const Sent message : {Sent::Parse, Sent::Bind, Sent::Execute}) exchange_.injected(message);
+  names_.unrelated_sent();
+  backend.prepared.insert_or_assign(std::string(), 0); // not the client's unnamed statement
+}
+
+// True if statements were injected.
+bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const RoutePlan& plan,
+                               std::string& out) {
+  const bool needs_xid = commit_.on_send(batch);
+  mapper_.hide_foreign(backend, batch, plan, out);
+  if (needs_xid) {
+    inject(backend, CommitResolver::kXidQuery, out);
+    wire::encode_flush(out); // the row must arrive before the COMMIT runs
+  }
+  if (!transaction_.deferred()) return needs_xid;
+  for (const std::string& sql : state_.block()) inject(backend, sql, out);
+  exchange_.opens_transaction(state_.block().size());
+  transaction_.open_on(backend.node(), client_.is_writable(backend));
+  backend.applied = state_.version();
+  return true;
+}
+
+// StatementSetup cannot run in the middle of an exchange, because its Sync would commit the
+// client's statements. These two prepare the statements that SQL names just ahead of the message
+// that needs them. They return true if they have added anything.
+bool BatchSender::supply_names(Backend& backend, const Batch& batch, const BatchItem& item,
+                               Supplied& done, std::string& out) {
+  using enum parser::StatementKind;
+  bool added = false;
+  const auto need = [&](std::string_view name, bool name_only) {
+    if (!done.all && !std::exchange(done.names[name], true))
+      added |= supply(backend, batch, name, name_only, out);
+  };
+  if (item.what == Sent::Close) return false;
+  if (!item.statement_name.empty() && names_.is_by_sql(item.statement_name))
+    need(item.statement_name, item.parses());
+  if (item.text_facts() == nullptr) return added;
+  for (const parser::Statement& statement : item.text_facts()->facts.statements) {
+    const bool name_only = is_one_of(statement.kind, Prepare, Deallocate);
+    if (names_prepared(statement) && (!name_only || item.executes()))
+      need(statement.identifier, name_only);
+    done.all |= item.executes() && statement.all && is_one_of(statement.kind, Deallocate, Discard);
+  }
+  return added;
+}
+
+bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view name,
+                         bool name_only, std::string& out) {
+  constexpr std::string_view kHelper = "pgweir_prepare"; // the unnamed ones may be in use
+  PreparedPtr statement = names_.find(name);
+  const auto there = backend.prepared.find(name);
+  const bool exists = there != backend.prepared.end();
+  if (names_.is_pending(name) ||
+      (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)) ||
+      (exists && statement != nullptr && (name_only || there->second == statement->generation)))
+    return false;
+  const auto close = [&](char kind, std::string_view closed) {
+    wire::encode_close(out, kind, closed);
+    exchange_.injected(Sent::Close);
+    kind == 'S' ? names_.close_sent(std::string(closed), true) : names_.unrelated_sent();
+  };
+  if (exists) close('S', name);
+  if (statement == nullptr) return exists;
+  if (name_only) {
+    auto placeholder = std::make_shared<PreparedStatement>(); // generation 0 matches no statement
+    placeholder->name = name;
+    statement = std::move(placeholder);
+    wire::encode_parse(out, name, "");
+  } else if (!can_repeat(statements_, *statement, batch)) {
+    return exists; // the server will report it as missing
+  } else if (statement->by_sql) {
+    close('S', kHelper); // an error may have left it
+    wire::encode_parse(out, kHelper, statement->prepare_text);
+    wire::encode_bind(out, kHelper, kHelper, {});
+    wire::encode_execute(out, kHelper, 0);
+    for (const Sent sent : {Sent::Parse, Sent::Bind, Sent::Execute}) exchange_.injected(sent);
+    names_.unrelated_sent();
+    close('P', kHelper);
+    wire::encode_close(out, 'S', kHelper); // its reply shows that the PREPARE has succeeded
+  } else {
+    out += statement->parse_message;
+  }
+  exchange_.injected(statement->by_sql ? Sent::Close : Sent::Parse);
+  names_.parse_sent(std::move(statement), true);
+  return true;
+}
+
+void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up) {
+  std::string& out = client_.services.runtime.message_room();
+  out = as_text(exchange_.take_withheld_sync());
+  const bool skipped = exchange_.replies().skipping();
+  bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
+  const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
+  Supplied supplied;
+  std::size_t copied = 0; // an unchanged batch is never copied
+  const bool maps = batch.extended() && !skipped;
+  for (const BatchItem& item : batch.items) {
+    if (maps) copied = prepare(backend, batch, item, copied, out);
+    if (supplies) {
+      copied = copy_up_to(batch, item.offset, copied, out);
+      adds_sync |= supply_names(backend, batch, item, supplied, out) && !batch.extended();
+    }
+    if (maps) {
+      copied = add_extended(backend, batch, item, copied, out);
+      continue;
+    }
+    exchange_.sent(item, adds_sync);
+    if (!skipped) statements_.on_sent(item);
+  }
+  if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
+  types_.withhold(out);
+  if (!out.empty() || batch.length > 0)
+    backend.send_soon(sync_.with_prelude(out.empty() ? batch.bytes : as_bytes(out)));
+}
+
+// In these two, `copied` bytes of the batch are in `out`. They return the new number.
+std::size_t BatchSender::add_extended(const Backend& backend, const Batch& batch,
+                                      const BatchItem& item, std::size_t copied, std::string& out) {
+  if (item.what == Sent::Bind && types_.needs_check(backend, batch, item)) {
+    copied = copy_up_to(batch, item.offset, copied, out);
+    types_.add_check(item, out);
+  }
+  if (item.naming != Naming::AsSent) {
+    copied = copy_up_to(batch, item.offset, copied, out) + item.size;
+    append_renamed(out, batch, item);
+  }
+  exchange_.sent(item, false);
+  statements_.on_sent(item);
+  types_.on_sent(item);
+  if (TypeCheck::needs_description(batch, item)) {
+    copied = copy_up_to(batch, item.offset + item.size, copied, out);
+    types_.add_description(item, out);
+  }
+  return copied;
+}
+
+std::size_t BatchSender::prepare(Backend& backend, const Batch& batch, const BatchItem& item,
+                                 std::size_t copied, std::string& out) {
+  const auto index = static_cast<std::size_t>(&item - batch.items.data());
+  if (!mapper_.may_prepare_at(batch, index)) return copied;
+  out += as_text(batch.bytes.subspan(copied, item.offset - copied));
+  const std::size_t size = out.size();
+  mapper_.prepare(backend, batch, index, out);
+  if (index == 0 && out.size() > size && transaction_.idle() && batch.leaves_block_open())
+    exchange_.guards_begin();
+  return item.offset;
+}
+
+void BatchSender::start_scan(const Batch& batch) {
+  scan_.reset();
+  if (batch.end != Batch::End::Oversize || !parsing_.is_standard()) return;
+  const BatchItem& item = batch.items.back();
+  if (!is_one_of(item.what, Sent::Query, Sent::Parse)) return;
+  scan_ = std::make_unique<Scan>();
+  scan_->statement = item.statement;
+  scan_->header_left = 5 + (item.parses() ? item.name.size() + 1 : 0);
+}
+
+void BatchSender::pass_through(Backend& backend, Bytes bytes, bool complete) {
+  if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
+  if (scan_ != nullptr) {
+    const std::size_t header = std::min(bytes.size(), scan_->header_left);
+    scan_->header_left -= header;
+    const std::string_view rest = as_text(bytes.subspan(header));
+    const std::size_t end = scan_->text_ended ? 0 : rest.find('\0');
+    scan_->text.feed(rest.substr(0, end));
+    scan_->text_ended = end != std::string_view::npos;
+    if (complete) finish_scan(backend);
+  }
+  backend.send(bytes);
+}
+
+// The server does not have the whole message yet, so no reply to it can have arrived.
+void BatchSender::finish_scan(const Backend& backend) {
+  Resolver& resolver = client_.services.resolver;
+  const std::unique_ptr<Scan> scan = std::move(scan_);
+  const FactsPtr facts = resolver.long_facts(scan->text.finish());
+  if (scan->statement != nullptr) {
+    std::const_pointer_cast<PreparedStatement>(scan->statement)->facts = facts;
+    return effects_.on_scanned(facts, nullptr);
+  }
+  exchange_.set_oversize_facts(facts);
+  meter_.on_scanned(facts);
+  const Resolution& text = resolver.resolve_once(facts, parsing_.id());
+  writes_.on_scanned(backend, text);
+  effects_.on_scanned(facts, &text);
+}
+
+} // namespace weir::child

@@ -1,0 +1,125 @@
+// The relay step: forwards a server's replies to the client, removes those to pgweir's own
+// messages, and passes what they reveal to the other components.
+#pragma once
+
+#include "child/protocol/batch_reader.h"
+#include "child/protocol/exchange.h"
+#include "child/protocol/prepared.h"
+#include "child/routing/attempt.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/client_writer.h"
+#include "child/session/core/parameter_reporter.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/prepared/statement_mapper.h"
+#include "child/session/prepared/type_check.h"
+#include "child/session/recovery/commit_resolver.h"
+#include "child/session/recovery/recovery.h"
+#include "child/session/statistics/statement_meter.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/write_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class ReplyRelay {
+public:
+  enum class Event : std::uint8_t {
+    NeedMore,
+    Ready,          // an exchange has ended; call on_ready() unless it is discarded or aside
+    RestoreStartup, // the same, but ReadyForQuery is withheld until the startup values are set
+    Lost,           // the connection is unusable; see take_error()
+    Disconnect,     // the session must end; see take_error()
+  };
+  struct Result {
+    Event event = Event::NeedMore;
+    std::size_t taken = 0;
+  };
+
+  ReplyRelay(const ClientContext& client, const Attempt& attempt, const BatchReader& reader,
+             const StatementMapper& mapper, const Recovery& recovery, SessionState& state,
+             Transaction& transaction, Exchange& exchange, StatementNames& names,
+             ClientWriter& output, ParameterReporter& parameters, ListenState& listen,
+             SideEffectTracker& effects, WriteTracker& writes, ClientStatements& statements,
+             CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
+      : client_(client), attempt_(attempt), reader_(reader), mapper_(mapper), recovery_(recovery),
+        state_(state), transaction_(transaction), exchange_(exchange), names_(names),
+        output_(output), parameters_(parameters), listen_(listen), effects_(effects),
+        writes_(writes), statements_(statements), commit_(commit), meter_(meter), types_(types) {}
+
+  // Bytes of the active connection, up to the next event. Consecutive messages leave in one write.
+  Result feed(Backend& backend, Bytes bytes);
+  // Bytes of another connection of the session.
+  Result feed_idle(Backend& backend, Bytes bytes);
+  Error take_error() { return std::move(*std::exchange(error_, nullptr)); }
+
+  // Of the state that replies add to.
+  std::size_t session_memory() const {
+    return state_.memory() + statements_.memory() + listen_.memory();
+  }
+
+  // Applies the transaction status that ended the exchange.
+  // True if settings may have changed.
+  bool on_ready(Backend& backend);
+  // The server reports only what differs from its last report, which was to another session.
+  void on_prelude_done() { compare_parameters_ = true; }
+  // The reply has bypassed feed(), and had no ParameterStatus.
+  void on_bypassed() { compare_parameters_ = false; }
+  // pgweir has signalled this client, so the call in the next exchange returns true, without the
+  // server's warning about an unknown process.
+  void confirm_signal(std::uint32_t login_id) {
+    signalled_id_ = login_id;
+    signal_exchange_ = exchange_.number();
+  }
+  // Sends the held replies. The batch can then not run again.
+  void begin_reply() {
+    exchange_.begin_reply();
+    output_.release_held();
+  }
+
+private:
+  class Run;
+  std::optional<Event> next_message(Backend& backend, Run& run);
+  std::optional<Event> on_reply(Backend& backend, char tag, Bytes message, Run& run);
+  void on_description(Backend& backend, char tag, Bytes body);
+  bool on_asynchronous(Backend& backend, char tag, Bytes message);
+  void amend_signal_reply(char tag, Bytes message, Run& run);
+
+  std::optional<Event> on_completed(Backend& backend, char tag, Bytes body);
+  std::optional<Event> on_error(Backend& backend, Bytes message, const Progress& progress,
+                                Run& run);
+  bool ends_session(const Backend& backend) const;
+  Event on_ready_message(Backend& backend, char status, Run& run);
+  std::optional<Event> check_memory();
+  void report_canceled_commit(Backend& backend, Run& run);
+  void forward(Bytes bytes);
+  Event stop(Event event, Error error);
+  Event violation(const Backend& backend, std::string_view what);
+
+  const ClientContext& client_;
+  const Attempt& attempt_;
+  const BatchReader& reader_;
+  const StatementMapper& mapper_;
+  const Recovery& recovery_;
+  SessionState& state_;
+  Transaction& transaction_;
+  Exchange& exchange_;
+  StatementNames& names_;
+  ClientWriter& output_;
+  ParameterReporter& parameters_;
+  ListenState& listen_;
+  SideEffectTracker& effects_;
+  WriteTracker& writes_;
+  ClientStatements& statements_;
+  CommitResolver& commit_;
+  StatementMeter& meter_;
+  TypeCheck& types_;
+  std::unique_ptr<Error> error_;
+  std::uint64_t signal_exchange_ = 0;
+  std::uint32_t signalled_id_ = 0; // 0: none
+  bool compare_parameters_ = false;
+  bool state_changed_ = false; // in the current exchange
+};
+
+} // namespace weir::child

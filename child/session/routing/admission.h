@@ -1,0 +1,71 @@
+// The admit step: whether a batch may start on its node now. Every batch that is not pipelined
+// passes here, plain reads too. A batch that is not admitted waits in the WaitQueue.
+#pragma once
+
+#include "child/pool/limit_errors.h"
+#include "child/routing/catalog_lookup.h"
+#include "child/routing/route_plan.h"
+#include "child/session/core/client_context.h"
+#include "child/state/transaction.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+// Another proxy has made a switchover, so the node that this one calls the primary lacks commits.
+inline bool awaits_new_primary(const ClientContext& client) {
+  const shmem::WalPositions* positions = client.servers->positions();
+  return positions != nullptr && client.causal_mode() == config::CausalMode::Strict &&
+         positions->primary_is_replaced(monotonic_microseconds(client.now()));
+}
+
+// A switchover holds new transactions. Without contact to the watchdog's quorum an open one stops
+// too, because the primary may have been replaced and its commit would be lost.
+inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
+  const ServerGroup& servers = *client.servers;
+  if (node < 0) return false;
+  if (node != transaction.node())
+    return node != servers.nodes().primary ||
+           (!servers.nodes().held && !servers.is_out_of_touch() && !awaits_new_primary(client));
+  if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
+    return true;
+  return !servers.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
+}
+
+// An isolated pgweir has no primary to run a read of names that it has not looked up yet. True if
+// the batch should wait for the lookup, which a standby answers, instead of being refused.
+inline bool awaits_lookup_in_isolation(const ClientContext& client, const lb::Target& target,
+                                       const RoutePlan& plan) {
+  Cluster& cluster = client.services.cluster;
+  if (cluster.isolation().passage() != shmem::Passage::Reads || cluster.login_node() < 0 ||
+      (target.reason != lb::Reason::CatalogPending && target.cause != lb::Reason::CatalogPending))
+    return false;
+  const auto misses = [](const Resolution* one) {
+    return one != nullptr && !one->resolved.missing.empty();
+  };
+  const auto fails = [&](const Resolution* one) {
+    return misses(one) &&
+           !client.services.catalog_lookup.will_answer(client.catalog(), one->resolved.missing);
+  };
+  return plan.any([&](auto& one) { return misses(one.text) || misses(one.executed); }) &&
+         !plan.any([&](auto& one) { return fails(one.text) || fails(one.executed); });
+}
+
+// Why a batch must not wait for admission any longer.
+inline std::optional<Error> admission_error(const ClientContext& client, Monotonic deadline) {
+  if (client.services.cluster.isolation().refuses_writes()) return is_isolated();
+  if (client.services.cluster.nothing_reachable() &&
+      !client.services.control.state().paused(client.identity.database))
+    return nothing_is_reachable();
+  if (client.now() < deadline) return std::nullopt;
+  if (const int drained = client.services.cluster.drained_primary(); drained >= 0) {
+    return make_error(
+        sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
+        fmt::format("Run ATTACH NODE {} on the admin console to resume writes.", drained));
+  }
+  return make_error(
+      sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
+      "No reachable node is known to be the primary.",
+      "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason.");
+}
+
+} // namespace weir::child

@@ -1,0 +1,109 @@
+// The route step: gathers the facts about a batch and its session for lb::route(), and records the
+// target and the node in the attempt.
+#pragma once
+
+#include "child/protocol/exchange.h"
+#include "child/protocol/prepared.h"
+#include "child/routing/attempt.h"
+#include "child/routing/show_route.h"
+#include "child/routing/tie_use.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/connection_set.h"
+#include "child/session/core/parse_context.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/routing/causal_reads.h"
+#include "child/session/routing/read_balancer.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/write_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class Router {
+public:
+  Router(const ClientContext& client, const SessionState& state, const Transaction& transaction,
+         const Exchange& exchange, const StatementNames& names, const ParseContext& parsing,
+         const ConnectionSet& connections, const ListenState& listen,
+         const SideEffectTracker& effects, const WriteTracker& writes, const CausalReads& causal,
+         const ClientStatements& statements, Attempt& attempt, ReadBalancer& balancer)
+      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
+        names_(names), parsing_(parsing), connections_(connections), listen_(listen),
+        effects_(effects), writes_(writes), causal_(causal), statements_(statements),
+        attempt_(attempt), balancer_(balancer) {}
+
+  // What the transaction's standby and its ties there require before the attempt's target applies.
+  struct TieVerdict {
+    bool unties = false;      // the batch first ends the transaction, which may therefore move
+    bool waits = false;       // a lookup or replay may soon let the standby run the batch
+    lb::Placement catch_up{}; // if it waits, the transaction's standby is worth that
+    std::optional<Error> error{};
+  };
+  // Fills the empty plan and sets the attempt's target.
+  TieVerdict plan(const Batch& batch, RoutePlan& plan);
+  // The session has nothing that PlainReader would overlook.
+  bool allows_plain_reads() const;
+  // The next statement sees all that has been committed before it. False too if the transaction has
+  // modes or settings that SessionState::block() lacks.
+  bool takes_new_snapshot() const;
+  using Choice = ReadBalancer::Choice;
+  // A node for the attempt's target.
+  Choice choose_node();
+  // The statement is a BEGIN whose transaction could run on a standby.
+  bool may_defer(const parser::Statement& begin) const;
+  // SHOW ROUTE: the decision for `text` in place of the batch. Has no effect on the session.
+  RouteAnswer explain(const Batch& batch, std::string_view text) const;
+
+private:
+  lb::SessionRouting session_facts(bool reads_aside) const;
+  lb::RouteItem route_item(RoutePlan::Entry& entry, bool primary_pattern) const;
+  lb::Target decide(const Batch& batch, const RoutePlan& plan, std::span<const lb::RouteItem> items,
+                    bool all_known);
+  lb::Target target_of(const Batch& batch, std::span<const lb::RouteItem> items,
+                       bool all_known) const;
+  std::optional<lb::Reason> protocol_objection(const Batch& batch, const RoutePlan& plan,
+                                               bool may_tie) const;
+  parser::TransactionModes default_modes() const;
+  bool is_read_only() const;
+  bool reads_cursor_on_standby() const;
+  bool may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const;
+  bool affects_route(const Batch& batch, const BatchItem& item) const;
+  bool is_unfinished(const Batch& batch, const RoutePlan& plan) const;
+  // In router_ties.cc.
+  TieVerdict follow_ties(const Batch& batch, const RoutePlan& plan,
+                         std::span<const lb::RouteItem> items);
+  TieVerdict read_on_tied_standby(const Batch& batch, const RoutePlan& plan,
+                                  std::span<const lb::RouteItem> items, const CursorUse& cursors);
+  TieVerdict follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays);
+  std::optional<lb::Reason> objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
+                                                      std::span<const lb::RouteItem> items) const;
+  bool may_read_aside(const Batch& batch) const;
+  bool is_predictable(const lb::Target& target) const;
+  bool starts_on_primary(std::uint64_t opening) const;
+  int current_node() const;
+  lb::Placement avoid_stale_standbys(const RoutePlan& plan);
+  void apply_dry_run();
+  lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
+  lb::NodeSet behind(const RoutePlan::Entry& entry) const {
+    return causal_.behind_or_unchecked(wanted_by(entry));
+  }
+  bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const Transaction& transaction_;
+  const Exchange& exchange_;
+  const StatementNames& names_;
+  const ParseContext& parsing_;
+  const ConnectionSet& connections_;
+  const ListenState& listen_;
+  const SideEffectTracker& effects_;
+  const WriteTracker& writes_;
+  const CausalReads& causal_;
+  const ClientStatements& statements_;
+  Attempt& attempt_;
+  ReadBalancer& balancer_;
+};
+
+} // namespace weir::child

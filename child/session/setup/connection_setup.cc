@@ -1,0 +1,241 @@
+#include "child/session/setup/connection_setup.h"
+
+#include "child/session/prepared/type_check.h"
+#include "child/state/server_timeouts.h"
+#include "common/base/sqlstate.h"
+#include "common/wire/encode.h"
+
+namespace weir::child {
+namespace {
+
+SetupQueryPtr discard_sequences(Backend& backend) {
+  return setup_sql(backend, "DISCARD SEQUENCES", [&backend](InternalResult& result) {
+    if (result.error) return SetupOutcome::Refuse;
+    backend.drawn_by = 0;
+    return SetupOutcome::Continue;
+  });
+}
+
+// A Query message would destroy the client's unnamed statement and portal.
+void encode_named_run(std::string& messages, std::string_view sql) {
+  constexpr std::string_view kName = "pgweir_discard";
+  wire::encode_close(messages, 'S', kName); // an error may have left it
+  wire::encode_parse(messages, kName, sql);
+  wire::encode_bind(messages, kName, kName, {});
+  wire::encode_execute(messages, kName, 0);
+  wire::encode_close(messages, 'P', kName);
+  wire::encode_close(messages, 'S', kName);
+}
+
+// Each of two servers sees only a part of the transaction's activity. pgweir enforces the limit.
+constexpr std::string_view kLiftIdleTimeout = "SET LOCAL idle_in_transaction_session_timeout = 0";
+
+// The statements of SessionState::block() that change settings.
+std::vector<std::string> settings_of_block(const std::vector<std::string>& block) {
+  static constexpr std::string_view kOthers[] = {"BEGIN",   "COMMIT",          "SAVEPOINT",
+                                                 "RELEASE", "SET TRANSACTION", "SELECT 1"};
+  std::vector<std::string> settings;
+  for (const std::string& sql : block) {
+    if (std::ranges::none_of(kOthers, [&](auto start) { return sql.starts_with(start); }))
+      settings.push_back(sql);
+  }
+  return settings;
+}
+
+} // namespace
+
+SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
+                                          const RoutePlan& plan) {
+  // A transaction that has its snapshot cannot move, so a check could change nothing.
+  if (!transaction_.ties().has_snapshot()) {
+    if (auto query = definitions_.next_query(backend, batch, plan); query || attempt_.node() < 0)
+      return query;
+  }
+  drop_copies_with_other_columns(backend, batch);
+  if (auto query = catch_up(backend, batch, plan)) return query;
+  if (auto query = preparer_.read_settings(backend)) return query;
+  if (auto query = preparer_.prepare(backend, batch, plan);
+      query || attempt_.node() != backend.node())
+    return query;
+  if (backend.status != 'E' && effects_.sequences().must_discard(backend, batch, plan))
+    return discard_sequences(backend);
+  if (transaction_.idle()) return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
+  if (backend.node() == transaction_.node() || attempt_.aside() || opens_with_batch(batch))
+    return nullptr;
+  if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
+  attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
+  return nullptr;
+}
+
+// Removes what earlier users have left on the connection, and applies the session's settings.
+SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
+                                        const RoutePlan& plan) {
+  const bool in_transaction = backend.node() == transaction_.node();
+  if (!in_transaction && backend.status == 'T' && backend.node() == transaction_.ties().node()) {
+    if (auto query = update_tied_standby(backend)) return query;
+  }
+  if (!in_transaction && backend.status != 'I') return roll_back_abandoned();
+  if (must_discard_plans(backend, plan)) return discard_plans(backend);
+  if (in_transaction) return nullptr;
+  if (auto query = check_role(backend)) return query;
+  plan_prelude(backend, batch, plan);
+  return sync_.replay(backend, batch);
+}
+
+bool ConnectionSetup::must_discard_plans(const Backend& backend, const RoutePlan& plan) const {
+  if (backend.uses <= 1 || plans_discarded_on_ == backend.serial || backend.status == 'E')
+    return false;
+  // PostgreSQL plans cached statements again only when a connection gets its first temporary
+  // object. On a reused connection they would keep using the table that a temporary one hides.
+  if (effects_.may_hide_relation(plan)) return true;
+  // A plan, also one inside a function, may contain another client's setting.
+  const auto may_fold = [this](const Resolution* text) {
+    if (text == nullptr) return false;
+    return text->resolved.code.has(parser::Effect::FoldsSetting) ||
+           (!text->resolved.missing.empty() && client_.services.resolver.has_seen_folding());
+  };
+  return client_.shares_connections() &&
+         plan.any([&](auto& one) { return may_fold(one.text) || may_fold(one.executed); });
+}
+
+SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
+  std::string messages;
+  encode_named_run(messages, "DISCARD PLANS");
+  wire::encode_sync(messages);
+  auto query =
+      setup_messages(backend, std::move(messages), [this, &backend](InternalResult& result) {
+        if (result.error) return SetupOutcome::Refuse;
+        plans_discarded_on_ = backend.serial;
+        return SetupOutcome::Continue;
+      });
+  query->keeps_unnamed = true;
+  return query;
+}
+
+// The health checks call the node the primary, but it last reported being a standby. Any reply
+// carries its current role.
+SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
+  if (attempt_.is_read() || client_.is_writable(backend) ||
+      !client_.services.cluster.knows_roles() || client_.node(backend.node()).always_primary)
+    return nullptr;
+  if (client_.is_primary(backend)) {
+    // All nodes are standbys, and none is expected to become writable.
+    if (client_.node(backend.node()).role == shmem::NodeRole::Standby) return nullptr;
+  } else {
+    // The node was assumed to be the primary until this connection reported its role.
+    const bool was_assumed = attempt_.target().scope == lb::Scope::Primary && !attempt_.tied() &&
+                             shmem::has_client_roles(client_.nodes());
+    if (!was_assumed) return nullptr;
+  }
+  return setup_sql(backend, "", [this, &backend](InternalResult&) {
+    attempt_.choose_again();
+    if (client_.is_writable(backend) || !client_.is_primary(backend)) return SetupOutcome::Continue;
+    client_.services.cluster.suspect(backend.node());
+    return SetupOutcome::AwaitPrimary;
+  });
+}
+
+// A prelude is possible only if no other step needs a round trip.
+void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (!batch.complete() || backend.status != 'I' || listen_.active()) return;
+  const bool sequences = effects_.sequences().must_discard(backend, batch, plan);
+  if (transaction_.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
+    return;
+  Replay replay = sync_.prelude_for(backend, sequences);
+  if (replay.empty() || !preparer_.has_statements(backend, batch, plan)) return;
+  sync_.start_prelude(backend, std::move(replay));
+  if (sequences) backend.drawn_by = 0;
+}
+
+// BatchSender can put the deferred BEGIN into the batch's write.
+bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
+  using enum parser::StatementKind;
+  if (!transaction_.deferred() || !batch.complete() || abandoned() != nullptr) return false;
+  if (batch.kind != Batch::Kind::Simple) return batch.extended();
+  // A Query may then need a Sync behind it, which COPY FROM STDIN would swallow.
+  return !batch.items.front().facts->facts.statements.empty() &&
+         !batch.any_executed(
+             [](auto& statement) { return is_one_of(statement.kind, Unknown, CopyOther); });
+}
+
+SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
+  // A failed transaction must fail there too, so that ROLLBACK TO and AND CHAIN keep their meaning.
+  const bool failed = transaction_.status() == 'E';
+  std::string messages;
+  for (const std::string& sql : state_.block()) wire::encode_query(messages, sql);
+  const bool lifts_timeout = lifts_idle_timeout();
+  if (lifts_timeout) wire::encode_query(messages, kLiftIdleTimeout);
+  if (failed) wire::encode_query(messages, "ROLLBACK TO SAVEPOINT \"this one does not exist\"");
+  const auto opened = [this, &backend, failed](InternalResult& result) {
+    // A lost transaction is opened only to be rolled back, so any error will do.
+    if (result.error && !(failed && (transaction_.lost() ||
+                                     result.error->sqlstate == sqlstate::kInvalidSavepoint))) {
+      if (client_.is_primary(backend)) return SetupOutcome::Disconnect;
+      client_.write_log(log::Level::Info,
+                        "could not start the transaction on node {}; trying another node: {}",
+                        backend.node(), result.error->one_line());
+      return SetupOutcome::SkipNode;
+    }
+    backend.applied = state_.version();
+    // Its copy of the transaction stays open, and will be rolled back.
+    if (Backend* tied = connections_.at(transaction_.ties().node())) {
+      tied->applied = state_.block_version();
+      tied_settings_ = settings_of_block(state_.block());
+    }
+    transaction_.open_on(backend.node(), client_.is_writable(backend));
+    parameters_.report_all(backend);
+    return SetupOutcome::Moved;
+  };
+  return setup_messages(backend, std::move(messages), opened,
+                        static_cast<int>(state_.block().size()) + (failed ? 1 : 0) +
+                            (lifts_timeout ? 1 : 0));
+}
+
+bool ConnectionSetup::lifts_idle_timeout() const {
+  return transaction_.ties().node() >= 0 &&
+         server_timeouts(state_, client_.login->timeouts).idle_in_transaction.count() > 0;
+}
+
+SetupQueryPtr ConnectionSetup::keep_tied_standby() const {
+  Backend* tied = lifts_idle_timeout() ? connections_.at(transaction_.ties().node()) : nullptr;
+  if (tied == nullptr || tied->status != 'T' || connections_.is_busy(*tied)) return nullptr;
+  std::string messages;
+  encode_named_run(messages, kLiftIdleTimeout);
+  wire::encode_sync(messages);
+  auto query = setup_messages(*tied, std::move(messages), {});
+  query->keeps_unnamed = true;
+  return query;
+}
+
+// A fetch formats its rows with the current settings, such as client_encoding.
+SetupQueryPtr ConnectionSetup::update_tied_standby(Backend& standby) {
+  const std::vector<std::string> settings = settings_of_block(state_.block());
+  const auto first_new = std::ranges::mismatch(settings, tied_settings_).in1;
+  std::string messages;
+  for (auto sql = first_new; sql != settings.end(); ++sql) encode_named_run(messages, *sql);
+  tied_settings_ = settings;
+  if (messages.empty()) return nullptr;
+  wire::encode_sync(messages);
+  auto query = setup_messages(standby, std::move(messages), [](InternalResult& result) {
+    return result.error ? SetupOutcome::Refuse : SetupOutcome::Continue;
+  });
+  query->keeps_unnamed = true;
+  return query;
+}
+
+Backend* ConnectionSetup::abandoned() const {
+  return connections_.find([this](Backend& one) {
+    return one.status != 'I' && one.node() != transaction_.node() &&
+           one.node() != transaction_.ties().node() && !connections_.is_busy(one);
+  });
+}
+
+SetupQueryPtr ConnectionSetup::roll_back_abandoned() const {
+  Backend* backend = abandoned();
+  if (backend == nullptr) return nullptr;
+  // A tied standby is rolled back late, when a chained transaction may have begun.
+  backend->applied = std::min(backend->applied, state_.block_version());
+  return setup_sql(*backend, "ROLLBACK");
+}
+
+} // namespace weir::child

@@ -1,0 +1,80 @@
+// The set-up step: decides what must happen on an idle connection before it can take a batch,
+// and in which order. Also opens a deferred transaction and moves one off a standby (rules 10, 11).
+#pragma once
+
+#include "child/routing/attempt.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/connection_set.h"
+#include "child/session/core/parameter_reporter.h"
+#include "child/session/prepared/statement_setup.h"
+#include "child/session/setup/definition_check.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/state_sync.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class ConnectionSetup {
+public:
+  ConnectionSetup(const ClientContext& client, const SessionState& state,
+                  const ConnectionSet& connections, const SideEffectTracker& effects,
+                  Transaction& transaction, Attempt& attempt, ParameterReporter& parameters,
+                  ListenState& listen, StateSync& sync, StatementSetup& preparer,
+                  const ParseContext& parsing)
+      : client_(client), state_(state), connections_(connections), effects_(effects),
+        transaction_(transaction), attempt_(attempt), parameters_(parameters), listen_(listen),
+        sync_(sync), preparer_(preparer), definitions_(client, parsing, attempt) {}
+
+  // The next round trip. If null, send the batch, unless the attempt now has another node.
+  SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // The same for a batch that depends only on the settings and the catalog.
+  SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
+    if (auto query = definitions_.next_query(backend, batch, {}); query || attempt_.node() < 0)
+      return query;
+    if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
+    return sync_.replay(backend, batch);
+  }
+  // next_settings_query() might check the catalog before this statement.
+  bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
+    return definitions_.may_be_due(backend, facts);
+  }
+  // Rolls back, in the background, a transaction that the session has left on a connection.
+  SetupQueryPtr roll_back_abandoned() const;
+  // After a move: keeps the server from ending the transaction that stays open on the standby.
+  SetupQueryPtr keep_tied_standby() const;
+  // The connection's cached plans may be wrong for this batch.
+  bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const;
+  void next_batch() {
+    plans_discarded_on_ = 0;
+    definitions_.next_batch();
+  }
+
+private:
+  SetupQueryPtr catch_up(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  SetupQueryPtr discard_plans(Backend& backend);
+  SetupQueryPtr check_role(Backend& backend);
+  void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  bool opens_with_batch(const Batch& batch) const;
+  Backend* abandoned() const;
+  bool lifts_idle_timeout() const;
+  SetupQueryPtr update_tied_standby(Backend& standby);
+  SetupQueryPtr open_transaction(Backend& backend);
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const ConnectionSet& connections_;
+  const SideEffectTracker& effects_;
+  Transaction& transaction_;
+  Attempt& attempt_;
+  ParameterReporter& parameters_;
+  ListenState& listen_;
+  StateSync& sync_;
+  StatementSetup& preparer_;
+  DefinitionCheck definitions_;
+  std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run
+  std::uint64_t plans_discarded_on_ = 0;   // the connection's serial, for the current batch
+};
+
+} // namespace weir::child

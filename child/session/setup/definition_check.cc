@@ -1,0 +1,145 @@
+#include "child/session/setup/definition_check.h"
+
+#include <fmt/format.h>
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "child/routing/catalog_lookup.h"
+#include "child/routing/unknown_code.h"
+#include "common/base/log.h"
+#include "common/shmem/mapping.h"
+#include "lb/catalog/object_version.h"
+
+namespace weir::child {
+namespace {
+
+constexpr std::string_view kNoPrivilege = "42501";
+
+} // namespace
+
+SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
+                                          const RoutePlan& plan) {
+  using Server = CatalogWatch::Server;
+  const Server server = client_.is_primary(backend) ? Server::Primary : Server::Standby;
+  const CatalogWatch::Database& database = client_.services.resolver.watched(parsing_.id());
+  if (CatalogWatch::may_be_due(database, server, client_.now()) && backend.status == 'I') {
+    if (auto query = periodic_check(backend, server)) return query;
+  }
+  const bool is_strict_read =
+      server == Server::Standby && client_.causal_mode() == config::CausalMode::Strict;
+  return is_strict_read ? strict_check(backend, batch, plan) : nullptr;
+}
+
+// The checks of plain tables are limited in rate, and other reads use up that rate.
+bool DefinitionCheck::may_be_due(const Backend& backend, const FactsPtr& facts) const {
+  using Server = CatalogWatch::Server;
+  const Server server = client_.is_primary(backend) ? Server::Primary : Server::Standby;
+  const CatalogWatch::Database& database = client_.services.resolver.watched(parsing_.id());
+  if (CatalogWatch::may_be_due(database, server, client_.now()) && checks_periodically())
+    return true;
+  if (server == Server::Primary || client_.causal_mode() != config::CausalMode::Strict)
+    return false;
+  const Resolution& text = parsing_.resolve(facts);
+  if (!text.resolved.reads_beyond && !text.resolved.user_functions) return false;
+  CatalogWatch::Check check;
+  check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
+  client_.services.catalog_lookup.watch().add_unverified(text.uses, check);
+  return !check.empty();
+}
+
+bool DefinitionCheck::checks_periodically() const {
+  // Otherwise facts affect neither the choice of a node, the cache nor the release of a connection.
+  const bool uses_facts = client_.shares_connections() || client_.reads_depend_on_facts();
+  return client_.config().catalog_check_period != 0 && uses_facts &&
+         !client_.identity.is_replication();
+}
+
+SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Server server) {
+  if (!checks_periodically()) return nullptr;
+  const std::chrono::seconds period(client_.config().catalog_check_period);
+  CatalogWatch::Check check = client_.services.catalog_lookup.watch().take_due(
+      client_.services.resolver.watched(parsing_.id()), server, client_.now(), period);
+  if (check.empty()) return nullptr;
+  if (!is_denied()) return run(backend, std::move(check));
+  fall_back(backend, check);
+  return nullptr;
+}
+
+SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch,
+                                            const RoutePlan& plan) {
+  const bool can_move = !attempt_.tied() && backend.status != 'E' && !attempt_.primary_only();
+  if (!can_move || verified_on_ == backend.serial) return nullptr;
+  // The standby was chosen because this position is at or after the read's barrier.
+  CatalogWatch::Check check;
+  check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
+  const CatalogWatch& watch = client_.services.catalog_lookup.watch();
+  bool only_tables = true;
+  const auto add = [&](const Resolution& text) {
+    watch.add_unverified(text.uses, check);
+    only_tables &= !text.resolved.reads_beyond && !text.resolved.user_functions;
+  };
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    add(*entry.text);
+    if (entry.executed != nullptr) add(*entry.executed);
+  }
+  const auto has_text = [](const BatchItem& item) { return item.text_facts() != nullptr; };
+  if (const auto item = std::ranges::find_if(batch.items, has_text);
+      plan.entries.empty() && item != batch.items.end())
+    add(parsing_.resolve(item->text_facts()));
+  if (check.empty() || (only_tables && !watch.admits_table_check(client_.now()))) return nullptr;
+  verified_on_ = backend.serial;
+  if (!is_denied()) return run(backend, std::move(check));
+  fall_back(backend, check);
+  return nullptr;
+}
+
+SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) {
+  const std::string query = check.query();
+  auto answered = [this, &backend, check = std::move(check)](InternalResult& result) {
+    using enum CatalogWatch::Outcome;
+    const CatalogWatch::Outcome outcome =
+        result.error ? Failed : client_.services.catalog_lookup.watch().finish(check, result.rows);
+    if (outcome == Changed) attempt_.choose_again();
+    if (outcome == Failed) on_failure(backend, check, result);
+    // The pool resets its other connections, but this one is already taken.
+    const bool may_have_leak =
+        backend.applied == Backend::kAsImage && backend.predates_outside_ddl();
+    return may_have_leak ? SetupOutcome::Reconnect : SetupOutcome::Continue;
+  };
+  return setup_check(backend, {lb::version_settings(), query}, std::move(answered));
+}
+
+void DefinitionCheck::on_failure(const Backend& backend, const CatalogWatch::Check& check,
+                                 const InternalResult& result) {
+  UnknownCode& failures = client_.services.unknown_code;
+  const std::string sqlstate = result.error ? result.error->sqlstate : "";
+  ++client_.services.runtime.context().mapping->status().lookup_failures;
+  if (sqlstate == kNoPrivilege) failures.on_lookup_failed(login_key(), client_.now());
+  const bool first = failures.first_warning(fmt::format("{}\ncheck\n{}", login_key(), sqlstate));
+  client_.write_log(first ? log::Level::Warning : log::Level::Debug1,
+                    "cannot check for DDL on this client's server connection, so a service "
+                    "connection is used and strict reads run on the primary: {}",
+                    result.error ? result.error->one_line() : "unexpected rows");
+  fall_back(backend, check);
+}
+
+void DefinitionCheck::fall_back(const Backend& backend, const CatalogWatch::Check& check) {
+  if (check.lsn == 0) return CatalogWatch::leave_to_service(check);
+  attempt_.choose_again();
+  // An open transaction moves to the primary if its statement has an unknown name.
+  if (backend.status != 'I') return client_.services.catalog_lookup.watch().discard(check);
+  attempt_.require_primary(lb::Reason::CatalogPending);
+}
+
+// The role recently lacked the privilege to read the catalog.
+bool DefinitionCheck::is_denied() const {
+  return client_.services.unknown_code.lookups_fail(login_key(), client_.now());
+}
+
+std::string DefinitionCheck::login_key() const {
+  return client_.catalog() + '\n' + client_.identity.key.user;
+}
+
+} // namespace weir::child

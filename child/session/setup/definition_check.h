@@ -1,0 +1,50 @@
+// Runs CatalogWatch's checks on the session's connection, just before a batch. If a definition has
+// changed, the batch is routed again without the outdated facts.
+//
+// The periodic check runs between transactions. A strict read also verifies its own objects on its
+// standby, unless they were verified at the standby's current WAL position. For reads of plain
+// tables, the rate of those checks is limited.
+#pragma once
+
+#include <cstdint>
+
+#include "child/backend/backend.h"
+#include "child/protocol/batch.h"
+#include "child/routing/attempt.h"
+#include "child/routing/catalog_watch.h"
+#include "child/routing/route_plan.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/parse_context.h"
+#include "child/session/core/setup_runner.h"
+
+namespace weir::child {
+
+class DefinitionCheck {
+public:
+  DefinitionCheck(const ClientContext& client, const ParseContext& parsing, Attempt& attempt)
+      : client_(client), parsing_(parsing), attempt_(attempt) {}
+
+  // If null, go on, unless the attempt now has another node. A plain read has an empty plan.
+  SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // False if a read of this text can do without next_query().
+  bool may_be_due(const Backend& backend, const FactsPtr& facts) const;
+  void next_batch() { verified_on_ = 0; }
+
+private:
+  bool checks_periodically() const;
+  SetupQueryPtr periodic_check(Backend& backend, CatalogWatch::Server server);
+  SetupQueryPtr strict_check(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  SetupQueryPtr run(Backend& backend, CatalogWatch::Check check);
+  void on_failure(const Backend& backend, const CatalogWatch::Check& check,
+                  const InternalResult& result);
+  void fall_back(const Backend& backend, const CatalogWatch::Check& check);
+  bool is_denied() const;
+  std::string login_key() const;
+
+  const ClientContext& client_;
+  const ParseContext& parsing_;
+  Attempt& attempt_;
+  std::uint64_t verified_on_ = 0; // the connection's serial, for the current batch
+};
+
+} // namespace weir::child

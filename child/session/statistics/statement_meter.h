@@ -1,0 +1,99 @@
+// Measures each statement of a session, from its arrival to its reply.
+//
+// A server sends the replies to a batch together, so the statements that end with one ReadyForQuery
+// share its time equally. Those that only begin a transaction or set something get no share.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "child/protocol/exchange.h"
+#include "child/routing/attempt.h"
+#include "child/routing/statement_cause.h"
+#include "child/session/statistics/statement_recorder.h"
+
+namespace weir::child {
+
+class StatementMeter {
+public:
+  StatementMeter(const ClientContext& client, const ParseContext& parsing, const Attempt& attempt,
+                 const Exchange& exchange, StatementRecorder& recorder)
+      : client_(client), parsing_(parsing), attempt_(attempt), exchange_(exchange),
+        recorder_(recorder) {}
+
+  void on_new_batch() { arrived_at_ = client_.now(); }
+  // Call for each batch that the server will run, and again if it is retried.
+  void on_sent(const Backend& backend, const Batch& batch);
+  // The last call has shared its connection, and began at this earlier time.
+  void on_pipelined(Monotonic started_at);
+  // The last message sent was too long to be parsed, and has been scanned by now.
+  void on_scanned(const FactsPtr& facts);
+
+  // Replies that the client gets, in order.
+  void on_message(char tag, std::size_t size) {
+    rows_ += tag == 'D' ? 1 : 0;
+    bytes_ += size;
+  }
+  void on_completed(std::string_view command_tag);
+  void on_error(Sent cause);
+  // Records the statements that expect no further reply.
+  void on_answered();
+
+  // What was sent will be sent again. Its time counts as waiting.
+  void on_retry() { clear(); }
+  // What was sent will not be answered, so the running statement has failed.
+  void on_lost();
+  // pgweir has given up on the batch before a server could answer it.
+  void on_refused(const Batch& batch);
+
+private:
+  enum class State : std::uint8_t { Sent, Completed, Failed };
+  struct Call {
+    FactsPtr facts; // null if unknown
+    std::shared_ptr<const shmem::Obstacle> obstacle{};
+    Monotonic sent_at{};
+    std::uint64_t wait = 0;
+    std::uint64_t rows = 0;
+    std::uint64_t bytes = 0;
+    lb::Reason reason = lb::Reason::PlainRead;
+    State state = State::Sent;
+    bool is_query = false; // it may have several completions
+    bool does_work = true;
+    bool pipelined = false;
+  };
+
+  Call& add_call(const FactsPtr& facts);
+  void set_server(const Backend& backend);
+  void explain_primary(Call& call, const FactsPtr& facts);
+  void complete_reason(Call& call) const;
+  void take_reply(Call& call, std::uint64_t rows, State state);
+  // Records and drops the calls before `end`.
+  void settle(std::size_t end);
+  shmem::StatementCall measured(const Call& call, std::uint64_t time) const;
+  void log_slow(std::span<const Call> calls, std::uint64_t time) const;
+  void drop_settled();
+  void clear();
+
+  const ClientContext& client_;
+  const ParseContext& parsing_;
+  const Attempt& attempt_;
+  const Exchange& exchange_;
+  StatementRecorder& recorder_;
+  PrimaryReasons reasons_;
+
+  std::vector<Call> calls_; // in the order of their replies
+  std::size_t head_ = 0;    // the first that is not recorded yet
+  std::size_t running_ = 0; // the one to which the next reply belongs
+  Call prepared_;           // of a batch that only prepares; it counts if it fails
+  std::uint64_t rows_ = 0;  // since the last completion
+  std::uint64_t bytes_ = 0;
+  Monotonic arrived_at_{};
+  Monotonic settled_at_{}; // a pipelined statement starts no earlier
+  int node_ = -1;
+  shmem::StatementCall::Server server_ = shmem::StatementCall::Server::None;
+};
+
+} // namespace weir::child

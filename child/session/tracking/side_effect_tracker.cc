@@ -1,0 +1,580 @@
+#include "child/session/tracking/side_effect_tracker.h"
+
+#include "child/routing/unknown_code.h"
+
+namespace weir::child {
+namespace {
+
+using parser::CodeEffects;
+using parser::Effect;
+using parser::StatementKind;
+
+bool is_uncertain(const CodeEffects& code) {
+  return code.has(Effect::UnknownParameters, Effect::OutlivesReset);
+}
+
+std::string describe_use(lb::NameUse use, const parser::Name& name) {
+  const std::string_view kind = use == lb::NameUse::Function ? "function" : "code attached to";
+  return fmt::format("{} \"{}{}{}\"", kind, name.schema, name.schema.empty() ? "" : ".", name.name);
+}
+
+bool makes_lasting_temp(const parser::Statement& statement) {
+  return statement.kind == StatementKind::Ddl && statement.creates_temp &&
+         statement.temp_use == parser::TempUse::Names && !statement.on_commit_drop;
+}
+
+// The end of a transaction or savepoint undoes SET LOCAL, and may undo SET.
+bool may_change_path(const Resolution* text, bool in_transaction) {
+  using enum StatementKind;
+  const auto sets_path = [](const parser::SetChange& change) {
+    return change.parameter.empty() || change.parameter == "search_path" ||
+           is_identity(change.parameter);
+  };
+  return text != nullptr &&
+         std::ranges::any_of(text->facts->facts.statements, [&](const auto& one) {
+           return one.kind == Discard || std::ranges::any_of(one.sets, sets_path) ||
+                  (in_transaction && is_one_of(one.kind, Commit, Rollback, RollbackTo, TwoPhase));
+         });
+}
+
+// Parse, unlike PREPARE, accepts any statement.
+bool is_preparable(const parser::Statement& statement) {
+  using enum StatementKind;
+  return is_one_of(statement.kind, Prepare, Select, Insert, Update, Delete, Merge);
+}
+
+} // namespace
+
+Pin SideEffectTracker::pin(bool unrepeatable_statements) const {
+  if (!pins_.survives_reconnect()) return pins_.lasting();
+  if (unrepeatable_statements || pins_.has(Pin::Prepared)) return Pin::Prepared;
+  if (pins_.has(Pin::Cursor)) return Pin::Cursor;
+  if (has_lookups()) return Pin::LookUp;
+  const Backend* primary = connections_.primary();
+  return primary != nullptr && sequences_.pins(*primary) ? Pin::Sequences : Pin::None;
+}
+
+void SideEffectTracker::describe(lb::SessionRouting& session) const {
+  session.unusual_isolation = isolation_.unusual;
+  session.serializable_default = isolation_.serializable;
+  if (idle()) return;
+  session.may_have_temp = pins_.has(Pin::Temporary);
+  session.temp_names_known = pins_.knows_temp_names();
+  session.temp_names = pins_.temp_names();
+  session.opaque_state = pins_.has(Pin::Code);
+  session.open_cursor = pins_.has(Pin::Cursor);
+  session.listening = pins_.has(Pin::Listen);
+  session.advisory_locks = pins_.has(Pin::Locks);
+  names_.describe(session);
+}
+
+bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
+  const auto hides = [this](const lb::NamedEffect& effect) {
+    return effect.change == lb::NamedChange::CreateTemp &&
+           client_.services.resolver.may_have_relation(effect.name, parsing_.id());
+  };
+  return plan.any([&](auto& one) {
+    return one.text->effects.unnamed_temp || std::ranges::any_of(one.text->effects.named, hides);
+  });
+}
+
+bool SideEffectTracker::allows_plain_reads() const {
+  return idle() && isolation_ == IsolationDefaults{} && code_.none() && sequences_.idle() &&
+         changes_.empty();
+}
+
+void SideEffectTracker::roll_back(const Checkpoint& saved) {
+  pins_.restore(saved.pins);
+  code_.restore(saved.code);
+  isolation_ = saved.isolation;
+}
+
+void SideEffectTracker::add_code(const CodeEffects& code) {
+  pins_.add(Pin::Code);
+  code_.add(code);
+  if (code.has(Effect::RunsDdl)) changes_.add_suspect_code();
+  needs_probe_ |= hold_ == Hold::Justified && code.has(Effect::ChangesSession);
+}
+
+void SideEffectTracker::note_cause(const Resolution& text) {
+  if (!cause_.empty() || !is_uncertain(text.effects.code)) return;
+  for (const parser::Statement& statement : text.facts->facts.statements) {
+    for (const auto& [use, names] : {std::pair(lb::NameUse::Function, &statement.functions),
+                                     {lb::NameUse::Written, &statement.written_relations},
+                                     {lb::NameUse::Read, &statement.relations}}) {
+      for (const parser::Name& name : *names) {
+        if (!is_uncertain(client_.services.resolver.verify({use, name}, parsing_.id()).code))
+          continue;
+        cause_ = describe_use(use, name);
+        return;
+      }
+    }
+  }
+}
+
+void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
+                                const Attempt& attempt, bool scanned) {
+  if (exchange_.at_sync_point()) sequences_.on_exchange_start(backend);
+  if (scanned) before_scan_ = checkpoint();
+  if (!attempt.resent()) {
+    if (exchange_.at_sync_point()) before_ = checkpoint();
+    if (exchange_.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
+    add_batch(batch, plan);
+  }
+  path_may_change_ |= plan.any([open = !transaction_.idle()](const RoutePlan::Entry& one) {
+    return may_change_path(one.text, open) || may_change_path(one.executed, open);
+  });
+  // pgweir itself may have answered a ROLLBACK TO.
+  path_may_change_ |= transaction_.deferred() && state_.has_savepoints();
+  backend.tainted |= plan.any([](auto& one) { return one.text->resolved.outlives_reset; });
+  sequences_.on_sent(backend, batch, plan, has_lookups());
+}
+
+void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
+  if (!has_lookups()) sequences_.set_confirmed(false);
+  if (batch.calls_unknown()) add_code(CodeEffects::unknown_sql());
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    add(entry.text->effects);
+    note_cause(*entry.text);
+    if (entry.executed == nullptr) continue;
+    add(entry.executed->effects, false);
+    if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
+      add_code(CodeEffects::unknown_sql());
+  }
+  if (has_lookups() || is_uncertain(code_)) follow_batch(batch, plan);
+  lookup_in_transaction_ |= names_.has_running() && !transaction_.idle();
+  if (names_.has_running()) verify_names();
+}
+
+void SideEffectTracker::follow_batch(const Batch& batch, const RoutePlan& plan) {
+  if (!client_.shares_connections()) return;
+  const bool runs_code = settings_.add(batch, plan);
+  const bool suits_standby = plan.any(
+      [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
+  if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
+  if (runs_code) diverted_reads_ = 0;
+}
+
+std::vector<std::string> SideEffectTracker::parameters() const {
+  std::vector<std::string> names = code_.parameters();
+  settings_.append_known(names);
+  return names;
+}
+
+void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
+  ran_excused_code_ |= effects.code.has(Effect::Excused);
+  if (effects.none()) return;
+  if (effects.may_have_temp) pins_.add_temporary();
+  if (effects.temp_view) pins_.add_temp_view();
+  if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
+  // A table without a schema is temporary if the search path starts with pg_temp.
+  const auto path = state_.literal("search_path");
+  if (effects.changes_catalog &&
+      (path ? path->find("pg_temp") != std::string_view::npos
+            : client_.shares_connections() && state_.has_set("search_path"))) {
+    pins_.add(Pin::Temporary);
+    pins_.lose_temp_names();
+  }
+  if (effects.opaque_state) add_code(effects.code);
+  migrates_ |= effects.defines_objects;
+  if (effects.session_locks) pins_.add(Pin::Locks);
+  isolation_.unusual |= effects.unusual_isolation;
+  isolation_.serializable |= effects.serializable_default;
+  // The shared facts do not describe temporary tables.
+  if (effects.changes_catalog && !effects.catalog_by_tag &&
+      !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
+    changes_.add(effects.changed_objects);
+  needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
+  if (!names_.add_running(effects.unverified)) on_too_many_names();
+  if (!with_names) return;
+  for (const lb::NamedEffect& effect : effects.named) add_named(effect);
+}
+
+void SideEffectTracker::add_named(const lb::NamedEffect& effect) {
+  using enum lb::NamedChange;
+  needs_probe_ = true;
+  sql_prepared_ |= effect.change == Prepare;
+  if (effect.change == OpenCursor) pins_.add(Pin::Cursor);
+  if (effect.change == OpenHoldCursor) pins_.add(Pin::Cursor, Pin::HoldCursor);
+  if (effect.change == Listen && !listen_.is_shared(effect.name)) pins_.add(Pin::Listen);
+  if (effect.change == CreateTemp) pins_.add_temp_name(effect.name);
+}
+
+// An object that cannot be tracked counts as unknown code.
+void SideEffectTracker::on_too_many_names() {
+  sequences_.set_confirmed(true);
+  add_code(CodeEffects::unknown_sql());
+}
+
+void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* executed) {
+  if (facts == client_.services.resolver.unclassified()) return;
+  roll_back(before_scan_);
+  if (executed == nullptr) return;
+  add(executed->effects);
+  verify();
+}
+
+void SideEffectTracker::verify_names() {
+  names_.remove_if(
+      [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
+  settings_.drop_harmless_calls();
+  lost_unverified_ &= awaits_catalog();
+  if (!has_lookups()) sequences_.on_lookups_done(connections_.primary());
+}
+
+bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
+  using enum lb::Verification;
+  lb::Verified verdict = client_.services.resolver.verify(use, parsing_.id());
+  // The definition of a temporary table was examined when the session created it.
+  if (verdict.effect == Unknown && is_one_of(use.use, lb::NameUse::Read, lb::NameUse::Written) &&
+      (use.name.schema.empty() || use.name.schema == "pg_temp") &&
+      pins_.is_temp_table(use.name.name))
+    verdict = {.effect = Harmless, .code = CodeEffects::of(Effect::CallsNextval)};
+  // The object was dropped after its use, so its effects stay unknown.
+  if (verdict.absent && transaction_.idle() && exchange_.idle() && !names_.look_up_again(use))
+    verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
+  if (verdict.effect == Unknown) return false;
+  if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
+  ran_excused_code_ |= verdict.code.has(Effect::Excused);
+  found_write_ |= verdict.writes || verdict.effect == Opaque;
+  if (verdict.effect != Opaque) return true;
+  if (!pins_.has(Pin::Code))
+    client_.write_log(log::Level::Debug1, "\"{}\" may have changed the session: {}", use.name.name,
+                      verdict.absent ? "it is not in the catalog" : "it runs code");
+  // Its transaction is over, and the client may send nothing more.
+  if (finished && transaction_.idle() && verdict.code.has(Effect::RunsDdl)) {
+    changes_.recheck_catalog();
+    client_.services.access.invalidate_soon();
+    verdict.code.remove(Effect::RunsDdl);
+  }
+  add_code(verdict.code);
+  if (cause_.empty() && is_uncertain(verdict.code)) cause_ = describe_use(use.use, use.name);
+  lost_state_ |= lost_unverified_ && verdict.code.has(Effect::ChangesSession);
+  // It stays even if the current exchange turns out to have run nothing.
+  for (Checkpoint* saved : {finished ? &before_ : &before_scan_, &before_scan_}) {
+    saved->pins.add(Pin::Code);
+    saved->code |= verdict.code.bits();
+  }
+  return true;
+}
+
+void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Completion& done) {
+  changes_.on_command_tag(tag);
+  if (!done.unparsed) return;
+  if (done.statement != nullptr && lb::tag_may_change_catalog(tag)) changes_.add(std::nullopt);
+  if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;
+  pins_.add(Pin::Prepared);
+  sql_prepared_ = needs_probe_ = true;
+}
+
+// The effects of later statements are already recorded, so only the last one can remove a pin.
+void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completion& done) {
+  using enum StatementKind;
+  const parser::Statement& statement = *done.statement;
+  if (statement.kind != Commit) made_temp_ = makes_lasting_temp(statement);
+  if (statement.kind == Discard) on_discard(backend, done);
+  if (statement.kind == Commit) on_commit();
+  if (statement.kind == Commit && (statement.transaction.chain || !done.is_last()))
+    changes_.on_early_commit();
+  if (statement.needs_unused_database) client_.services.cluster.end_recall(statement.identifier);
+  if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
+  if (!statement.all) return;
+  if (statement.kind == Unlisten) pins_.remove(Pin::Listen);
+  if (statement.kind == CloseCursor && transaction_.idle() && done.is_last())
+    pins_.remove(Pin::Cursor, Pin::HoldCursor);
+  if (statement.kind == Deallocate) {
+    pins_.remove(Pin::Prepared);
+    sql_prepared_ = false;
+  }
+}
+
+void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion& done) {
+  const parser::Statement& statement = *done.statement;
+  if (statement.all || statement.identifier == "sequences") {
+    backend.drawn_by = 0;
+    sequences_.reset();
+  }
+  if (statement.identifier == "temp" && transaction_.idle() && pins_.knows_temp_names() &&
+      done.is_last())
+    pins_.remove(Pin::Temporary);
+  if (!statement.all) return;
+  forget_code();
+  pins_ = {};
+  sql_prepared_ = lost_unverified_ = false;
+  names_.clear();
+  isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
+  for (const Exchange::Running& later : done.running.subspan(1)) {
+    if (later.facts != nullptr) add(parsing_.resolve(later.facts).effects);
+  }
+}
+
+void SideEffectTracker::on_execution_error() {
+  if (!pins_.added_since(before_.pins, Pin::Code) || !code_.has(Effect::ChangesSession)) return;
+  pins_.add(Pin::Prepared);
+  needs_probe_ = true;
+}
+
+void SideEffectTracker::publish() {
+  changes_.publish(names_.has_unknown_function());
+}
+
+void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
+  const bool last = exchange_.replies().exchanges() == 0;
+  const bool nothing_ran = exchange_.idle() && exchange_.failed() && !exchange_.completed_any();
+  if (exchange_.failed()) made_temp_ = false;
+  if (nothing_ran) {
+    roll_back(before_);
+    names_.drop_running();
+    if (exchange_.failure() == Exchange::Failure::InText)
+      sequences_.on_rejected(backend, awaits_catalog());
+    if (!has_lookups()) sequences_.on_lookups_done(&backend);
+  }
+  if (transaction_.idle()) {
+    on_commit();
+    ran_excused_code_ &= !exchange_.idle();
+    if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
+    changes_.on_transaction_end();
+  }
+  if (settings_changed || path_may_change_) parsing_.refresh();
+  if (exchange_.idle()) path_may_change_ = false;
+  if (!last) return;
+  if (!exchange_.idle()) before_ = checkpoint(); // an unfinished batch follows
+
+  update_isolation();
+  if (!names_.finish_running()) on_too_many_names();
+}
+
+void SideEffectTracker::on_settings_changed() {
+  update_isolation();
+  parsing_.refresh();
+}
+
+// Possible only between transactions, with all effects known.
+void SideEffectTracker::update_isolation() {
+  if (!transaction_.idle() || pins_.has(Pin::Code) || awaits_catalog()) return;
+  isolation_ = isolation_defaults(*client_.login, state_);
+}
+
+void SideEffectTracker::on_commit() {
+  committed_unknown_ = pins_.has(Pin::Code, Pin::Temporary) || names_.has_unknown_function();
+}
+
+void SideEffectTracker::on_primary_lost(bool rolled_back) {
+  if (rolled_back && !committed_unknown_) {
+    pins_.remove(Pin::Code, Pin::Temporary);
+    names_.clear();
+    forget_code();
+  }
+  verify_names();
+  if (names_.has_unknown_function()) add_code(CodeEffects::probed());
+  if (!code_.has(Effect::ChangesSession)) pins_.remove(Pin::Code);
+  lost_unverified_ = awaits_catalog();
+}
+
+void SideEffectTracker::on_exchange_lost() {
+  publish();
+  pins_.remove(Pin::Cursor);
+  names_.drop_running();
+  verify_names();
+  on_settings_changed();
+}
+
+void SideEffectTracker::taint() {
+  Backend* primary = connections_.primary();
+  if (primary == nullptr) return;
+  primary->tainted |= code_.has(Effect::OutlivesReset) || names_.has_unknown_function();
+  primary->needs_reset |=
+      client_.shares_connections() && code_.has(Effect::NeedsReset, Effect::UnknownParameters);
+}
+
+void SideEffectTracker::forget_code() {
+  if (!code_.none() || has_lookups()) {
+    taint();
+    if (names_.has_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
+    code_ = {};
+  }
+  needs_probe_ = made_temp_ = migrates_ = false;
+  settings_.clear();
+  diverted_reads_ = 0;
+  names_.reset_lookups();
+  hold_ = Hold::None;
+  cause_.clear();
+  pins_.set_code_reason(Pin::Code);
+}
+
+// Returns the names that only the session's own connection can look up. An object that the catalog
+// cannot know, such as a temporary table made by code, needs a probe instead.
+std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
+  verify_names();
+  UnverifiedNames::Unanswered unanswered = names_.take_unanswered();
+  for (const auto& [use, code] : unanswered.given_up) {
+    add_code(code);
+    if (cause_.empty() && is_uncertain(code)) cause_ = describe_use(use.use, use.name);
+  }
+  if (!unanswered.given_up.empty()) {
+    sequences_.set_confirmed(true);
+    verify_names();
+  }
+  return std::move(unanswered.to_look_up);
+}
+
+// In session pooling the connection stays in any case. But without pins, reads may use standbys and
+// the session survives the loss of its connection.
+SideEffectTracker::Probe SideEffectTracker::next_probe() {
+  const Backend* primary = connections_.primary();
+  const bool usable = primary != nullptr && primary->alive() && primary->status == 'I' &&
+                      !client_.identity.is_replication();
+  // No other client waits for a dedicated connection.
+  if (awaits_catalog() && client_.shares_connections()) {
+    if (!usable) on_lookup_failed();
+    if (auto names = unanswered_lookups(); !names.empty())
+      return {Probe::Kind::Catalog, std::move(names)};
+  } else if (awaits_catalog() && usable && names_.needs_own_lookup()) {
+    verify_names();
+    if (auto names = names_.missing(); !names.empty())
+      return {Probe::Kind::Catalog, std::move(names)};
+  }
+  if (has_lookups()) return {};
+  sequences_.between_transactions(primary);
+  const bool pinned =
+      pins_.has(Pin::Temporary, Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
+  if (!pins_.has(Pin::Code) && !(needs_probe_ && pinned)) {
+    forget_code();
+    return {};
+  }
+  if (!usable) return {};
+  if (pins_.has(Pin::Code)) return probe_code(pinned);
+  const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
+  if (other_pins || sql_prepared_) return {Probe::Kind::Pins};
+  if (!made_temp_) return {Probe::Kind::TempObjects};
+  forget_code();
+  return {};
+}
+
+void SideEffectTracker::update_hold() {
+  if (code_.has(Effect::SetsHiddenState)) hold_ = Hold::Hidden;
+  if (hold_ != Hold::Hidden && has_unknown_setting())
+    stay_pinned("sets a parameter whose name pgweir cannot determine");
+  // Unknown code in a transaction that changes the schema generates DDL, not session state. The
+  // connection is tainted, so nothing can leak.
+  if (std::exchange(migrates_, false) && hold_ == Hold::None && code_.has(Effect::OutlivesReset))
+    code_.remove(Effect::UnknownParameters, Effect::OutlivesReset);
+  if (hold_ == Hold::Justified && needs_probe_) hold_ = Hold::None;
+  if (hold_ == Hold::None && is_uncertain(code_)) hold_ = Hold::Uncertain;
+  if (is_uncertain(code_) && is_one_of(hold_, Hold::Uncertain, Hold::Hidden)) {
+    const bool names = !code_.has(Effect::SetsHiddenState) && code_.has(Effect::UnknownParameters);
+    pins_.set_code_reason(names ? Pin::UnclearNames : Pin::Unseen);
+  }
+}
+
+SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
+  taint();
+  update_hold();
+  if (hold_ == Hold::GivingWay) return {Probe::Kind::Everything};
+  if (hold_ != Hold::None) return {};
+  if (code_.has(Effect::ChangesSession)) {
+    needs_probe_ = true;
+    // After a migration's unknown code, the connection is about to be closed.
+    return {connections_.primary()->tainted ? Probe::Kind::Everything
+                                            : Probe::Kind::PinsAndSettings};
+  }
+  pins_.remove(Pin::Code);
+  if (pinned && (needs_probe_ || code_.has(Effect::MayUnpin))) {
+    needs_probe_ = true;
+    return {Probe::Kind::Pins};
+  }
+  forget_code();
+  update_isolation();
+  return {};
+}
+
+bool SideEffectTracker::has_uncertain_pin() const {
+  if (!client_.shares_connections() || connections_.empty() || has_lookups() ||
+      sequences_.awaits_read())
+    return false;
+  return hold_ == Hold::Uncertain || pin(false) == Pin::Sequences;
+}
+
+bool SideEffectTracker::has_unknown_setting() const {
+  if (!client_.shares_connections() || !is_uncertain(code_)) return false;
+  if (!client_.config().pin_computed_settings) return false;
+  // A lookup that is under way has time until the session gives up its connection.
+  return settings_.may_exist(code_, hold_ == Hold::GivingWay || migrates_);
+}
+
+void SideEffectTracker::stay_pinned(std::string_view why) {
+  hold_ = Hold::Hidden;
+  const std::string cause = fmt::format("{} {}", cause_.empty() ? "a statement" : cause_, why);
+  if (client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause))
+    client_.write_log(
+        log::Level::Warning,
+        "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL, or see pin_computed_settings",
+        cause);
+}
+
+bool SideEffectTracker::should_return_to_standbys() const {
+  if (hold_ != Hold::Uncertain || diverted_reads_ < read_patience_) return false;
+  return !code_.has(Effect::OtherLanguage) && client_.has_other_nodes() &&
+         client_.config().uncertain_pin_timeout != 0;
+}
+
+void SideEffectTracker::give_way() {
+  constexpr std::uint16_t kMaxPatience = 1024;
+  if (should_return_to_standbys() && read_patience_ < kMaxPatience) read_patience_ *= 2;
+  if (hold_ == Hold::Uncertain) hold_ = Hold::GivingWay;
+  sequences_.give_way();
+}
+
+void SideEffectTracker::log_giving_way() const {
+  const std::string cause = cause_.empty() ? "a statement or DO block" : cause_;
+  if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
+  client_.write_log(
+      log::Level::Warning,
+      "cannot determine how {} changes session state; the session keeps the parameters that its statements or the database name, and its connection is reset (see session_safe_function_list and uncertain_pin_timeout)",
+      cause);
+}
+
+void SideEffectTracker::on_findings(const Findings& findings) {
+  needs_probe_ = false;
+  if (pins_.has(Pin::Code) || !findings.temp_objects) pins_.lose_temp_names();
+  pins_.remove(Pin::Code, Pin::Prepared);
+  pins_.set(Pin::Temporary, findings.temp_objects);
+  pins_.set(Pin::Listen, findings.listens);
+  pins_.set(Pin::Cursor, findings.hold_cursors);
+  pins_.set(Pin::HoldCursor, findings.hold_cursors);
+  pins_.set(Pin::Locks, findings.session_locks);
+  sql_prepared_ |= !findings.prepared.empty(); // later probes must ask for them too
+  if (hold_ == Hold::GivingWay && !pins_.empty()) {
+    // The connection stays in any case, and so does its hidden state.
+    pins_.add(Pin::Code);
+    hold_ = Hold::Justified;
+    return;
+  }
+  if (hold_ == Hold::GivingWay) log_giving_way();
+  forget_code();
+  on_settings_changed();
+}
+
+void SideEffectTracker::on_privileged_setting() {
+  needs_probe_ = false;
+  hold_ = Hold::Justified;
+}
+
+// The pins that the statements themselves show stay.
+void SideEffectTracker::on_probe_failed() {
+  needs_probe_ = false;
+  if (!pins_.has(Pin::Code)) return;
+  code_.add(Effect::NeedsReset);
+  if (hold_ != Hold::GivingWay) {
+    hold_ = Hold::Uncertain;
+    return;
+  }
+  if (code_.has(Effect::SetsParameter) && client_.config().pin_computed_settings)
+    return stay_pinned("sets a parameter whose value pgweir cannot read");
+  log_giving_way();
+  pins_.remove(Pin::Code, Pin::Prepared);
+  forget_code();
+  on_settings_changed();
+}
+
+} // namespace weir::child

@@ -1,0 +1,201 @@
+// What a session's statements may have changed beyond its replayable settings (rule 4).
+// An effect counts from the moment a statement is sent. It is removed when the catalog, the
+// statement's failure or a probe of the connection shows that it did not happen.
+#pragma once
+
+#include "child/protocol/exchange.h"
+#include "child/routing/attempt.h"
+#include "child/routing/route_plan.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/connection_set.h"
+#include "child/session/core/parse_context.h"
+#include "child/session/tracking/catalog_changes.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/sequence_tracker.h"
+#include "child/session/tracking/unknown_settings.h"
+#include "child/session/tracking/unverified_names.h"
+#include "child/state/isolation_defaults.h"
+#include "child/state/session_findings.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class SideEffectTracker {
+public:
+  // What to query on the primary connection before it is released.
+  struct Probe {
+    enum class Kind : std::uint8_t {
+      None,
+      Catalog, // no service connection will look up `names`
+      TempObjects,
+      Pins,
+      PinsAndSettings,
+      Everything, // also the custom parameters that the database's code names
+    } kind = Kind::None;
+    std::vector<lb::Missing> names{};
+  };
+
+  SideEffectTracker(const ClientContext& client, const SessionState& state,
+                    const Transaction& transaction, const Exchange& exchange,
+                    const ConnectionSet& connections, const ListenState& listen,
+                    ParseContext& parsing)
+      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
+        connections_(connections), listen_(listen), parsing_(parsing) {}
+
+  const PinSet& pins() const { return pins_; }
+  // The statements sent last run with the search path for which they were resolved.
+  bool knows_search_path() const {
+    return !path_may_change_ && !pins_.has(Pin::Code) && !has_lookups();
+  }
+  // Why the primary connection stays with the client between transactions, or None.
+  Pin pin(bool unrepeatable_statements) const;
+  const SequenceTracker& sequences() const { return sequences_; }
+  // Adds the pins, the isolation defaults and the outstanding lookups.
+  void describe(lb::SessionRouting& session) const;
+  // The batch creates a temporary relation that may have the name of a permanent one.
+  bool may_hide_relation(const RoutePlan& plan) const;
+  // Finished statements used objects that are still being looked up.
+  bool awaits_catalog() const { return names_.has_finished(); }
+  bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
+  bool has_unusual_isolation() const { return isolation_.unusual; }
+  bool used_sql_prepare() const { return sql_prepared_; }
+  bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
+  // A lookup has shown that a lost connection may have had session state.
+  bool lost_state() const { return lost_state_; }
+  // A lookup has shown that an earlier statement may have written.
+  bool found_write() const { return found_write_; }
+  bool found_write_in_transaction() const { return found_write_ && lookup_in_transaction_; }
+  bool idle() const { return pins_.empty() && !has_lookups(); }
+  bool allows_plain_reads() const;
+  // The transaction has called a listed function, which may have used SET LOCAL.
+  bool ran_excused_code() const { return ran_excused_code_; }
+
+  // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
+  void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
+               bool scanned);
+  // All that a batch without effects needs of on_sent().
+  void on_exchange_start(const Backend& backend) {
+    before_ = checkpoint();
+    sequences_.on_exchange_start(backend);
+  }
+  // Replaces the assumptions about an oversize message. `executed` is null for a Parse.
+  void on_scanned(const FactsPtr& facts, const Resolution* executed);
+  // Applies the catalog lookups that have finished.
+  void verify() {
+    if (has_lookups()) verify_names();
+  }
+
+  void on_command_tag(std::string_view tag, const Exchange::Completion& done);
+  void on_completed(Backend& backend, const Exchange::Completion& done);
+  // A statement failed during execution. Its code may have run PREPARE or DEALLOCATE before.
+  void on_execution_error();
+  // Invalidates the shared caches. Call before the client sees the end of a transaction.
+  void publish();
+  // Call after Transaction::on_ready().
+  void on_ready(Backend& backend, bool settings_changed);
+  void on_settings_changed();
+  // `rolled_back`: the client gets an error for its transaction, which certainly did not commit.
+  void on_primary_lost(bool rolled_back);
+  void on_exchange_lost();
+  // Marks the primary connection for closing if unexamined code may outlive a reset.
+  void forget_code();
+
+  // Between transactions. Removes the pins that need no probe.
+  Probe next_probe();
+  // The custom parameters that code may have set since the last probe.
+  std::vector<std::string> parameters() const;
+  // The names of a Probe::Kind::Catalog cannot be looked up.
+  void on_lookup_failed() { names_.on_lookup_failed(); }
+  void on_lookup_done() { names_.on_lookup_done(); } // unless the next probe finds the facts
+  void on_findings(const Findings& findings);
+  void on_probe_failed();
+  // The probe has found a setting that the session could not replay with its own privileges.
+  void on_privileged_setting();
+
+  // Between transactions: the pin is only a precaution, and ends when other clients need the
+  // connection (rule 36).
+  bool has_uncertain_pin() const;
+  // That pin only keeps reads off the standbys, and the probe can show that it is needless.
+  bool should_return_to_standbys() const;
+  // Ends that pin. A probe may follow, which records the visible state.
+  void give_way();
+  // The session was expected to call lastval(), and has not.
+  void stop_awaiting_read() { sequences_.end_hold(); }
+  // The pin can end without another statement.
+  bool has_timed_pin() const { return has_uncertain_pin() || sequences_.awaits_read(); }
+
+  void save(SessionSnapshot& snapshot) const { sequences_.save(snapshot); }
+  void restore(const SessionSnapshot& snapshot) { sequences_.restore(snapshot); }
+
+private:
+  // Why Pin::Code outlasts its transaction.
+  enum class Hold : std::uint8_t {
+    None,      // it does not; the next probe ends it
+    Uncertain, // there may be state that no probe shows
+    GivingWay, // the same, but the connection is wanted; the next probe ends it
+    Justified, // a probe found state that pins; the next change of the session is probed again
+    Hidden,    // there is state that no probe shows; only DISCARD ALL ends it
+  };
+  struct Checkpoint {
+    parser::CodeEffects::Bits code = 0;
+    PinSet::Checkpoint pins;
+    IsolationDefaults isolation;
+  };
+  Checkpoint checkpoint() const { return {code_.bits(), pins_.checkpoint(), isolation_}; }
+  void roll_back(const Checkpoint& saved);
+  bool has_lookups() const { return !names_.empty(); }
+  void add_code(const parser::CodeEffects& code);
+  void add_batch(const Batch& batch, const RoutePlan& plan);
+  void add(const lb::Effects& effects, bool with_names = true);
+  void add_named(const lb::NamedEffect& effect);
+  void on_too_many_names();
+  void on_discard(Backend& backend, const Exchange::Completion& done);
+  void verify_names();
+  bool is_verified(const lb::Unverified& use, bool finished);
+  std::vector<lb::Missing> unanswered_lookups();
+  void on_commit();
+  void update_isolation();
+  void update_hold();
+  Probe probe_code(bool pinned);
+  void taint();
+  void note_cause(const Resolution& text);
+  void follow_batch(const Batch& batch, const RoutePlan& plan);
+  bool has_unknown_setting() const;
+  void stay_pinned(std::string_view why);
+  void log_giving_way() const;
+
+  const ClientContext& client_;
+  const SessionState& state_;
+  const Transaction& transaction_;
+  const Exchange& exchange_;
+  const ConnectionSet& connections_;
+  const ListenState& listen_;
+  ParseContext& parsing_;
+  PinSet pins_;
+  SequenceTracker sequences_{client_, transaction_};
+  parser::CodeEffects code_;     // behind Pin::Code
+  bool path_may_change_ = false; // by a statement of an unfinished exchange
+  UnknownSettings settings_{client_, parsing_};
+  std::uint16_t diverted_reads_ = 0; // since the last uncertain code
+  std::uint16_t read_patience_ = 2;  // doubles with each return, because that costs the connection
+  CatalogChanges changes_{client_};
+  UnverifiedNames names_{client_, parsing_};
+  Checkpoint before_;      // the exchanges in progress
+  Checkpoint before_scan_; // the oversize message
+  IsolationDefaults isolation_;
+  std::string cause_; // the first unexamined code behind Pin::Code, for the log
+  Hold hold_ = Hold::None;
+  bool migrates_ = false;    // the client has sent DDL since its pins were last examined
+  bool needs_probe_ = false; // a pin may have been added or removed since the last probe
+  bool made_temp_ = false;   // the last change made a temporary relation, which must exist
+  bool sql_prepared_ = false;
+  bool ran_excused_code_ = false;
+  bool committed_unknown_ = false; // a finished transaction may have left session state
+  bool lost_unverified_ = false;   // the connection that used the finished names is gone
+  bool lost_state_ = false;
+  bool found_write_ = false;
+  bool lookup_in_transaction_ = false;
+};
+
+} // namespace weir::child

@@ -1,0 +1,212 @@
+#include "child/session/tracking/state_sync.h"
+
+#include "child/state/overruled_state.h"
+#include "child/state/parse_settings.h"
+#include "child/state/replay_messages.h"
+#include "common/base/ascii.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+namespace {
+
+Replay with_baseline(Backend& backend, Replay replay) {
+  if (backend.baseline.kind == Baseline::Kind::Login) return replay;
+  backend.baseline.apply_to(replay);
+  // These also remove what the baseline does not know, such as temporary tables.
+  backend.needs_reset |= replay.reset_all || replay.discard_all;
+  return replay;
+}
+
+SetupQueryPtr replay_query(Backend& backend, const Replay& replay, SetupQuery::Handler handler) {
+  ReplayMessages messages = replay_messages(with_baseline(backend, replay));
+  if (messages.ready == 0) return nullptr;
+  if (messages.discards) backend.forget_statements();
+  return setup_messages(backend, std::move(messages.bytes), std::move(handler), messages.ready);
+}
+
+// False for what drivers send to clean up a connection.
+bool may_use_settings(const parser::Statement& statement) {
+  using enum parser::StatementKind;
+  const bool only_unlocks = statement.relations.empty() && statement.functions.size() == 1 &&
+                            statement.functions[0].name == "pg_advisory_unlock_all";
+  return !only_unlocks &&
+         !is_one_of(statement.kind, Empty, Set, Reset, Discard, Begin, Commit, Rollback, Savepoint,
+                    Release, RollbackTo, CloseCursor, Unlisten, Deallocate);
+}
+
+bool is_used_after_reset(const Batch& batch, const std::string& parameter) {
+  bool is_reset = false;
+  return batch.any_executed([&](const parser::Statement& statement) {
+    if (is_reset && may_use_settings(statement)) return true;
+    is_reset |= statement.kind == parser::StatementKind::Discard && statement.all;
+    for (const parser::SetChange& change : statement.sets) {
+      if (change.parameter.empty() || change.parameter == parameter)
+        is_reset = change.to_default || change.action != parser::SetAction::Value;
+    }
+    return false;
+  });
+}
+
+} // namespace
+
+void StateSync::update_image() {
+  image_ = client_.services.backends.images().intern(state_.image());
+  image_version_ = state_.version();
+}
+
+Replay StateSync::missing(const Backend& backend) {
+  if (backend.applied == wanted_version()) return {};
+  if (backend.applied != Backend::kAsImage)
+    return state_.difference(backend.applied, before_begin());
+  const StateImagePtr wanted = before_begin() && state_.has_uncommitted()
+                                   ? client_.services.backends.images().intern(state_.image(true))
+                                   : image();
+  return difference(backend.image.get(), wanted.get());
+}
+
+Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
+  const bool dispensable =
+      backend.applied == Backend::kAsImage || backend.applied == 0 || !client_.is_writable(backend);
+  if (!dispensable || fallback_ != Fallback::None || client_.identity.is_replication() ||
+      !parameters_.knows_defaults(backend) || prelude_refused_ == state_.version())
+    return {};
+  Replay replay = missing(backend);
+  if (replay.discard_all) return {};
+  if (discard_sequences) replay.statements.emplace_back("DISCARD SEQUENCES");
+  return replay;
+}
+
+void StateSync::start_prelude(Backend& backend, Replay replay) {
+  prelude_ = std::make_unique<Prelude>(
+      Prelude{prelude_messages(with_baseline(backend, std::move(replay)))});
+  backend.applied = wanted_version();
+  backend.prepared.erase(std::string());
+}
+
+PreludeAnswers::Step StateSync::read_prelude(Backend& backend, Bytes bytes) {
+  const PreludeAnswers::Step step = prelude_->answers.read(bytes, backend.parameters);
+  if (step.outcome == PreludeAnswers::Outcome::Refused) prelude_refused_ = state_.version();
+  if (step.outcome == PreludeAnswers::Outcome::Done) drop_prelude();
+  return step;
+}
+
+SetupQueryPtr StateSync::replay(Backend& backend, const Batch& batch) {
+  if (backend.status != 'I') return nullptr;
+  if (fallback_ >= Fallback::ReplayRest) return replay_rest(backend, batch);
+  if (backend.applied != wanted_version() && (before_begin() || !is_current(backend))) {
+    if (auto query = replay_missing(backend, batch)) return query;
+  }
+  backend.applied = wanted_version();
+  if (!parameters_.knows_defaults(backend)) parameters_.report_all(backend);
+  return nullptr;
+}
+
+SetupQueryPtr StateSync::replay_missing(Backend& backend, const Batch& batch) {
+  const Replay replay = missing(backend);
+  if (replay.empty()) return nullptr;
+  return replay_query(backend, replay, [this, &backend, &batch](InternalResult& result) {
+    if (result.error) return on_refused(backend, batch, *result.error);
+    backend.applied = wanted_version();
+    if (before_begin()) return SetupOutcome::Continue; // the transaction may change them again
+    for (const auto& [name, value] : result.parameters) parameters_.report(backend, name, value);
+    return SetupOutcome::Continue;
+  });
+}
+
+SetupOutcome StateSync::on_refused(const Backend& backend, const Batch& batch, Error& error) {
+  const bool unopened = transaction_.node() < 0;
+  if (!client_.is_primary(backend) && (unopened || attempt_.aside())) {
+    client_.write_log(log::Level::Info,
+                      "could not restore the session state on node {}; trying another node: {}",
+                      backend.node(), error.one_line());
+    return SetupOutcome::SkipNode;
+  }
+  // For example temp_buffers, after an earlier client used a temporary table.
+  if (unopened && error.sqlstate == sqlstate::kInvalidParameterValue && backend.uses > 1 &&
+      effects_.pins().survives_reconnect())
+    return SetupOutcome::Reconnect;
+  if (unopened && fallback_ == Fallback::None && batch.complete()) {
+    const StatementList statements = statements_of(batch);
+    if (!overruled_by(statements).none()) fallback_ = Fallback::ReplayRest;
+    if (statements.size() == 1 && is_begin(*statements[0]) &&
+        statements[0]->transaction == parser::TransactionModes{})
+      fallback_ = Fallback::DeferBegin;
+    if (fallback_ != Fallback::None) return SetupOutcome::Continue;
+  }
+  if (error.hint.empty())
+    error.hint =
+        "The session set this value earlier, and the server no longer accepts it. RESET the parameter, set another value, or run DISCARD ALL.";
+  return SetupOutcome::Refuse;
+}
+
+SetupQueryPtr StateSync::replay_rest(Backend& backend, const Batch& batch) {
+  if (fallback_ == Fallback::RestReplayed && backend.applied == rest_version_) return nullptr;
+  const OverruledState overruled = overruled_by(statements_of(batch));
+  const StateVersion applied = backend.applied == Backend::kAsImage ? 0 : backend.applied;
+  return replay_query(backend, state_.without(overruled, applied, before_begin()),
+                      [this, &backend, overruled](InternalResult& result) {
+                        if (result.error) return SetupOutcome::Refuse;
+                        backend.applied = rest_version_ = state_.version();
+                        fallback_ = Fallback::RestReplayed;
+                        state_.leave_out(overruled);
+                        return SetupOutcome::Continue;
+                      });
+}
+
+bool StateSync::resets_startup(const RoutePlan& plan) const {
+  return plan.any_statement(
+      [this](auto& statement) { return state_.takes_back_startup(statement); });
+}
+
+bool StateSync::resets_startup_midway(const Batch& batch) const {
+  bool reset = false;
+  return batch.any_executed([&](const parser::Statement& statement) {
+    // set_config() returns the new value itself.
+    return std::exchange(reset, state_.takes_back_startup(statement)) ||
+           (reset && statement.kind == parser::StatementKind::Select);
+  });
+}
+
+std::string_view StateSync::startup_lost_midway(const Batch& batch) const {
+  for (const auto& startup : state_.startup_parameters()) {
+    const std::string& name = startup.first;
+    // A prefix, because drivers send only the first half of DateStyle.
+    const auto is_default = [&](const auto& reported) {
+      return lower(reported.first) == name &&
+             lower(reported.second).starts_with(lower(startup.second));
+    };
+    const bool affects_results = is_parse_setting(name) || name.find('.') != std::string::npos;
+    if (affects_results && std::ranges::none_of(client_.login->parameters, is_default) &&
+        is_used_after_reset(batch, name))
+      return name;
+  }
+  return {};
+}
+
+SetupQueryPtr StateSync::restore_startup(Backend& backend, std::function<void()> done) {
+  std::string messages;
+  SessionState::Parameters lost = state_.owed_startup();
+  if (std::exchange(backend.owes_baseline, false))
+    std::ranges::move(backend.baseline.in_effect(state_), std::back_inserter(lost));
+  if (state_.before_queries()) { // a SELECT would rule out SET TRANSACTION
+    SessionState::Parameters owed = lost;
+    std::erase_if(owed, [this](const auto& parameter) { return state_.has_set(parameter.first); });
+    messages = restore_by_set(owed, state_.owed_local());
+  }
+  if (messages.empty()) messages = restore_messages(lost, state_.owed_local());
+  auto query = setup_messages(backend, std::move(messages),
+                              [this, &backend, done = std::move(done)](InternalResult& result) {
+                                if (result.error && !result.lost)
+                                  client_.write_log(log::Level::Warning,
+                                                    "could not restore the startup parameters: {}",
+                                                    result.error->one_line());
+                                state_.startup_restored();
+                                if (!result.lost) parameters_.report_all(backend);
+                                done();
+                                return SetupOutcome::Release;
+                              });
+  query->handles_loss = true;
+  return query;
+}
+
+} // namespace weir::child

@@ -1,0 +1,100 @@
+// Gives a connection the session's settings (rules 1 to 3).
+// A connection that has nothing to lose gets them as a prelude, in the same write as the batch. If
+// the server refuses the prelude, a separate round trip on a new connection finds out why.
+#pragma once
+
+#include "child/protocol/prelude.h"
+#include "child/routing/attempt.h"
+#include "child/session/core/client_context.h"
+#include "child/session/core/parameter_reporter.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/state/session_state.h"
+#include "child/state/transaction.h"
+
+namespace weir::child {
+
+class StateSync {
+public:
+  StateSync(const ClientContext& client, const Transaction& transaction, const Attempt& attempt,
+            const SideEffectTracker& effects, SessionState& state, ParameterReporter& parameters)
+      : client_(client), transaction_(transaction), attempt_(attempt), effects_(effects),
+        state_(state), parameters_(parameters) {}
+
+  // The session's settings, including uncommitted ones.
+  const StateImagePtr& image() {
+    if (image_version_ != state_.version()) update_image();
+    return image_;
+  }
+  // Only between transactions.
+  bool is_current(const Backend& backend) {
+    return backend.applied == Backend::kAsImage ? backend.image == image()
+                                                : state_.caught_up(backend.applied);
+  }
+
+  // What a prelude would have to replay. Empty if none is needed or allowed.
+  Replay prelude_for(const Backend& backend, bool discard_sequences);
+  // From now on the connection counts as current, and the batch must be its next message.
+  void start_prelude(Backend& backend, Replay replay);
+  bool in_prelude() const { return prelude_ != nullptr; }
+  Bytes with_prelude(Bytes batch) {
+    return in_prelude() ? as_bytes(prelude_->messages.append(as_text(batch))) : batch;
+  }
+  PreludeAnswers::Step read_prelude(Backend& backend, Bytes bytes);
+  // A cancel request may hit the prelude instead of the batch.
+  void on_cancel() {
+    if (in_prelude()) prelude_->cancelled = true;
+  }
+  bool prelude_cancelled() const { return prelude_->cancelled; }
+  void drop_prelude() { prelude_.reset(); }
+
+  // The round trip that the connection needs before the batch, which must outlive it.
+  SetupQueryPtr replay(Backend& backend, const Batch& batch);
+  // The batch is a BEGIN and the settings cannot be replayed. The next statement may fix them.
+  bool defers_begin() const { return fallback_ == Fallback::DeferBegin; }
+  void next_batch() { fallback_ = Fallback::None; }
+
+  // RESET must return to the client's startup values, which a pooled connection does not know.
+  bool resets_startup(const RoutePlan& plan) const;
+  // There is no chance to restore them before the batch's next statement.
+  bool resets_startup_midway(const Batch& batch) const;
+  // One that the batch resets before a statement whose result may depend on it. Empty if none.
+  std::string_view startup_lost_midway(const Batch& batch) const;
+  // Restores them and the baseline, then calls `done`, also if the connection is lost.
+  SetupQueryPtr restore_startup(Backend& backend, std::function<void()> done);
+
+private:
+  // After the primary has refused the settings, for example a role that was dropped. A batch that
+  // resets or replaces them runs with the remaining ones.
+  enum class Fallback : std::uint8_t { None, DeferBegin, ReplayRest, RestReplayed };
+  struct Prelude {
+    std::string messages;
+    PreludeAnswers answers{};
+    bool cancelled = false;
+  };
+
+  void update_image();
+  // Opening the transaction replays its own changes.
+  bool before_begin() const { return !transaction_.idle(); }
+  StateVersion wanted_version() const {
+    return before_begin() ? state_.block_version() : state_.version();
+  }
+  Replay missing(const Backend& backend);
+  SetupQueryPtr replay_missing(Backend& backend, const Batch& batch);
+  SetupQueryPtr replay_rest(Backend& backend, const Batch& batch);
+  SetupOutcome on_refused(const Backend& backend, const Batch& batch, Error& error);
+
+  const ClientContext& client_;
+  const Transaction& transaction_;
+  const Attempt& attempt_;
+  const SideEffectTracker& effects_;
+  SessionState& state_;
+  ParameterReporter& parameters_;
+  StateImagePtr image_;
+  StateVersion image_version_ = 0;
+  std::unique_ptr<Prelude> prelude_;
+  StateVersion prelude_refused_ = 0;
+  StateVersion rest_version_ = 0;
+  Fallback fallback_ = Fallback::None;
+};
+
+} // namespace weir::child
