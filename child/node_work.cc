@@ -42,7 +42,8 @@ bool NodeWorkReporter::report_switchover(shmem::ChildRow& row) {
   const bool by_another_member = nodes.primary < 0 && runtime_.config().use_watchdog;
   if (!nodes.held && !by_another_member) return false;
   WorkCount count;
-  sessions_.for_each([&](ClientSession& session) { count.add(session.switchover_blocker()); });
+  sessions_.for_each(
+      [&](ClientSession& session) { count.add(session.node_changes().switchover_blocker()); });
   if (nodes.primary >= 0) count.publish(row.work.at(static_cast<std::size_t>(nodes.primary)));
   row.unfinished.store(count.clients, std::memory_order_relaxed);
   if (count.clients > 0) return true;
@@ -58,8 +59,8 @@ bool NodeWorkReporter::report_drains(shmem::ChildRow& row) {
     if (!nodes.at(id).drain.active()) continue;
     WorkCount count;
     sessions_.for_each([&](const ClientSession& session) {
-      count.add(session.busy_on(id));
-      if (session.is_pinned_to(id)) ++count.pinned;
+      count.add(session.node_changes().busy_on(id));
+      if (session.node_changes().is_pinned_to(id)) ++count.pinned;
     });
     count.publish(row.work.at(static_cast<std::size_t>(id)));
     busy = busy || count.clients > 0;

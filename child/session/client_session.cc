@@ -19,7 +19,8 @@ constexpr std::chrono::seconds kSamplePatience{5};
 
 // A client without a connection is read last, because this turn's replies free connections.
 void ClientSession::on_readable() {
-  if (!connections_.empty() || !client_.shares_connections() || client_.loop().events_are_done())
+  if (!core_.connections.empty() || !client_.shares_connections() ||
+      client_.loop().events_are_done())
     return receive();
   scheduler_.read_last([this] {
     if (!closing() && stream_.reading()) receive();
@@ -33,83 +34,86 @@ void ClientSession::receive() {
       stream_.read(buffer.first(login_ != nullptr ? kLoginReadSize : Runtime::kReadSize));
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome != Stream::Outcome::Data) return on_end_of_input(got.outcome);
-  timers_.on_activity(client_.now());
+  core_.timers.on_activity(client_.now());
   client_.traffic.count(shmem::Traffic::Received, got.count);
-  if (exchange_.retention() == Retention::UnlessPipelined && !exchange_.discarding() &&
-      !sync_.in_prelude()) {
-    relay_.begin_reply();
+  if (core_.exchange.retention() == Retention::UnlessPipelined && !core_.exchange.discarding() &&
+      !tracking_.sync.in_prelude()) {
+    relay_.replies.begin_reply();
     stream_.uncork();
     next_batch();
   }
-  reader_.append(buffer.first(got.count));
+  core_.reader.append(buffer.first(got.count));
   run();
 }
 
 void ClientSession::run() {
   constexpr std::size_t kInputHighMark = 2 * Batch::kLimit;
   if (!scheduler_.enter()) return;
-  while (reader_.has_input() && !blocked() && (read() != Step::Wait || scheduler_.take_repeat())) {
+  while (core_.reader.has_input() && !blocked() &&
+         (read() != Step::Wait || scheduler_.take_repeat())) {
   }
   scheduler_.leave();
-  reader_.keep();
+  core_.reader.keep();
 
-  if (cancel_.take_postponed()) cancel_batch();
-  if (listen_.active()) enforce_limits();
-  if (listen_.active() && between_transactions()) listen_.deliver();
-  if (listen_.active() && listen_.take_release()) release();
+  if (core_.cancel.take_postponed()) cancel_batch();
+  if (tracking_.listen.active()) enforce_limits();
+  if (tracking_.listen.active() && between_transactions()) tracking_.listen.deliver();
+  if (tracking_.listen.active() && tracking_.listen.take_release()) release();
   if (closing()) return;
   if (half_close_.active()) return on_end_of_input(Stream::Outcome::Closed);
   const bool full =
       server_is_full() ||
-      reader_.unread().size() > (login_ != nullptr ? login_->input_limit() : kInputHighMark);
+      core_.reader.unread().size() > (login_ != nullptr ? login_->input_limit() : kInputHighMark);
   if (full == stream_.reading()) full ? stream_.pause_reading() : stream_.resume_reading();
 }
 
 bool ClientSession::blocked() const {
-  if (phase_ > ClientState::InExchange || exchange_.retains() || listen_.owes_ready() ||
-      server_is_full())
+  if (phase_ > ClientState::InExchange || core_.exchange.retains() ||
+      tracking_.listen.owes_ready() || server_is_full())
     return true;
-  if (types_.is_withholding()) return true;
+  if (prepared_.types.is_withholding()) return true;
   // While a server replies, a client that does not read slows down that server instead.
-  return exchange_.idle() && (output_.full() || cancel_.in_progress() || scheduler_.yielded());
+  return core_.exchange.idle() &&
+         (core_.output.full() || core_.cancel.in_progress() || scheduler_.yielded());
 }
 
 bool ClientSession::server_is_full() const {
-  return connections_.active() != nullptr && connections_.active()->pending() > kOutputHighMark;
+  return core_.connections.active() != nullptr &&
+         core_.connections.active()->pending() > kOutputHighMark;
 }
 
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::read() {
   using Event = BatchReader::Event;
   if (client_.login == nullptr) return read_raw();
-  switch (const Event event = reader_.next()) {
-  case Event::NeedMore: return reader_.has_open_batch() ? await_sync() : Step::Wait;
+  switch (const Event event = core_.reader.next()) {
+  case Event::NeedMore: return core_.reader.has_open_batch() ? await_sync() : Step::Wait;
   case Event::NewBatch:
-    if (client_.may_log_traffic()) log_client_messages(client_, reader_.batch().bytes);
-    cancel_.on_new_batch();
-    meter_.on_new_batch();
-    statements_.parse(reader_.batch());
+    if (client_.may_log_traffic()) log_client_messages(client_, core_.reader.batch().bytes);
+    core_.cancel.on_new_batch();
+    statistics_.meter.on_new_batch();
+    prepared_.statements.parse(core_.reader.batch());
     [[fallthrough]];
-  case Event::SameBatch: return serve(reader_.batch());
+  case Event::SameBatch: return serve(core_.reader.batch());
   case Event::CopyEnd:
   case Event::CopyData:
-    if (client_.may_log_traffic()) log_client_messages(client_, reader_.chunk());
-    if (event == Event::CopyEnd) exchange_.sent_copy_end();
-    if (exchange_.idle()) { // left over from a failed COPY; a server would ignore it too
-      reader_.restart();
+    if (client_.may_log_traffic()) log_client_messages(client_, core_.reader.chunk());
+    if (event == Event::CopyEnd) core_.exchange.sent_copy_end();
+    if (core_.exchange.idle()) { // left over from a failed COPY; a server would ignore it too
+      core_.reader.restart();
       break;
     }
     [[fallthrough]];
   case Event::Passthrough:
-    if (Backend* backend = connections_.active())
-      sender_.pass_through(*backend, reader_.chunk(), !reader_.mid_message());
+    if (Backend* backend = core_.connections.active())
+      relay_.sender.pass_through(*backend, core_.reader.chunk(), !core_.reader.mid_message());
     break;
   case Event::Skipped:
   case Event::SkippedSync:
-    if (const auto error = reader_.take_error()) output_.error(*error);
-    if (event == Event::SkippedSync) output_.ready(transaction_.status());
+    if (const auto error = core_.reader.take_error()) core_.output.error(*error);
+    if (event == Event::SkippedSync) core_.output.ready(core_.transaction.status());
     break;
   case Event::Terminate: end("the client ended the session"); break;
-  case Event::Violation: fail(*reader_.take_error()); break;
+  case Event::Violation: fail(*core_.reader.take_error()); break;
   }
   return Step::Restart;
 }
@@ -117,11 +121,11 @@ bool ClientSession::server_is_full() const {
 ClientSession::Step ClientSession::read_raw() {
   const bool console = console_ != nullptr;
   const std::size_t taken =
-      console ? console_->take(reader_.unread()) : login_->take(reader_.unread());
+      console ? console_->take(core_.reader.unread()) : login_->take(core_.reader.unread());
   if (taken == 0) return Step::Wait;
-  reader_.advance(taken);
+  core_.reader.advance(taken);
   if (console) enforce_limits();
-  if (console && reader_.has_input()) scheduler_.yield();
+  if (console && core_.reader.has_input()) scheduler_.yield();
   return Step::Restart;
 }
 
@@ -129,119 +133,118 @@ ClientSession::Step ClientSession::read_raw() {
 // repeatable. The replies arrive in on_backend_bytes(), which relays, finishes and releases.
 ClientSession::Step ClientSession::serve(Batch& batch) {
   RoutePlan plan;
-  timers_.on_query(client_.now());
-  if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
-  if (exchange_.idle()) {
-    causal_.on_answered(balancer_.kept_node()); // an exchange without a Sync is not finished yet
-    if (causal_.mode() == config::CausalMode::Strict) attempt_.note_arrival();
-  }
-  Step step = answer_or_route(batch, plan);
+  Step step = begin(batch);
+  if (step == Step::Next) step = route(batch, plan);
   if (step == Step::Next) step = admit(batch, plan);
-  if (step == Step::Next && plain_.active() && shared_.join()) step = await_shared_read();
   if (step == Step::Next) step = acquire();
   if (step != Step::Next) return step;
-  Backend& backend = *connections_.at(attempt_.node());
-  if (exchange_.at_sync_point() && replay_check_.is_needed(backend, transaction_))
-    return check_replay(backend);
-  if (signal_ != nullptr) step = deliver_signal(backend);
-  if (step != Step::Next) return step;
-  if (!plain_.active() && listen_.active() && !listen_.claim(backend))
-    return wait(ClientState::AwaitListener);
-  step = set_up(backend, batch, plan);
-  if (step != Step::Next) return step;
-  return plain_.active() && shared_.open_channel(backend) ? await_shared_read()
-                                                          : send(backend, batch, plan);
+  Backend& backend = *core_.connections.at(core_.attempt.node());
+  step = check(backend);
+  if (step == Step::Next) step = set_up(backend, batch, plan);
+  return step == Step::Next ? send(backend, batch, plan) : step;
+}
+
+[[gnu::always_inline]] inline ClientSession::Step ClientSession::begin(Batch& batch) {
+  core_.timers.on_query(client_.now());
+  if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
+  routing_.on_batch();
+  return Step::Next;
+}
+
+[[gnu::always_inline]] inline ClientSession::Step ClientSession::route(Batch& batch,
+                                                                       RoutePlan& plan) {
+  switch (reads_.start(batch)) {
+  case ReadPath::Start::Routed: return Step::Next;
+  case ReadPath::Start::Answered: return Step::Restart;
+  case ReadPath::Start::AwaitsFill: return wait(ClientState::AwaitFill);
+  case ReadPath::Start::NeedsPlan: break;
+  }
+  return make_plan(batch, plan);
 }
 
 // Code that the session ran counts as lost state unless it is examined before its connection
 // closes.
 ClientSession::Step ClientSession::examine_moved_primary() {
-  const auto is_due = [this](Backend& one) {
-    return one.has_moved() && one.alive() && client_.is_writable(one) && !is_in_use(one);
-  };
-  if (connections_.find(is_due) == nullptr) return Step::Next;
-  effects_.verify();
-  if (effects_.awaits_catalog() && !has_waited(kLookupPatience))
+  if (!recovery_.nodes.has_moved_primary()) return Step::Next;
+  tracking_.effects.verify();
+  if (tracking_.effects.awaits_catalog() && !core_.has_waited(kLookupPatience))
     return wait(ClientState::AwaitCatalog);
   release();
   return blocked() ? Step::Wait : Step::Next;
 }
 
-ClientSession::Step ClientSession::route(Batch& batch, RoutePlan& plan) {
+ClientSession::Step ClientSession::make_plan(Batch& batch, RoutePlan& plan) {
   if (const Step step = examine_moved_primary(); step != Step::Next) return step;
   close_outdated(false);
-  effects_.verify();
-  writes_.verify();
-  if (effects_.lost_state()) enforce_limits();
+  tracking_.effects.verify();
+  tracking_.writes.verify();
+  if (tracking_.effects.lost_state()) enforce_limits();
   if (closing()) return Step::Wait;
-  statements_.resolve(batch, commands_.in_progress());
+  prepared_.statements.resolve(batch, local_.commands.in_progress());
   // After an error the server ignores everything up to Sync.
-  if (exchange_.replies().skipping()) return send(*connections_.active(), batch, plan);
+  if (core_.exchange.replies().skipping()) return send(*core_.connections.active(), batch, plan);
   if (const Step step = answer_locally(batch); step != Step::Next) return step;
   if (const Step step = locate_signalled(batch); step != Step::Next) return step;
-  attempt_.set_read_key(LoadMeter::read_key(client_, batch));
-  Router::TieVerdict verdict = router_.plan(batch, plan);
-  const bool has_verdict = verdict.catch_up.waits() || transaction_.ties().any();
+  core_.attempt.set_read_key(LoadMeter::read_key(client_, batch));
+  Router::TieVerdict verdict = routing_.router.plan(batch, plan);
+  const bool has_verdict = verdict.catch_up.waits() || core_.transaction.ties().any();
   if (const Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next)
     return step;
-  if (auto error = causal_.check_settings(plan);
-      error && transaction_.status() != 'E' && !exchange_.replies().unsynced())
-    return exchange_.idle() ? reject(std::move(*error)) : await_replies();
+  if (auto error = routing_.causal.check_settings(plan);
+      error && core_.transaction.status() != 'E' && !core_.exchange.replies().unsynced())
+    return core_.exchange.idle() ? reject(std::move(*error)) : await_replies();
 
-  const auto gate =
-      listen_.applies() ? listen_.before_send(batch, plan, attempt_) : ListenState::Gate::Open;
+  const auto gate = tracking_.listen.applies()
+                        ? tracking_.listen.before_send(batch, plan, core_.attempt)
+                        : ListenState::Gate::Open;
   if (gate == ListenState::Gate::AwaitReplies) return await_replies();
   if (gate == ListenState::Gate::AwaitListener) return wait(ClientState::AwaitListener);
-  if (state_.leaves_out() && exchange_.idle() && !transaction_.idle() &&
+  if (core_.state.leaves_out() && core_.exchange.idle() && !core_.transaction.idle() &&
       goes_on_behind_end(statements_of(batch)))
     return refuse(make_error(
         sqlstate::kFeatureNotSupported,
         "cannot restore the settings that the session had before this transaction",
         "The server rejects those settings, and the request continues after the end of the transaction, in the same message or with AND CHAIN."));
-  return sync_.resets_startup_midway(batch) ? use_startup_packet(batch) : Step::Next;
-}
-
-// The end of the transaction may change what the client was told.
-bool ClientSession::may_undo_settings() const {
-  return state_.has_local() || (!transaction_.idle() && state_.version() != state_.block_version());
+  return tracking_.sync.resets_startup_midway(batch) ? use_startup_packet(batch) : Step::Next;
 }
 
 ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
   std::string& out = client_.services.runtime.message_room();
   out.clear();
   LocalReply reply = LocalReply::NeedsServer;
-  if (commands_.handles(batch)) {
-    if (!exchange_.idle()) return await_replies();
-    if (commands_.awaits_sample(batch) && !has_waited(kSamplePatience)) return await_replay();
+  if (local_.commands.handles(batch)) {
+    if (!core_.exchange.idle()) return await_replies();
+    if (local_.commands.awaits_sample(batch) && !core_.has_waited(kSamplePatience))
+      return await_replay();
     // The server needs the Sync to commit the earlier part of the batch.
-    if (!exchange_.at_sync_point() && batch.extended() && batch.complete()) reader_.split_sync();
-    reply = commands_.execute(batch, out);
-    timers_.schedule(); // PGPOOL SET may have changed a limit
+    if (!core_.exchange.at_sync_point() && batch.extended() && batch.complete())
+      core_.reader.split_sync();
+    reply = local_.commands.execute(batch, out);
+    core_.timers.schedule(); // PGPOOL SET may have changed a limit
     if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
-  } else if (!exchange_.at_sync_point()) {
+  } else if (!core_.exchange.at_sync_point()) {
     return Step::Next;
-  } else if (local_statements_.execute(batch, out) == LocalReply::Done) {
+  } else if (local_.statements.execute(batch, out) == LocalReply::Done) {
     return finish_local_statement(batch, out);
-  } else if (local_transaction_.may_handle(batch)) {
-    if (may_undo_settings()) parameters_.invalidate();
-    reply = local_transaction_.execute(batch, out);
+  } else if (local_.transaction.may_handle(batch)) {
+    reply = local_.transaction.execute(batch, out);
   }
   return reply == LocalReply::NeedsServer ? Step::Next : send_local_reply(batch, reply, out);
 }
 
 ClientSession::Step ClientSession::finish_local_statement(const Batch& batch, std::string& out) {
-  timers_.schedule(); // a SET may have changed a limit
+  core_.timers.schedule(); // a SET may have changed a limit
   const Step step = send_local_reply(batch, LocalReply::Done, out);
-  while (auto close = closing() ? nullptr : local_statements_.next_close()) start(std::move(close));
+  while (auto close = closing() ? nullptr : local_.statements.next_close()) start(std::move(close));
   return step;
 }
 
 ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalReply reply,
                                                     std::string& out) {
   if (reply != LocalReply::Partial && batch.ends_exchange())
-    wire::encode_ready_for_query(out, transaction_.status());
-  if (reply == LocalReply::Failed && !batch.ends_exchange()) reader_.skip_to_sync();
-  output_.write_soon(as_bytes(out));
+    wire::encode_ready_for_query(out, core_.transaction.status());
+  if (reply == LocalReply::Failed && !batch.ends_exchange()) core_.reader.skip_to_sync();
+  core_.output.write_soon(as_bytes(out));
   if (reply != LocalReply::Partial) finish(Outcome::Local);
   enforce_limits();
   release();
@@ -250,182 +253,179 @@ ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalRep
 
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::admit(const Batch& batch,
                                                                        const RoutePlan& plan) {
-  if (!exchange_.at_sync_point()) return admit_pipelined(batch, plan);
-  const Router::Choice choice =
-      attempt_.node() >= 0 ? Router::Choice{{attempt_.node()}} : router_.choose_node();
+  if (!core_.exchange.at_sync_point()) return admit_pipelined(batch, plan);
+  const Router::Choice choice = core_.attempt.node() >= 0 ? Router::Choice{{core_.attempt.node()}}
+                                                          : routing_.router.choose_node();
   const int node = choice.node;
   if (const Step step = choice.avoids_lag ? admit_lagging(choice, plan) : Step::Next;
       step != Step::Next)
     return step;
-  if (!is_admitted(client_, transaction_, node)) return await_admission(plan);
-  attempt_.use(node, attempt_.target().aside && node != transaction_.node());
-  if (choice.drawn >= 0) balancer_.placer().on_placed(choice.drawn, node);
-  load_.start();
+  if (!is_admitted(client_, core_.transaction, node)) return await_admission(plan);
+  routing_.on_admitted(choice);
   return Step::Next;
 }
 
 // A batch behind an unfinished exchange can only go to the same connection (rule 7).
 ClientSession::Step ClientSession::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
-  Backend& backend = *connections_.active();
-  bool displaced = attempt_.is_read();
-  if (exchange_.idle()) {
-    displaced = router_.choose_node().node != backend.node();
+  Backend& backend = *core_.connections.active();
+  bool displaced = core_.attempt.is_read();
+  if (core_.exchange.idle()) {
+    displaced = routing_.router.choose_node().node != backend.node();
     if (!client_.is_writable(backend) &&
-        (displaced || !preparer_.has_statements(backend, batch, plan)))
+        (displaced || !prepared_.setup.has_statements(backend, batch, plan)))
       return add_sync(); // the standby has only read
-  } else if (!client_.is_primary(backend) || client_.nodes().held || transaction_.on_standby() ||
-             !exchange_.allows_pipelining() || state_.leaves_out() ||
-             preparer_.needs_idle_connection(backend, batch, plan,
-                                             exchange_.replies().exchanges() > 0) ||
-             effects_.sequences().must_discard(backend, batch, plan) ||
-             setup_.must_discard_plans(backend, plan)) {
-    return await_replies();
+  } else {
+    // On a standby or during a switchover, the batch may need another node.
+    const bool stays =
+        client_.is_primary(backend) && !client_.nodes().held && !core_.transaction.on_standby();
+    if (!stays || !core_.exchange.allows_pipelining() ||
+        !setup_.connection.can_pipeline(backend, batch, plan))
+      return await_replies();
   }
-  attempt_.use(backend.node());
-  if (displaced) attempt_.override_reason(lb::Reason::FollowsExchange);
+  core_.attempt.use(backend.node());
+  if (displaced) core_.attempt.override_reason(lb::Reason::FollowsExchange);
   return Step::Next;
 }
 
 ClientSession::Step ClientSession::acquire() {
-  const int node = attempt_.node();
-  Backend* backend = connections_.at(node);
+  if (reads_.active() && reads_.share()) return await_shared_read();
+  const int node = core_.attempt.node();
+  Backend* backend = core_.connections.at(node);
   if (backend == nullptr) return request_connection(node);
-  if (connections_.is_busy(*backend)) return Step::Wait;
-  if (!transaction_.idle() || !client_.shares_connections() || !exchange_.at_sync_point())
+  if (core_.connections.is_busy(*backend)) return Step::Wait;
+  if (!core_.transaction.idle() || !client_.shares_connections() || !core_.exchange.at_sync_point())
     return Step::Next;
   // No transaction starts on a connection above a lowered limit, unless it is pinned.
   BackendCache& pool = client_.services.backends;
   pool.notice_limits();
   if (!pool.leases().is_evicted(*backend)) return Step::Next;
-  if (effects_.awaits_catalog() && !has_waited(kLookupPatience))
+  if (tracking_.effects.awaits_catalog() && !core_.has_waited(kLookupPatience))
     return wait(ClientState::AwaitCatalog);
   release();
-  return connections_.at(node) == backend && !connections_.is_busy(*backend) && !blocked()
+  return core_.connections.at(node) == backend && !core_.connections.is_busy(*backend) && !blocked()
              ? Step::Next
              : Step::Restart;
 }
 
 ClientSession::Step ClientSession::request_connection(int node) {
   if (client_.is_rerouted() && follow_route()) return Step::Restart;
-  BackendCache::Acquired got =
-      connections_.request(node, wait_deadline(),
-                           client_.shares_connections() ? sync_.image() : nullptr, attempt_, *this);
-  if (got.queued && attempt_.is_balanced() && client_.shares_connections())
+  BackendCache::Acquired got = core_.connections.request(
+      node, core_.wait_deadline(), client_.shares_connections() ? tracking_.sync.image() : nullptr,
+      core_.attempt, *this);
+  if (got.queued && core_.attempt.is_balanced() && client_.shares_connections())
     client_.services.cluster.on_read_queued();
   if (got.backend != nullptr) {
     hold(std::move(got.backend));
-    return connections_.at(node) != nullptr ? Step::Next : Step::Restart;
+    return core_.connections.at(node) != nullptr ? Step::Next : Step::Restart;
   }
   if (got.full) { // a read tries another node instead of waiting
-    connections_.request_failed();
+    core_.connections.request_failed();
     client_.services.rows.counts(node).count(shmem::Diversion::NoConnection);
-    attempt_.exclude(node);
+    core_.attempt.exclude(node);
     return Step::Restart;
   }
   if (got.failure) on_backend_failed(node, *got.failure);
-  if (connections_.acquiring()) set_phase(ClientState::AwaitBackend);
-  if (connections_.acquiring() && plain_.active()) shared_.on_waiting();
-  if (connections_.acquiring() && connections_.empty() && signal_ != nullptr &&
+  if (core_.connections.acquiring()) set_phase(ClientState::AwaitBackend);
+  if (core_.connections.acquiring() && reads_.active()) reads_.on_queued();
+  if (core_.connections.acquiring() && core_.connections.empty() && signal_ != nullptr &&
       signal_->stage() == ClientSignal::Stage::Unchecked)
-    signal_->check_outside_pool(state_);
-  if (connections_.empty() &&
+    signal_->check_outside_pool(core_.state);
+  if (core_.connections.empty() &&
       client_.services.control.state().shutdown == shmem::PoolerAction::WaitForServers)
     kill("server shutting down");
   return Step::Wait;
 }
 
 void ClientSession::hold(std::unique_ptr<Backend> backend) {
-  client_.traffic.holds(client_.now(), connections_.empty());
+  client_.traffic.holds(client_.now(), core_.connections.empty());
   // A reload has come while it waited.
-  if (client_.is_rerouted() && connections_.empty() &&
+  if (client_.is_rerouted() && core_.connections.empty() &&
       backend->servers() == client_.login->servers) {
     client_.servers = backend->servers();
-    parsing_.refresh();
+    core_.parsing.refresh();
   }
-  Backend& held = connections_.add(std::move(backend));
+  Backend& held = core_.connections.add(std::move(backend));
   held.tainted |= held.home->route->use_once;
   held.set_user(this);
   held.resume_reading();
   held.poke(); // earlier messages must not pass for replies to the next batch
 }
 
+// Whether this connection may take the batch now.
+[[gnu::always_inline]] inline ClientSession::Step ClientSession::check(Backend& backend) {
+  if (core_.exchange.at_sync_point() && routing_.replay_check.is_needed(backend, core_.transaction))
+    return check_replay(backend);
+  const Step step = signal_ != nullptr ? deliver_signal(backend) : Step::Next;
+  if (step != Step::Next || reads_.active() || !tracking_.listen.active()) return step;
+  return tracking_.listen.claim(backend) ? Step::Next : wait(ClientState::AwaitListener);
+}
+
 [[gnu::always_inline]] inline ClientSession::Step
 ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
   SetupQueryPtr query;
-  if (plain_.active()) {
-    if (!plain_.read().can_run_on(backend)) {
-      plain_.allow(false);
-      return Step::Restart;
-    }
-    // The batch is then kept for a retry, in case the server has lost the statement.
-    if (plain_.read().form() == PlainRead::Form::Prepared)
-      batch.items.front().naming = Naming::Shared;
-    query = setup_.next_settings_query(backend, batch);
-  } else if (attempt_.aside() && client_.is_writable(backend)) {
-    attempt_.exclude(backend.node()); // it was promoted
-  } else if (exchange_.at_sync_point()) {
-    query = setup_.next_query(backend, batch, plan);
+  if (reads_.active()) {
+    query = reads_.set_up(backend, batch);
+    if (!reads_.active()) return Step::Restart;
+  } else if (core_.attempt.aside() && client_.is_writable(backend)) {
+    core_.attempt.exclude(backend.node()); // it was promoted
+  } else if (core_.exchange.at_sync_point()) {
+    query = setup_.connection.next_query(backend, batch, plan);
   }
   if (query != nullptr) return start(std::move(query));
-  return attempt_.node() == backend.node() ? Step::Next : Step::Restart;
+  return core_.attempt.node() == backend.node() ? Step::Next : Step::Restart;
 }
 
 ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
-  connections_.activate(backend);
+  if (reads_.active() && reads_.share(&backend)) return await_shared_read();
+  core_.connections.activate(backend);
   set_phase(ClientState::InExchange);
-  if (exchange_.at_sync_point())
-    client_.traffic.asks(client_.now(), !transaction_.idle(), attempt_.resent());
-  if (attempt_.take_replay_wait())
-    client_.traffic.waited_for_replay(monotonic_microseconds(client_.now()) -
-                                      attempt_.arrived_at_us());
-  if (attempt_.reads_tables()) causal_.on_read_sent(backend);
-  cached_.on_sent(backend);
-  if (plain_.active()) {
-    plain_.send(backend, sender_.retention(backend, batch));
+  if (core_.exchange.at_sync_point())
+    client_.traffic.asks(client_.now(), !core_.transaction.idle(), core_.attempt.resent());
+  routing_.on_sent(backend, client_.now());
+  reads_.before_send(backend);
+  if (reads_.active()) {
+    reads_.send(backend, relay_.sender.retention(backend, batch));
   } else {
-    balancer_.on_sent(attempt_.is_read() && exchange_.idle());
-    if (attempt_.resent()) recovery_.on_resent(backend);
+    routing_.balancer.on_sent(core_.attempt.is_read() && core_.exchange.idle());
+    if (core_.attempt.resent()) recovery_.failures.on_resent(backend);
     if (signal_ != nullptr && signal_->stage() == ClientSignal::Stage::Delivered)
-      relay_.confirm_signal(signal_->request().login_id);
-    sender_.send(backend, batch, plan);
+      relay_.replies.confirm_signal(signal_->request().login_id);
+    relay_.sender.send(backend, batch, plan);
   }
-  if (!exchange_.retains()) next_batch();
+  if (!core_.exchange.retains()) next_batch();
   return Step::Restart;
 }
 
 std::size_t ClientSession::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (closing()) return bytes.size();
-  if (&backend == connections_.active()) {
-    if (sync_.in_prelude()) return relay_prelude(backend, bytes);
-    if (cancel_.in_progress()) plain_.allow(false);
-    const bool is_whole = plain_.take_reply(backend, bytes);
-    shared_.on_own_reply(backend, bytes.size(), is_whole);
-    if (is_whole) {
-      relay_.on_bypassed();
-      finish(Outcome::Relayed);
-      if (client_.shares_connections()) release_unpinned(Pin::None);
+  if (&backend == core_.connections.active()) {
+    if (tracking_.sync.in_prelude()) return relay_prelude(backend, bytes);
+    if (reads_.take_reply(backend, bytes)) {
+      relay_.replies.on_bypassed();
+      finish_read(Outcome::Relayed);
       return bytes.size();
     }
-    balancer_.on_reply(backend.node());
+    routing_.balancer.on_reply(backend.node());
   }
-  const bool was_withholding = types_.is_withholding();
+  const bool was_withholding = prepared_.types.is_withholding();
   const std::size_t taken = relay(backend, bytes);
   stream_.uncork();
   if (closing()) return bytes.size();
-  if (output_.full() && backend.user() == this) backend.pause_reading();
-  if (exchange_.replies().unsynced()) timers_.on_activity(client_.now());
-  if (exchange_.idle()) meter_.on_answered(); // the client may have sent Flush, and no Sync
-  if (exchange_.idle() || half_close_.active() || was_withholding) resume();
+  if (core_.output.full() && backend.user() == this) backend.pause_reading();
+  if (core_.exchange.replies().unsynced()) core_.timers.on_activity(client_.now());
+  if (core_.exchange.idle())
+    statistics_.meter.on_answered(); // the client may have sent Flush, and no Sync
+  if (core_.exchange.idle() || half_close_.active() || was_withholding) resume();
   if (taken == bytes.size()) {
     release();
-  } else if (exchange_.idle()) {
+  } else if (core_.exchange.idle()) {
     scheduler_.defer([this] { release(); }); // when the connection has stored the remainder
   }
   return taken;
 }
 
 std::size_t ClientSession::relay_prelude(Backend& backend, Bytes bytes) {
-  const auto [outcome, taken] = sync_.read_prelude(backend, bytes);
+  const auto [outcome, taken] = tracking_.sync.read_prelude(backend, bytes);
   switch (outcome) {
   case PreludeAnswers::Outcome::Pending: return taken;
   case PreludeAnswers::Outcome::Invalid:
@@ -434,18 +434,18 @@ std::size_t ClientSession::relay_prelude(Backend& backend, Bytes bytes) {
                                fmt::format("node {} sent an unexpected message", backend.node())));
     return bytes.size();
   case PreludeAnswers::Outcome::Refused:
-    cancel_.set_postponed(sync_.prelude_cancelled());
+    core_.cancel.set_postponed(tracking_.sync.prelude_cancelled());
     close(backend);
-    transaction_.detach();
-    attempt_.choose_again();
+    core_.transaction.detach();
+    core_.attempt.choose_again();
     finish(Outcome::Retry);
     return bytes.size();
   case PreludeAnswers::Outcome::Done: break;
   }
-  relay_.on_prelude_done();
-  const bool pipelined = reader_.unread().size() > reader_.batch().length;
-  if (exchange_.retention() == Retention::ForPrelude ||
-      (pipelined && exchange_.retention() == Retention::UnlessPipelined)) {
+  relay_.replies.on_prelude_done();
+  const bool pipelined = core_.reader.unread().size() > core_.reader.batch().length;
+  if (core_.exchange.retention() == Retention::ForPrelude ||
+      (pipelined && core_.exchange.retention() == Retention::UnlessPipelined)) {
     next_batch();
     resume();
   }
@@ -456,152 +456,146 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
   using Event = ReplyRelay::Event;
   for (std::size_t taken = 0; taken < bytes.size() && !closing();) {
     const Bytes rest = bytes.subspan(taken);
-    const auto [event, count] = &backend == connections_.active() ? relay_.feed(backend, rest)
-                                                                  : relay_.feed_idle(backend, rest);
+    const auto [event, count] = &backend == core_.connections.active()
+                                    ? relay_.replies.feed(backend, rest)
+                                    : relay_.replies.feed_idle(backend, rest);
     client_.traffic.count(shmem::Traffic::Sent, count);
     taken += count;
     switch (event) {
     case Event::NeedMore: return taken;
     case Event::Ready: on_ready(backend); break;
     case Event::RestoreStartup:
-      start(sync_.restore_startup(backend, [this, &backend] {
-        output_.ready(backend.status);
+      start(tracking_.sync.restore_startup(backend, [this, &backend] {
+        core_.output.ready(backend.status);
         on_ready(backend);
       }));
       return taken;
-    case Event::Lost: on_backend_lost(backend, relay_.take_error()); return bytes.size();
-    case Event::Disconnect: fail(relay_.take_error()); break;
+    case Event::Lost: on_backend_lost(backend, relay_.replies.take_error()); return bytes.size();
+    case Event::Disconnect: fail(relay_.replies.take_error()); break;
     }
   }
   return bytes.size();
 }
 
 void ClientSession::on_ready(Backend& backend) {
-  if (exchange_.discarding()) {
-    recovery_.prepare_retry(backend.node(), exchange_.rerun());
+  if (core_.exchange.discarding()) {
+    recovery_.failures.prepare_retry(backend.node(), core_.exchange.rerun());
     return finish(Outcome::Retry);
   }
-  if (attempt_.aside()) return finish_aside(exchange_.failed());
-  if (relay_.on_ready(backend) && !state_.is_pristine()) timers_.schedule();
-  local_statements_.on_ready(backend, exchange_.failed());
+  if (core_.attempt.aside()) return finish_aside(core_.exchange.failed());
+  if (relay_.replies.on_ready(backend) && !core_.state.is_pristine()) core_.timers.schedule();
+  local_.statements.on_ready(backend, core_.exchange.failed());
   finish(Outcome::Relayed);
 }
 
 // The only end of an exchange. The transaction already has its new status.
 void ClientSession::finish(Outcome outcome) {
-  const bool batch_ends = outcome == Outcome::Local || exchange_.retains();
-  const bool synced = outcome != Outcome::Local || reader_.batch().ends_exchange();
-  if (exchange_.idle() || outcome != Outcome::Relayed) causal_.on_answered(balancer_.kept_node());
-  if (is_one_of(outcome, Outcome::Retry, Outcome::Lost)) cached_.abandon();
-  cached_.on_finished();
-  outcome == Outcome::Relayed && !exchange_.failed() ? load_.on_answered() : load_.stop();
+  const bool batch_ends = outcome == Outcome::Local || core_.exchange.retains();
+  const bool synced = outcome != Outcome::Local || core_.reader.batch().ends_exchange();
+  if (core_.exchange.idle() || outcome != Outcome::Relayed) routing_.on_answered();
+  reads_.on_finished(is_one_of(outcome, Outcome::Relayed, Outcome::Local));
+  outcome == Outcome::Relayed && !core_.exchange.failed() ? routing_.load.on_answered()
+                                                          : routing_.load.stop();
   if (outcome == Outcome::Retry) {
-    meter_.on_retry();
-    attempt_.resend(exchange_.rerun() == Rerun::Reprepare);
-    names_.drop_pending();
-    names_.rollback();
-    preparer_.next_batch();
+    statistics_.meter.on_retry();
+    core_.attempt.resend(core_.exchange.rerun() == Rerun::Reprepare);
+    core_.names.drop_pending();
+    core_.names.rollback();
+    prepared_.setup.next_batch();
   } else {
-    meter_.on_answered();
-    timers_.on_ready(client_.now());
-    if (exchange_.at_sync_point()) client_.traffic.answered(client_.now(), transaction_.idle());
+    statistics_.meter.on_answered();
+    core_.timers.on_ready(client_.now());
+    if (core_.exchange.at_sync_point())
+      client_.traffic.answered(client_.now(), core_.transaction.idle());
     if (batch_ends) next_batch();
   }
-  if (outcome != Outcome::Local) exchange_.finish();
-  types_.on_finished();
+  if (outcome != Outcome::Local) core_.exchange.finish();
+  prepared_.types.on_finished();
   if (outcome == Outcome::Lost) {
-    reader_.restart();
-    attempt_ = {};
-    cached_.next_batch();
+    core_.reader.restart();
+    core_.attempt = {};
+    reads_.next_batch();
     signal_.reset();
-    parameters_.invalidate();
-    effects_.on_exchange_lost();
-    writes_.on_transaction_end();
+    core_.parameters.invalidate();
+    tracking_.effects.on_exchange_lost();
+    tracking_.writes.on_transaction_end();
   }
-  if (exchange_.at_sync_point()) {
-    output_.drop_held();
+  if (core_.exchange.at_sync_point()) {
+    core_.output.drop_held();
     set_phase(ClientState::Idle);
-    if (synced && (transaction_.idle() || outcome == Outcome::Lost)) {
-      statements_.on_transaction_end();
-      commands_.on_transaction_end();
+    if (synced && (core_.transaction.idle() || outcome == Outcome::Lost)) {
+      prepared_.statements.on_transaction_end();
+      local_.commands.on_transaction_end();
     }
   }
   resume();
 }
 
+// The end of every read that ReadPath has answered. It has not changed the session, so a connection
+// that was acquired for it needs no probe.
+void ClientSession::finish_read(Outcome outcome) {
+  finish(outcome);
+  const bool is_free =
+      outcome == Outcome::Relayed || (core_.transaction.idle() && core_.connections.empty());
+  if (is_free && client_.shares_connections()) release_unpinned(Pin::None);
+}
+
+void ClientSession::on_read_done(Monotonic sent_at) {
+  client_.traffic.asks(sent_at, !core_.transaction.idle(), false);
+  finish_read(Outcome::Local);
+}
+
 void ClientSession::next_batch() {
-  reader_.consume(!exchange_.at_sync_point());
-  exchange_.retain(Retention::None);
-  names_.commit();
-  attempt_ = {};
+  core_.reader.consume(!core_.exchange.at_sync_point());
+  core_.exchange.retain(Retention::None);
+  core_.names.commit();
+  core_.attempt = {};
   signal_.reset();
-  cached_.next_batch();
-  sync_.next_batch();
-  setup_.next_batch();
-  preparer_.next_batch();
+  reads_.next_batch();
+  setup_.connection.next_batch();
 }
 
 bool ClientSession::between_transactions() const {
-  return phase_ == ClientState::Idle && transaction_.idle() && exchange_.at_sync_point() &&
-         !output_.mid_message();
+  return phase_ == ClientState::Idle && core_.transaction.idle() &&
+         core_.exchange.at_sync_point() && !core_.output.mid_message();
 }
 
 // Returns the connections to the pool if the session is between transactions and not pinned.
 void ClientSession::release() {
   const bool shares = client_.shares_connections();
-  if (effects_.awaits_catalog() && !closing() && (shares || client_.servers->knows_roles()))
+  if (tracking_.effects.awaits_catalog() && !closing() &&
+      (shares || client_.servers->knows_roles()))
     client_.services.waiters.wait(*this);
   // A transaction that has moved may have kept its standby until now.
-  if (connections_.all().size() > 1 && exchange_.at_sync_point() && phase_ == ClientState::Idle) {
-    if (auto rollback = setup_.roll_back_abandoned()) start(std::move(rollback));
+  if (core_.connections.all().size() > 1 && core_.exchange.at_sync_point() &&
+      phase_ == ClientState::Idle) {
+    if (auto rollback = setup_.connection.roll_back_abandoned()) start(std::move(rollback));
   }
-  if (!between_transactions() || connections_.empty() || connections_.acquiring() ||
-      cancel_.in_progress() || reader_.mid_message())
+  if (!between_transactions() || core_.connections.empty() || core_.connections.acquiring() ||
+      core_.cancel.in_progress() || core_.reader.mid_message())
     return;
-  if (listen_.active() && !listen_.allows_release()) return;
-  if (auto query = listen_.active() ? listen_.unlisten() : nullptr) start(std::move(query));
-  const Backend* primary = connections_.primary();
-  if (primary != nullptr && connections_.is_busy(*primary)) return;
-  writes_.verify();
-  // A lookup that has begun is finished, or clients that leave after one read would never get one.
-  if (auto query = half_close_.active() && !probe_.looks_up() ? nullptr : next_probe()) {
+  if (tracking_.listen.active() && !tracking_.listen.allows_release()) return;
+  if (auto query = tracking_.listen.active() ? tracking_.listen.unlisten() : nullptr)
     start(std::move(query));
-  } else if (shares) {
-    release_unpinned(effects_.pin(names_.has_unrepeatable()));
-    plain_.allow(connections_.empty() && router_.allows_plain_reads());
-  } else {
-    plain_.allow(!identity().is_replication() && router_.allows_plain_reads());
+  const Backend* primary = core_.connections.primary();
+  if (primary != nullptr && core_.connections.is_busy(*primary)) return;
+  tracking_.writes.verify();
+  // A lookup that has begun is finished, or clients that leave after one read would never get one.
+  if (auto query = half_close_.active() && !setup_.probe.looks_up()
+                       ? nullptr
+                       : setup_.probe.before_release(*this)) {
+    start(std::move(query));
+    return;
   }
-}
-
-// An uncertain pin ends when other clients need the connection. While a pin can end without another
-// statement, the wait queue calls release() again.
-SetupQueryPtr ClientSession::next_probe() {
-  constexpr Milliseconds kPoll{50};
-  constexpr Milliseconds kContendedPoll{3};
-  SetupQueryPtr query = probe_.next_query();
-  if (query != nullptr || !effects_.has_timed_pin() || connections_.primary() == nullptr)
-    return query;
-  const Backend& primary = *connections_.primary();
-  Leases& leases = client_.services.backends.leases();
-  const bool operator_wants_it = leases.is_evicted(primary) || primary.home->paused;
-  if (operator_wants_it ||
-      (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0))
-    effects_.stop_awaiting_read();
-  if (effects_.has_uncertain_pin() &&
-      (leases.is_wanted(primary) || effects_.should_return_to_standbys())) {
-    effects_.give_way();
-    return probe_.next_query();
-  }
-  client_.services.waiters.wait(*this);
-  client_.services.waiters.wake_within(leases.is_contended(primary) ? kContendedPoll : kPoll);
-  return nullptr;
+  if (shares) release_unpinned(tracking_.effects.pin(core_.names.has_unrepeatable()));
+  reads_.judge_session();
 }
 
 [[gnu::always_inline]] inline void ClientSession::release_unpinned(Pin pin) {
-  if (connections_.release_unpinned(pin, state_.version(), sync_.image())) recorder_.on_pinned(pin);
-  if (!connections_.empty()) return;
-  recorder_.on_released();
+  if (core_.connections.release_unpinned(pin, core_.state.version(), tracking_.sync.image()))
+    statistics_.recorder.on_pinned(pin);
+  if (!core_.connections.empty()) return;
+  statistics_.recorder.on_released();
   if (client_.is_rerouted()) follow_route();
   client_.services.host.on_idle();
   if (move_to_ >= 0) client_.services.host.migrate_soon(slot_);
@@ -609,15 +603,15 @@ SetupQueryPtr ClientSession::next_probe() {
 
 // Runs the loop after the current event, if there is anything for it to do.
 void ClientSession::resume() {
-  if (reader_.has_input() || !stream_.reading() || listen_.active()) scheduler_.run_soon();
+  if (core_.reader.has_input() || !stream_.reading() || tracking_.listen.active())
+    scheduler_.run_soon();
 }
 
 void ClientSession::set_phase(ClientState phase) {
   using enum ClientState;
   const ClientState old = std::exchange(phase_, phase);
   if (old == phase) return;
-  if (old == AwaitBackend) shared_.stop_waiting();
-  if (old == AwaitFill) cached_.stop_waiting();
+  if (old == AwaitBackend || old == AwaitFill) reads_.stop_waiting();
   // These change with every transaction. The worker's tick publishes them within a second.
   const auto is_brief = [](ClientState one) { return is_one_of(one, Idle, InExchange, Sharing); };
   if (client_.shares_connections() && is_brief(old) && is_brief(phase)) return;

@@ -14,7 +14,7 @@ using parser::StatementKind;
 bool is_plain_parameter(std::string_view name) {
   return !is_identity(name) &&
          !is_one_of(name, "session_characteristics", "seed", "temp_buffers") &&
-         !name.starts_with("transaction_") && !name.starts_with("pgweir.");
+         !name.starts_with("core_.transaction") && !name.starts_with("pgweir.");
 }
 
 bool executes(const Batch& batch) {
@@ -45,7 +45,7 @@ const parser::Statement* LocalStatements::sole_statement(const Batch& batch) con
     case Sent::Parse:
       return &item == batch.items.data() &&
              wire::parse_parse(batch.body(item))->type_count() == 0 &&
-             (item.name.empty() || names_.find(item.name) == nullptr);
+             (item.name.empty() || core_.names.find(item.name) == nullptr);
     case Sent::Bind:
       return ++binds == 1 && item.name.empty() &&
              wire::parse_bind(batch.body(item))->value_count == 0;
@@ -65,22 +65,23 @@ LocalReply LocalStatements::execute(const Batch& batch, std::string& out) {
   if (!executes(batch) || !may_deallocate(*statement)) return LocalReply::NeedsServer;
   deallocated_ = statement->identifier;
   answer(batch, "DEALLOCATE", out);
-  names_.forget(deallocated_);
+  core_.names.forget(deallocated_);
   return LocalReply::Done;
 }
 
 bool LocalStatements::may_deallocate(const parser::Statement& statement) const {
-  if (statement.all || transaction_.status() == 'E' || transaction_.lost()) return false;
+  if (statement.all || core_.transaction.status() == 'E' || core_.transaction.lost()) return false;
   // Code may have deallocated it already.
   if (effects_.pins().has(Pin::Code, Pin::Prepared)) return false;
-  if (connections_.find([this](Backend& one) { return connections_.is_busy(one); }) != nullptr)
+  if (core_.connections.find([this](Backend& one) { return core_.connections.is_busy(one); }) !=
+      nullptr)
     return false;
   const bool saves_a_trip = client_.shares_statements() || client_.has_other_nodes();
-  return saves_a_trip && names_.find_parsed(statement.identifier) != nullptr;
+  return saves_a_trip && core_.names.find_parsed(statement.identifier) != nullptr;
 }
 
 SetupQueryPtr LocalStatements::next_close() {
-  Backend* backend = deallocated_.empty() ? nullptr : connections_.find([this](Backend& one) {
+  Backend* backend = deallocated_.empty() ? nullptr : core_.connections.find([this](Backend& one) {
     return one.prepared.contains(deallocated_);
   });
   if (backend == nullptr) {
@@ -98,10 +99,11 @@ SetupQueryPtr LocalStatements::next_close() {
 
 bool LocalStatements::may_set(const parser::Statement& statement) const {
   constexpr std::size_t kMaxBytes = 256;
-  const bool between_requests = transaction_.idle() && connections_.empty() && effects_.idle();
+  const bool between_requests =
+      core_.transaction.idle() && core_.connections.empty() && effects_.idle();
   // After SET ROLE the privileges are not those of the user who was seen to succeed.
-  const bool as_logged_in = !state_.literal("role") && !state_.has_set("role") &&
-                            !state_.has_set("session_authorization");
+  const bool as_logged_in = !core_.state.literal("role") && !core_.state.has_set("role") &&
+                            !core_.state.has_set("session_authorization");
   if (!client_.shares_connections() || !client_.has_other_nodes() || !between_requests ||
       !as_logged_in)
     return false;
@@ -120,7 +122,7 @@ LocalReply LocalStatements::set(const Batch& batch, const parser::Statement& sta
   const parser::SetChange& change = statement.sets.front();
   // DateStyle has two halves, and a SET may keep one of them.
   const std::string_view earlier =
-      change.parameter == "datestyle" ? parameters_.value("DateStyle") : std::string_view();
+      change.parameter == "datestyle" ? core_.parameters.value("DateStyle") : std::string_view();
   std::string key = client_.catalog();
   for (const std::string_view part :
        {std::string_view(client_.identity.key.user), earlier, std::string_view(change.replay)})
@@ -132,11 +134,11 @@ LocalReply LocalStatements::set(const Batch& batch, const parser::Statement& sta
     return LocalReply::NeedsServer;
   }
   if (executes(batch)) {
-    state_.on_completed(statement, "SET");
-    transaction_.on_local_ready('I', false);
+    core_.state.on_completed(statement, "SET");
+    core_.transaction.on_local_ready('I', false);
   }
   const bool changed = executes(batch) && !known->reported.empty() &&
-                       parameters_.record(known->reported, known->value);
+                       core_.parameters.record(known->reported, known->value);
   answer(batch, "SET", out);
   if (changed) wire::encode_parameter_status(out, known->reported, known->value);
   effects_.on_settings_changed();
@@ -155,7 +157,8 @@ void LocalStatements::answer(const Batch& batch, std::string_view tag, std::stri
 void LocalStatements::learn(const Backend& backend, bool failed) {
   const Learning learning = std::exchange(learning_, {});
   // The batch may have been refused or canceled, and this exchange is then a later one.
-  const bool accepted = !failed && transaction_.idle() && state_.ends_with(learning.change.replay);
+  const bool accepted =
+      !failed && core_.transaction.idle() && core_.state.ends_with(learning.change.replay);
   if (!accepted || !client_.is_writable(backend)) return;
   KnownSettings::Outcome outcome{learning.epoch};
   for (const auto& [name, value] : backend.parameters) {

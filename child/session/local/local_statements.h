@@ -4,24 +4,16 @@
 #pragma once
 
 #include "child/protocol/local_replies.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/connection_set.h"
-#include "child/session/core/parameter_reporter.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class LocalStatements {
 public:
-  LocalStatements(const ClientContext& client, const ConnectionSet& connections,
-                  SessionState& state, Transaction& transaction, StatementNames& names,
-                  ParameterReporter& parameters, SideEffectTracker& effects,
-                  ClientStatements& statements)
-      : client_(client), connections_(connections), state_(state), transaction_(transaction),
-        names_(names), parameters_(parameters), effects_(effects), statements_(statements) {}
+  LocalStatements(SessionCore& core, SideEffectTracker& effects, ClientStatements& statements)
+      : core_(core), client_(core.client), effects_(effects), statements_(statements) {}
 
   // Only while no replies are outstanding. Answers all of the batch, or nothing and leaves `out`
   // alone. Does not append ReadyForQuery.
@@ -49,12 +41,8 @@ private:
   void answer(const Batch& batch, std::string_view tag, std::string& out);
   void learn(const Backend& backend, bool failed);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const ConnectionSet& connections_;
-  SessionState& state_;
-  Transaction& transaction_;
-  StatementNames& names_;
-  ParameterReporter& parameters_;
   SideEffectTracker& effects_;
   ClientStatements& statements_;
   std::string deallocated_;

@@ -34,12 +34,16 @@ struct LocalTransaction::Draft {
 };
 
 LocalReply LocalTransaction::execute(const Batch& batch, std::string& out) {
-  Draft draft{out, transaction_.deferred() ? HeldBlock::Held : HeldBlock::None};
-  if (transaction_.lost()) draft.block = HeldBlock::Aborted;
+  // The end of the transaction may change what the client was told.
+  const SessionState& state = core_.state;
+  if (state.has_local() || (!core_.transaction.idle() && state.version() != state.block_version()))
+    core_.parameters.invalidate();
+  Draft draft{out, core_.transaction.deferred() ? HeldBlock::Held : HeldBlock::None};
+  if (core_.transaction.lost()) draft.block = HeldBlock::Aborted;
   std::size_t answered = 0;
   for (const BatchItem& item : batch.items) {
     if (!(batch.extended() ? add_message(batch, item, draft) : add_statement(item.facts, draft)))
-      return transaction_.lost() ? end_lost(batch, out) : LocalReply::NeedsServer;
+      return core_.transaction.lost() ? end_lost(batch, out) : LocalReply::NeedsServer;
     if (draft.failed) break;
     ++answered;
   }
@@ -56,19 +60,19 @@ void LocalTransaction::apply(const Draft& draft) {
     return; // the status stays until the client has an error
 
   for (const auto& [statement, tag] : draft.completed) {
-    state_.on_completed(*statement, tag);
-    transaction_.on_completed(*statement);
+    core_.state.on_completed(*statement, tag);
+    core_.transaction.on_completed(*statement);
     if (client_.config().log_statement)
       client_.write_log(log::Level::Log, "statement: {} (no server needed)", tag);
   }
   const char open = draft.failed || draft.block == HeldBlock::Aborted ? 'E' : 'T';
-  transaction_.on_local_ready(draft.block == HeldBlock::None ? 'I' : open, draft.failed);
-  if (transaction_.idle()) effects_.on_settings_changed();
+  core_.transaction.on_local_ready(draft.block == HeldBlock::None ? 'I' : open, draft.failed);
+  if (core_.transaction.idle()) effects_.on_settings_changed();
 }
 
 // The batch ends the lost transaction and continues with statements that need a server.
 LocalReply LocalTransaction::end_lost(const Batch& batch, std::string& out) {
-  transaction_.fail();
+  core_.transaction.fail();
   if (begins_with_rollback(batch)) return LocalReply::NeedsServer; // see ConnectionSetup
   // The client may not know yet that its COMMIT cannot succeed.
   out.clear();
@@ -76,13 +80,13 @@ LocalReply LocalTransaction::end_lost(const Batch& batch, std::string& out) {
                      make_error(sqlstate::kSerializationFailure,
                                 "the transaction has failed, and its server connection is gone", {},
                                 "Run ROLLBACK, then retry the transaction."));
-  transaction_.take_unreported();
+  core_.transaction.take_unreported();
   return LocalReply::Failed;
 }
 
 // The client's first error says that its transaction was lost.
 void LocalTransaction::add_error(const Error& error, Draft& draft) {
-  const std::unique_ptr<Error> loss = transaction_.take_unreported();
+  const std::unique_ptr<Error> loss = core_.transaction.take_unreported();
   wire::encode_error(draft.out, loss != nullptr ? *loss : error);
   draft.failed = true;
 }
@@ -103,7 +107,7 @@ bool LocalTransaction::add_message(const Batch& batch, const BatchItem& item, Dr
   // The server has to judge anything unusual.
   if (item.parses())
     return wire::parse_parse(batch.body(item))->type_count() == 0 &&
-           (item.name.empty() || names_.find(item.name) == nullptr);
+           (item.name.empty() || core_.names.find(item.name) == nullptr);
   if (item.what == Sent::Bind)
     return draft.bound = item.name.empty() && !batch.leaves_portal() &&
                          wire::parse_bind(batch.body(item))->value_count == 0;
@@ -118,14 +122,14 @@ bool LocalTransaction::add_statement(const FactsPtr& facts, Draft& draft) {
   if (!single && draft.block != HeldBlock::Aborted) return false;
   // A server rejects most changes of the transaction's modes after a savepoint.
   if (first.kind == parser::StatementKind::SetTransaction && draft.block == HeldBlock::Held &&
-      (draft.made_savepoint || state_.has_savepoints()))
+      (draft.made_savepoint || core_.state.has_savepoints()))
     return false;
   draft.made_savepoint |= first.kind == parser::StatementKind::Savepoint;
   const bool defers =
       is_begin(first) && ((sync_.defers_begin() && client_.pool_mode != PoolMode::Statement) ||
                           router_.may_defer(first));
   const BlockAnswer answer =
-      answer_in_block(draft.block, first, defers, state_.has_savepoint(first.identifier));
+      answer_in_block(draft.block, first, defers, core_.state.has_savepoint(first.identifier));
   draft.block = answer.after;
   switch (answer.kind) {
   case AnswerKind::Server: return false;
@@ -142,7 +146,7 @@ bool LocalTransaction::add_statement(const FactsPtr& facts, Draft& draft) {
       is_begin(first) && !first.identifier.empty() ? "START TRANSACTION" : answer.tag;
   draft.completed.emplace_back(&first, tag);
   // The tag ROLLBACK alone could be overlooked by a client that has seen no error.
-  if (const auto loss = transaction_.take_unreported();
+  if (const auto loss = core_.transaction.take_unreported();
       loss != nullptr && first.kind == parser::StatementKind::Commit) {
     add_error(*loss, draft);
   } else {

@@ -3,29 +3,25 @@
 #pragma once
 
 #include "child/protocol/local_replies.h"
-#include "child/protocol/prepared.h"
-#include "child/session/core/client_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/routing/router.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/state_sync.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class LocalTransaction {
 public:
-  LocalTransaction(const ClientContext& client, const StatementNames& names, const Router& router,
-                   const StateSync& sync, SessionState& state, Transaction& transaction,
+  LocalTransaction(SessionCore& core, const Router& router, const StateSync& sync,
                    SideEffectTracker& effects, ClientStatements& statements)
-      : client_(client), names_(names), router_(router), sync_(sync), state_(state),
-        transaction_(transaction), effects_(effects), statements_(statements) {}
+      : core_(core), client_(core.client), router_(router), sync_(sync), effects_(effects),
+        statements_(statements) {}
 
   bool may_handle(const Batch& batch) const {
     // With autosave, JDBC sends BEGIN without a Sync and then SAVEPOINT as a Query.
     const bool whole = batch.complete() || batch.end == Batch::End::BeforeQuery;
-    return transaction_.lost() || (transaction_.node() < 0 && whole);
+    return core_.transaction.lost() || (core_.transaction.node() < 0 && whole);
   }
   // Answers all of the batch or nothing; `out` is meaningless in the second case. Does not append
   // ReadyForQuery.
@@ -40,12 +36,10 @@ private:
   void apply(const Draft& draft);
   LocalReply end_lost(const Batch& batch, std::string& out);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const StatementNames& names_;
   const Router& router_;
   const StateSync& sync_;
-  SessionState& state_;
-  Transaction& transaction_;
   SideEffectTracker& effects_;
   ClientStatements& statements_;
 };

@@ -119,7 +119,7 @@ FactsPtr bound_facts(Resolver& resolver, const Batch& batch, const BatchItem* bi
 void ClientStatements::parse(Batch& batch) {
   if (batch.kind == Batch::Kind::Simple) {
     BatchItem& item = batch.items.front();
-    item.facts = batch.complete() ? parsing_.parse(batch.query(item))
+    item.facts = batch.complete() ? core_.parsing.parse(batch.query(item))
                                   : client_.services.resolver.unclassified();
     batch.pattern = client_.policy().matches_primary_pattern(batch.query(item));
     return;
@@ -142,11 +142,11 @@ bool ClientStatements::may_change_reading(const Batch& batch, const BatchItem& i
     ByteReader body(batch.body(item));
     body.cstring();
     if (const std::string_view name = body.cstring(); !name.empty() || item.offset == 0)
-      statement = names_.find(name);
+      statement = core_.names.find(name);
   }
   return statement != nullptr &&
          (statement->facts == nullptr ||
-          may_change_parse_settings(statement->facts->facts, state_.has_local()));
+          may_change_parse_settings(statement->facts->facts, core_.state.has_local()));
 }
 
 std::shared_ptr<PreparedStatement> ClientStatements::create(std::string_view name) {
@@ -158,7 +158,7 @@ std::shared_ptr<PreparedStatement> ClientStatements::create(std::string_view nam
 }
 
 void ClientStatements::classify(PreparedStatement& statement) const {
-  statement.facts = parsing_.parse(statement.text());
+  statement.facts = core_.parsing.parse(statement.text());
   statement.infers_types = may_infer_types(as_bytes(statement.parse_message));
   statement.primary_pattern = client_.policy().matches_primary_pattern(statement.text());
   if (!statement.name.empty() && client_.shares_statements()) statement.shared = share(statement);
@@ -174,7 +174,7 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
   }
   const Bytes message = batch.message(item);
   const bool plans = client_.config().plan_unnamed && client_.shares_statements();
-  if (last_unnamed_ != nullptr && last_unnamed_version_ == parsing_.version() &&
+  if (last_unnamed_ != nullptr && last_unnamed_version_ == core_.parsing.version() &&
       last_unnamed_->parse_message == as_text(message) &&
       (last_unnamed_->shared != nullptr ? knows_settings(settings_changed)
                                         : last_unnamed_->never_kept || !plans)) {
@@ -185,7 +185,7 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
   statement->parse_message = as_text(message);
   if (!statement->name.empty()) {
     statement->settings = parse_settings(settings_changed);
-    unread_settings_ |= effects_.pins().has(Pin::Code) && transaction_.status() == 'T';
+    unread_settings_ |= effects_.pins().has(Pin::Code) && core_.transaction.status() == 'T';
     classify(*statement);
     return statement;
   }
@@ -195,17 +195,17 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
     statement->never_kept = !settings || !is_worth_keeping(*statement);
     if (!statement->never_kept) statement->shared = client_.registry().intern(message, *settings);
   }
-  last_unnamed_version_ = parsing_.version();
+  last_unnamed_version_ = core_.parsing.version();
   return last_unnamed_ = std::move(statement);
 }
 
 bool ClientStatements::knows_settings(bool changed_in_batch) const {
   return !changed_in_batch && !effects_.pins().has(Pin::Temporary, Pin::Code) &&
-         !exchange_.may_change_settings();
+         !core_.exchange.may_change_settings();
 }
 
 std::optional<std::string> ClientStatements::parse_settings(bool changed_in_batch) const {
-  return knows_settings(changed_in_batch) ? settings_for_parse(state_) : std::nullopt;
+  return knows_settings(changed_in_batch) ? settings_for_parse(core_.state) : std::nullopt;
 }
 
 SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) const {
@@ -224,7 +224,8 @@ void ClientStatements::resolve(Batch& batch, bool names_only) const {
     if (item.names_statement()) {
       const BatchItem* previous = std::exchange(latest[item.statement_name], &item);
       follow(previous, item);
-      if (!names_only && !item.parses()) item.statement = find_statement(names_, previous, item);
+      if (!names_only && !item.parses())
+        item.statement = find_statement(core_.names, previous, item);
     } else if (!names_only && is_one_of(item.what, Sent::Execute, Sent::DescribePortal)) {
       item.statement = find_portal(portals_, binds[item.name], item);
     }
@@ -248,7 +249,7 @@ const FactsPtr* ClientStatements::resolve_whole(Batch& batch) const {
   const std::string_view name = ByteReader(batch.body(run.front()).subspan(1)).cstring();
   // Either the unnamed statement of this batch, or a named one from an earlier batch.
   if (first.parses() != name.empty()) return nullptr;
-  if (!first.parses()) first.statement = names_.find_parsed(name);
+  if (!first.parses()) first.statement = core_.names.find_parsed(name);
   const PreparedPtr& statement = first.statement;
   if (statement == nullptr || statement->primary_pattern ||
       statement->name.empty() != first.parses())
@@ -273,13 +274,13 @@ bool ClientStatements::is_current(const PreparedStatement& statement) const {
 bool ClientStatements::names_sql_statement(const Batch& batch) const {
   return batch.extended() && batch.any([this](const BatchItem& item) {
     return item.what != Sent::Close && !item.statement_name.empty() &&
-           names_.is_by_sql(item.statement_name);
+           core_.names.is_by_sql(item.statement_name);
   });
 }
 
 bool ClientStatements::parses_existing_name(const Batch& batch) const {
   return batch.any([&](const BatchItem& item) {
-    return item.parses_named() && names_.find(item.name) != nullptr && !item.closed_before;
+    return item.parses_named() && core_.names.find(item.name) != nullptr && !item.closed_before;
   });
 }
 
@@ -309,18 +310,20 @@ void ClientStatements::on_sent(const BatchItem& item) {
   case Sent::Parse:
     count(shmem::Traffic::ClientParses, item);
     if (item.naming == Naming::AsSent && item.parses_named() && !item.closed_before &&
-        client_.services.runtime.pgbouncer_log() && names_.find(item.statement_name) != nullptr)
+        client_.services.runtime.pgbouncer_log() &&
+        core_.names.find(item.statement_name) != nullptr)
       client_.write_log(log::Level::Error, "prepared statement '{}' was already prepared",
                         item.statement_name);
     if (item.naming != Naming::AlreadyThere) count(shmem::Traffic::ServerParses, item);
-    if (item.naming == Naming::AsSent) return names_.parse_sent(item.statement, false);
-    return names_.shared_parse_sent(item.statement, false, client_.catalog_epoch());
+    if (item.naming == Naming::AsSent) return core_.names.parse_sent(item.statement, false);
+    return core_.names.shared_parse_sent(item.statement, false, client_.catalog_epoch());
   case Sent::Close:
-    if (item.naming == Naming::Nothing) return names_.renamed_close_sent(std::string(item.name));
-    return item.of_statement ? names_.close_sent(std::string(item.name), false)
-                             : names_.unrelated_sent();
+    if (item.naming == Naming::Nothing)
+      return core_.names.renamed_close_sent(std::string(item.name));
+    return item.of_statement ? core_.names.close_sent(std::string(item.name), false)
+                             : core_.names.unrelated_sent();
   case Sent::Bind: return count(shmem::Traffic::Binds, item);
-  case Sent::Query: return names_.forget_unnamed();
+  case Sent::Query: return core_.names.forget_unnamed();
   default: return;
   }
 }
@@ -331,18 +334,18 @@ void ClientStatements::on_transient_bind(const BatchItem& item) {
 
 void ClientStatements::on_local(const BatchItem& item) {
   update_portals(item);
-  if (item.parses()) names_.define(item.statement);
-  if (item.closes_statement()) names_.forget(item.name);
-  if (item.what == Sent::Query) names_.forget_unnamed();
+  if (item.parses()) core_.names.define(item.statement);
+  if (item.closes_statement()) core_.names.forget(item.name);
+  if (item.what == Sent::Query) core_.names.forget_unnamed();
 }
 
 PreparedPtr ClientStatements::state_parameter_types(const PreparedPtr& statement, Bytes body) {
-  if (!statement->infers_types || names_.find(statement->name) != statement) return statement;
+  if (!statement->infers_types || core_.names.find(statement->name) != statement) return statement;
   const bool is_repeated = statement == last_unnamed_ && last_typed_ != nullptr &&
                            last_typed_->generation == statement->generation &&
                            last_typed_->parse_message.ends_with(as_text(body));
   if (is_repeated) {
-    names_.define(last_typed_);
+    core_.names.define(last_typed_);
     return last_typed_;
   }
   auto typed = std::make_shared<PreparedStatement>(*statement);
@@ -355,7 +358,7 @@ PreparedPtr ClientStatements::state_parameter_types(const PreparedPtr& statement
       typed->shared = client_.registry().intern(as_bytes(typed->parse_message),
                                                 typed->settings.value_or(old->settings));
   }
-  names_.define(typed);
+  core_.names.define(typed);
   return typed;
 }
 
@@ -365,16 +368,16 @@ void ClientStatements::on_completed(ServerStatements& server, const Exchange::Co
   if (statement.kind == Prepare) {
     on_prepare(server, statement, done.running.front().facts->facts);
   } else if (statement.all && is_one_of(statement.kind, Discard, Deallocate)) {
-    names_.forget_all();
+    core_.names.forget_all();
     erase_if(server.prepared, [](const auto& entry) { return !entry.first.empty(); });
     server.shapes.clear();
     server.shared.clear();
     server.unusable.clear();
   } else if (statement.kind == Deallocate) {
-    names_.forget(statement.identifier);
+    core_.names.forget(statement.identifier);
     server.forget_own(statement.identifier);
   } else if (statement.transaction.chain && done.running[0].query &&
-             exchange_.replies().exchanges() == 1 && !exchange_.replies().unsynced()) {
+             core_.exchange.replies().exchanges() == 1 && !core_.exchange.replies().unsynced()) {
     on_transaction_end(); // ReadyForQuery will not show it
   }
 }
@@ -386,31 +389,31 @@ void ClientStatements::on_prepare(ServerStatements& server, const Statement& pre
   statement->by_sql = true;
   // A hint before PREPARE is not part of its text. Without facts, EXECUTE stays on the primary.
   if (!sql.empty() && text.hint.kind == parser::Hint::Kind::None)
-    statement->facts = parsing_.parse(sql);
+    statement->facts = core_.parsing.parse(sql);
   statement->primary_pattern = client_.policy().matches_primary_pattern(sql);
   if (std::ranges::none_of(text.statements, changes_session) && !names_a_moment(sql))
     statement->prepare_text = sql;
-  if (!effects_.pins().has(Pin::Code)) statement->settings = settings_for_parse(state_);
+  if (!effects_.pins().has(Pin::Code)) statement->settings = settings_for_parse(core_.state);
   unread_settings_ |= !statement->settings;
   server.prepared.insert_or_assign(statement->name, statement->generation);
-  names_.define(std::move(statement));
+  core_.names.define(std::move(statement));
 }
 
 void ClientStatements::on_settings_read(const std::optional<std::string>& settings) {
   unread_settings_ = false;
-  for (const auto& [name, statement] : names_.known()) {
+  for (const auto& [name, statement] : core_.names.known()) {
     if (name.empty() || statement->settings) continue;
     auto known = std::make_shared<PreparedStatement>(*statement);
     known->settings = settings;
-    names_.define(std::move(known)); // replaces in place
+    core_.names.define(std::move(known)); // replaces in place
   }
 }
 
 void ClientStatements::on_probed(ServerStatements& server, const std::vector<std::string>& found) {
   const std::set<std::string_view> present(found.begin(), found.end());
   erase_if(server.prepared, [&](const auto& entry) {
-    const bool gone = names_.is_by_sql(entry.first) && !present.contains(entry.first);
-    if (gone) names_.forget(entry.first);
+    const bool gone = core_.names.is_by_sql(entry.first) && !present.contains(entry.first);
+    if (gone) core_.names.forget(entry.first);
     return gone;
   });
   for (const std::string& name : found) {
@@ -418,19 +421,19 @@ void ClientStatements::on_probed(ServerStatements& server, const std::vector<std
     auto statement = create(name); // code has prepared it, so its text is unknown
     statement->by_sql = true;
     server.prepared.emplace(name, statement->generation);
-    names_.define(std::move(statement));
+    core_.names.define(std::move(statement));
   }
 }
 
 bool ClientStatements::can_save() const {
-  for (const auto& [name, statement] : names_.known()) {
+  for (const auto& [name, statement] : core_.names.known()) {
     if (statement->parse_message.empty()) return false;
   }
-  return names_.nothing_pending();
+  return core_.names.nothing_pending();
 }
 
 void ClientStatements::save(SessionSnapshot& snapshot) const {
-  for (const auto& [name, one] : names_.known())
+  for (const auto& [name, one] : core_.names.known())
     snapshot.statements.push_back(
         {name, one->parse_message, one->under, one->generation, one->settings, one->shape});
   snapshot.generation = generation_;
@@ -445,7 +448,7 @@ void ClientStatements::restore(SessionSnapshot& snapshot) {
     statement->generation = saved.generation;
     statement->shape = saved.shape;
     classify(*statement);
-    names_.define(std::move(statement));
+    core_.names.define(std::move(statement));
   }
   generation_ = snapshot.generation;
 }

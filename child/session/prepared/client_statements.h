@@ -2,24 +2,15 @@
 // Clients share a statement on the servers only if its text and the settings at Parse are equal.
 #pragma once
 
-#include "child/protocol/exchange.h"
-#include "child/protocol/prepared.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/parse_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class ClientStatements {
 public:
-  ClientStatements(const ClientContext& client, const SessionState& state,
-                   const Transaction& transaction, const Exchange& exchange,
-                   const ParseContext& parsing, const SideEffectTracker& effects,
-                   StatementNames& names)
-      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
-        parsing_(parsing), effects_(effects), names_(names) {}
+  ClientStatements(SessionCore& core, const SideEffectTracker& effects)
+      : core_(core), client_(core.client), effects_(effects) {}
 
   // Once for each batch: classifies its Query, or creates the statements of its Parse messages.
   void parse(Batch& batch);
@@ -43,7 +34,7 @@ public:
   // Statements were prepared in this transaction after code may have changed the settings.
   bool has_unread_settings() const { return unread_settings_; }
   bool idle() const { return portals_.empty() && !unread_settings_; }
-  std::size_t memory() const { return names_.memory() + portal_memory_; }
+  std::size_t memory() const { return core_.names.memory() + portal_memory_; }
   // memory() has increased since the last call.
   bool take_growth() { return std::exchange(checked_memory_, memory()) < memory(); }
 
@@ -54,7 +45,8 @@ public:
   // pgweir has answered the message itself.
   void on_local(const BatchItem& item);
   void on_local_error(const BatchItem& item) {
-    if (item.what == Sent::Query || (item.parses() && item.name.empty())) names_.forget_unnamed();
+    if (item.what == Sent::Query || (item.parses() && item.name.empty()))
+      core_.names.forget_unnamed();
   }
   // Replaces the statement by one whose Parse states the types of this ParameterDescription.
   PreparedPtr state_parameter_types(const PreparedPtr& statement, Bytes body);
@@ -82,18 +74,14 @@ private:
   void count(shmem::Traffic kind, const BatchItem& item);
   void update_portals(const BatchItem& item);
   PreparedUnder conditions() const {
-    return {state_.version(), client_.catalog_epoch(), state_.has_local()};
+    return {core_.state.version(), client_.catalog_epoch(), core_.state.has_local()};
   }
   bool knows_settings(bool changed_in_batch) const;
   SharedStatementPtr share(const PreparedStatement& statement) const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const Transaction& transaction_;
-  const Exchange& exchange_;
-  const ParseContext& parsing_;
   const SideEffectTracker& effects_;
-  StatementNames& names_;
   NameMap<PreparedPtr> portals_;
   std::size_t portal_memory_ = 0;
   std::size_t checked_memory_ = 0;

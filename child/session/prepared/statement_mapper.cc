@@ -83,7 +83,7 @@ void append_renamed(std::string& out, const Batch& batch, const BatchItem& item)
 }
 
 void StatementMapper::plan(const Backend& backend, Batch& batch, const RoutePlan& route) {
-  may_evict_ = exchange_.idle() || !exchange_.replies().unsynced();
+  may_evict_ = core_.exchange.idle() || !core_.exchange.replies().unsynced();
   last_position_ = 0;
   Planned planned;
   route.any_statement([&](const parser::Statement& statement) {
@@ -114,7 +114,7 @@ Naming StatementMapper::naming(const Backend& backend, const BatchItem& item,
   using enum Naming;
   if (!client_.shares_statements()) return AsSent;
   const std::string_view name = item.statement_name;
-  if (names_.is_by_sql(name)) return AsSent;
+  if (core_.names.is_by_sql(name)) return AsSent;
   if (item.statement == nullptr && name.starts_with(kServerNamePrefix)) return Foreign;
   if (item.shared_number() == 0 || route.shows_prepared) return AsSent;
   if (name.empty())
@@ -122,9 +122,10 @@ Naming StatementMapper::naming(const Backend& backend, const BatchItem& item,
   // The server must see a duplicate name to reject it.
   if (backend.prepared.contains(name) || item.parsed_twice) return AsSent;
   if (item.what == Sent::Close) return Nothing;
-  const bool keeps_name = item.parses() ? (names_.find(name) != nullptr && !item.closed_before) ||
-                                              planned.named_in_sql.contains(name)
-                                        : parsed_as_sent_before(item, item.statement);
+  const bool keeps_name = item.parses()
+                              ? (core_.names.find(name) != nullptr && !item.closed_before) ||
+                                    planned.named_in_sql.contains(name)
+                              : parsed_as_sent_before(item, item.statement);
   return keeps_name ? AsSent : shared_naming(backend, item, planned);
 }
 
@@ -139,9 +140,9 @@ Naming StatementMapper::shared_naming(const Backend& backend, const BatchItem& i
   if (item.parses_named() && item.statement->infers_types) return Naming::Shared;
   const auto there = backend.shared.find(number);
   const bool valid = there == backend.shared.end()
-                         ? names_.is_shared_pending(number)
+                         ? core_.names.is_shared_pending(number)
                          : !effects_.may_have_changed_catalog() && backend.status != 'E' &&
-                               exchange_.replies().exchanges() == 0 &&
+                               core_.exchange.replies().exchanges() == 0 &&
                                there->second.catalog == client_.catalog_epoch();
   return valid ? Naming::AlreadyThere : Naming::Shared;
 }
@@ -175,7 +176,7 @@ void StatementMapper::prepare_shared(Backend& backend, const Batch& batch, const
   if (const auto there = backend.shared.find(number); there != backend.shared.end()) {
     there->second.used = ++backend.shared_uses;
     if (!item.parses() || item.naming != Naming::Shared) return;
-  } else if (names_.is_shared_pending(number)) {
+  } else if (core_.names.is_shared_pending(number)) {
     return;
   }
   // The server may have it even if it is not on record: an error skips a pipelined Close.
@@ -188,16 +189,16 @@ void StatementMapper::prepare_shared(Backend& backend, const Batch& batch, const
   if (item.parses()) return;
   client_.traffic.count(shmem::Traffic::ServerParses);
   encode_renamed(out, as_bytes(item.statement->parse_message), item.statement->shared->server_name);
-  exchange_.injected(Sent::Parse, number);
-  names_.shared_parse_sent(item.statement, true, client_.catalog_epoch());
+  core_.exchange.injected(Sent::Parse, number);
+  core_.names.shared_parse_sent(item.statement, true, client_.catalog_epoch());
 }
 
 // The connection has a statement that the session closed on another one.
 bool StatementMapper::is_stale(const Backend& backend, const BatchItem& item) const {
   const std::string_view name = item.statement_name;
   if (!backend.prepared.contains(name)) return false;
-  if (item.parses()) return !name.empty() && names_.find(name) == nullptr;
-  return item.statement == nullptr && !names_.is_by_sql(name) && !names_.is_pending(name);
+  if (item.parses()) return !name.empty() && core_.names.find(name) == nullptr;
+  return item.statement == nullptr && !core_.names.is_by_sql(name) && !core_.names.is_pending(name);
 }
 
 void StatementMapper::prepare_own(Backend& backend, const BatchItem& item, bool& done,
@@ -209,31 +210,31 @@ void StatementMapper::prepare_own(Backend& backend, const BatchItem& item, bool&
   }
   // A Parse of a name that exists only on another connection must fail here too (42P05).
   PreparedPtr statement = item.uses_statement() ? item.statement : nullptr;
-  if (item.parses_named() && !item.closed_before) statement = names_.find(name);
+  if (item.parses_named() && !item.closed_before) statement = core_.names.find(name);
   if (statement == nullptr || statement->parse_message.empty()) return;
   const auto there = backend.prepared.find(name);
   const bool exists = there != backend.prepared.end();
   if (exists && there->second == statement->generation) return;
   if (done || parsed_as_sent_before(item, statement)) return;
-  if (names_.find(name) == statement && names_.is_pending(name)) return;
+  if (core_.names.find(name) == statement && core_.names.is_pending(name)) return;
   done = true;
   if (exists && !name.empty()) close_own(name, out);
   client_.traffic.count(shmem::Traffic::ServerParses);
   out += statement->parse_message;
-  exchange_.injected(Sent::Parse);
-  names_.parse_sent(statement, true);
+  core_.exchange.injected(Sent::Parse);
+  core_.names.parse_sent(statement, true);
 }
 
 void StatementMapper::close_own(std::string_view name, std::string& out) {
   wire::encode_close(out, 'S', name);
-  exchange_.injected(Sent::Close);
-  names_.close_sent(std::string(name), true);
+  core_.exchange.injected(Sent::Close);
+  core_.names.close_sent(std::string(name), true);
 }
 
 void StatementMapper::close_shared(Backend& backend, std::uint64_t number, std::string& out) {
   wire::encode_close(out, 'S', client_.registry().server_name(number));
-  exchange_.injected(Sent::Close);
-  names_.shared_close_sent(number);
+  core_.exchange.injected(Sent::Close);
+  core_.names.shared_close_sent(number);
   backend.shared.erase(number);
 }
 
@@ -247,7 +248,7 @@ void StatementMapper::hide_foreign(Backend& backend, const Batch& batch, const R
   if ((backend.shared.empty() && backend.unusable.empty()) || !client_.shares_statements()) return;
   const auto binds_sql = [this](const BatchItem& item) {
     return item.what == Sent::Bind && item.statement == nullptr &&
-           names_.is_by_sql(item.statement_name);
+           core_.names.is_by_sql(item.statement_name);
   };
   const auto lists = [](const RoutePlan::Entry& one) {
     if (one.executed == nullptr) return one.text->prepared != lb::PreparedUse::None;
@@ -258,7 +259,7 @@ void StatementMapper::hide_foreign(Backend& backend, const Batch& batch, const R
   close_unusable(backend, out);
   auto foreign = backend.shared;
   for (const BatchItem& item : batch.items) foreign.erase(item.shared_number());
-  for (const auto& [name, statement] : names_.known()) {
+  for (const auto& [name, statement] : core_.names.known()) {
     if (statement->shared != nullptr) foreign.erase(statement->shared->number);
   }
   for (const auto& entry : foreign) close_shared(backend, entry.first, out);
@@ -299,9 +300,9 @@ std::string StatementMapper::translate_error(const Batch& batch, Bytes message,
            one.shared_number() == failed.label;
   });
   return rename_in_error(message, client_.registry().server_name(failed.label),
-                         exchange_.retains() && item != batch.items.end()
+                         core_.exchange.retains() && item != batch.items.end()
                              ? item->statement->name
-                             : names_.name_of_shared(failed.label));
+                             : core_.names.name_of_shared(failed.label));
 }
 
 } // namespace weir::child

@@ -3,11 +3,8 @@
 // exists once, under a name of pgweir's, for all clients.
 #pragma once
 
-#include "child/protocol/exchange.h"
-#include "child/protocol/prepared.h"
 #include "child/protocol/small_map.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/parse_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
 namespace weir::child {
@@ -21,9 +18,8 @@ void append_renamed(std::string& out, const Batch& batch, const BatchItem& item)
 
 class StatementMapper {
 public:
-  StatementMapper(const ClientContext& client, const ParseContext& parsing,
-                  const SideEffectTracker& effects, Exchange& exchange, StatementNames& names)
-      : client_(client), parsing_(parsing), effects_(effects), exchange_(exchange), names_(names) {}
+  StatementMapper(SessionCore& core, const SideEffectTracker& effects)
+      : core_(core), client_(core.client), effects_(effects) {}
 
   // Decides under which name each message goes to the connection.
   void plan(const Backend& backend, Batch& batch, const RoutePlan& route);
@@ -64,11 +60,9 @@ private:
   void close_shared(Backend& backend, std::uint64_t number, std::string& out);
   void close_unusable(Backend& backend, std::string& out);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const ParseContext& parsing_;
   const SideEffectTracker& effects_;
-  Exchange& exchange_;
-  StatementNames& names_;
   // Of the planned batch.
   std::size_t last_position_ = 0; // no statement is prepared after this item
   bool may_evict_ = false;

@@ -40,24 +40,24 @@ struct StatementSetup::Work {
 bool StatementSetup::needs_idle_connection(const Backend& backend, const Batch& batch,
                                            const RoutePlan& plan, bool after_sync) const {
   constexpr std::size_t kMaxPending = 4096; // their memory is not counted yet
-  if (plan.shows_prepared || names_.pending() > kMaxPending) return true;
+  if (plan.shows_prepared || core_.names.pending() > kMaxPending) return true;
   const auto depends = [&](const BatchItem& item) {
     return item.parses()
-               ? item.shared_number() != 0 && names_.is_shared_pending(item.shared_number())
+               ? item.shared_number() != 0 && core_.names.is_shared_pending(item.shared_number())
                : needs_other_settings(backend, item) || (after_sync && awaits_parse(item));
   };
-  return !names_.empty() &&
+  return !core_.names.empty() &&
          (statements_.parses_existing_name(batch) || batch.any(depends) ||
           statements_.names_sql_statement(batch) || plan.any_statement(names_prepared));
 }
 
 // What the name means on the connection depends on whether an earlier batch fails.
 bool StatementSetup::awaits_parse(const BatchItem& item) const {
-  if (!item.uses_statement() || names_.nothing_pending() ||
-      (!item.statement_name.empty() && !names_.known().contains(item.statement_name)))
+  if (!item.uses_statement() || core_.names.nothing_pending() ||
+      (!item.statement_name.empty() && !core_.names.known().contains(item.statement_name)))
     return false;
-  return item.last_parse == nullptr &&
-         (names_.is_pending(item.statement_name) || names_.is_shared_pending(item.shared_number()));
+  return item.last_parse == nullptr && (core_.names.is_pending(item.statement_name) ||
+                                        core_.names.is_shared_pending(item.shared_number()));
 }
 
 bool StatementSetup::has_statements(const Backend& backend, const Batch& batch,
@@ -80,7 +80,7 @@ StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch
   for (const RoutePlan::Entry& entry : plan.entries) add_sql_names(backend, *entry.text, work);
   for (const BatchItem& item : batch.items) {
     if (item.what != Sent::Close && !item.statement_name.empty() &&
-        names_.is_by_sql(item.statement_name))
+        core_.names.is_by_sql(item.statement_name))
       add_name(backend, item.statement_name, item.parses(), work);
   }
   return work;
@@ -95,7 +95,7 @@ void StatementSetup::add_all_names(const Backend& backend, Work& work) const {
   for (const std::uint64_t number : backend.unusable) close(number);
   work.closes_shared = !work.messages.empty();
   if (work.closes_shared) return work.sync();
-  for (const auto& [name, statement] : names_.known()) {
+  for (const auto& [name, statement] : core_.names.known()) {
     if (!name.empty()) add_name(backend, name, false, work);
   }
 }
@@ -105,7 +105,7 @@ void StatementSetup::add_sql_names(const Backend& backend, const Resolution& tex
   using enum parser::StatementKind;
   // Unknown code may execute any of them.
   if (text.effects.opaque_state && client_.shares_connections() && client_.is_writable(backend)) {
-    for (const auto& [name, statement] : names_.known()) {
+    for (const auto& [name, statement] : core_.names.known()) {
       if (statement->by_sql) add_name(backend, name, false, work);
     }
   }
@@ -117,7 +117,7 @@ void StatementSetup::add_sql_names(const Backend& backend, const Resolution& tex
 
 void StatementSetup::add_name(const Backend& backend, std::string_view name, bool name_only,
                               Work& work) const {
-  const PreparedPtr statement = names_.find(name);
+  const PreparedPtr statement = core_.names.find(name);
   if (work.names.contains(name) ||
       (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)))
     return;
@@ -153,7 +153,7 @@ void StatementSetup::add_definition(const Backend& backend, const PreparedStatem
   work.names.emplace(statement.name, statement.generation);
   const std::string parse =
       statement.by_sql ? prepare_messages(statement.prepare_text) : statement.parse_message;
-  if (statement.settings && settings_for_parse(state_) != statement.settings)
+  if (statement.settings && settings_for_parse(core_.state) != statement.settings)
     return work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
                                    backend.status == 'T', current_names_));
   work.messages += parse;
@@ -165,13 +165,14 @@ bool StatementSetup::needs_other_settings(const Backend& backend, const BatchIte
   if (!item.uses_statement() || item.statement == nullptr) return false;
   const PreparedStatement& statement = *item.statement;
   if (!statement.settings || statement.parse_message.empty()) return false;
-  if (statement.under.state == state_.version() && !statement.under.local && !state_.has_local())
+  if (statement.under.state == core_.state.version() && !statement.under.local &&
+      !core_.state.has_local())
     return false;
   if (backend.shared.contains(item.shared_number()) ||
-      names_.is_shared_pending(item.shared_number()) || names_.is_pending(statement.name))
+      core_.names.is_shared_pending(item.shared_number()) || core_.names.is_pending(statement.name))
     return false;
   if (has_own_copy(backend, statement)) return false;
-  return !item.follows_parse() && settings_for_parse(state_) != statement.settings;
+  return !item.follows_parse() && settings_for_parse(core_.state) != statement.settings;
 }
 
 void StatementSetup::add_with_settings(const Backend& backend, const PreparedStatement& statement,
@@ -189,14 +190,15 @@ void StatementSetup::add_with_settings(const Backend& backend, const PreparedSta
 }
 
 void StatementSetup::use_primary(lb::Reason reason) {
-  attempt_.require_primary(reason);
-  attempt_.use(client_.nodes().primary);
+  core_.attempt.require_primary(reason);
+  core_.attempt.use(client_.nodes().primary);
 }
 
 SetupQueryPtr StatementSetup::prepare(Backend& backend, const Batch& batch, const RoutePlan& plan) {
   if (!may_lack(backend, plan)) return nullptr;
   Work work = missing(backend, batch, plan);
-  if (work.needs_primary && (transaction_.node() != backend.node() || transaction_.can_move())) {
+  if (work.needs_primary &&
+      (core_.transaction.node() != backend.node() || core_.transaction.can_move())) {
     use_primary(lb::Reason::PreparedBefore);
     return nullptr;
   }
@@ -231,9 +233,9 @@ SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
 // False if the transaction cannot leave the standby, or if that stands in for the primary.
 bool StatementSetup::leave_standby(const Backend& standby) {
   if (client_.is_primary(standby)) return false;
-  if (transaction_.node() == standby.node()) {
-    if (!transaction_.can_move()) return false;
-    transaction_.detach();
+  if (core_.transaction.node() == standby.node()) {
+    if (!core_.transaction.can_move()) return false;
+    core_.transaction.detach();
   }
   use_primary(lb::Reason::RunAgain);
   return true;
@@ -252,7 +254,7 @@ SetupOutcome StatementSetup::on_failure(const Backend& backend, const InternalRe
 
 SetupQueryPtr StatementSetup::read_settings(Backend& backend) {
   if (!statements_.has_unread_settings() || backend.status != 'T' ||
-      backend.node() != transaction_.node())
+      backend.node() != core_.transaction.node())
     return nullptr;
   auto query = setup_messages(backend, ask_settings_for_parse(), [this](InternalResult& result) {
     statements_.on_settings_read(result.error ? std::nullopt : settings_of_rows(result.rows));

@@ -2,23 +2,16 @@
 // names, and those that were parsed under other settings.
 #pragma once
 
-#include "child/protocol/prepared.h"
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class StatementSetup {
 public:
-  StatementSetup(const ClientContext& client, const SessionState& state,
-                 const StatementNames& names, const SideEffectTracker& effects,
-                 ClientStatements& statements, Transaction& transaction, Attempt& attempt)
-      : client_(client), state_(state), names_(names), effects_(effects), statements_(statements),
-        transaction_(transaction), attempt_(attempt) {}
+  StatementSetup(SessionCore& core, const SideEffectTracker& effects, ClientStatements& statements)
+      : core_(core), client_(core.client), effects_(effects), statements_(statements) {}
 
   // The batch cannot be pipelined behind outstanding replies. `after_sync`: they include a
   // ReadyForQuery.
@@ -36,7 +29,7 @@ private:
   struct Work;
   bool may_lack(const Backend& backend, const RoutePlan& plan) const {
     return backend.status != 'E' &&
-           (plan.shows_prepared || !names_.empty() || !backend.prepared.empty());
+           (plan.shows_prepared || !core_.names.empty() || !backend.prepared.empty());
   }
   Work missing(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
   void add_all_names(const Backend& backend, Work& work) const;
@@ -52,13 +45,10 @@ private:
   bool leave_standby(const Backend& standby);
   void use_primary(lb::Reason reason);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const StatementNames& names_;
   const SideEffectTracker& effects_;
   ClientStatements& statements_;
-  Transaction& transaction_;
-  Attempt& attempt_;
   bool current_names_ = false; // the statement's original search path or role failed
 };
 

@@ -54,8 +54,8 @@ void TypeCheck::add_check(const BatchItem& bind, std::string& out) {
   if (withheld_ == nullptr) withheld_ = std::make_unique<Withheld>();
   withheld_->starts.push_back(out.size());
   withheld_->checked[bind.statement->generation] = true;
-  exchange_.injected(Sent::Close); // send_next_part() writes it
-  names_.unrelated_sent();
+  core_.exchange.injected(Sent::Close); // send_next_part() writes it
+  core_.names.unrelated_sent();
 }
 
 void TypeCheck::on_sent(const BatchItem& item) {
@@ -78,13 +78,14 @@ void TypeCheck::describe(const BatchItem& item, bool is_check, std::string& out)
   const std::uint64_t shared = item.naming == Naming::AsSent ? 0 : item.shared_number();
   wire::encode_describe(out, 'S',
                         shared != 0 ? item.statement->shared->server_name : item.statement->name);
-  exchange_.injected(Sent::DescribeStatement, shared);
+  core_.exchange.injected(Sent::DescribeStatement, shared);
   expect({item.statement, shared, is_check});
 }
 
 void TypeCheck::expect(Describe describe) {
   described_.push_back(std::move(describe));
-  if (const std::uint32_t open = exchange_.replies().describing(); described_.size() / 2 >= open)
+  if (const std::uint32_t open = core_.exchange.replies().describing();
+      described_.size() / 2 >= open)
     described_.erase(described_.begin(), described_.end() - open);
 }
 
@@ -106,7 +107,7 @@ void TypeCheck::send_next_part(Backend& backend, std::string_view closed) {
 }
 
 void TypeCheck::on_parameter_types(Bytes body) {
-  const std::size_t open = exchange_.replies().describing();
+  const std::size_t open = core_.exchange.replies().describing();
   if (described_.size() < open) return;
   Describe& describe = described_[described_.size() - open];
   if (describe.statement != nullptr && !describe.is_check)
@@ -114,7 +115,7 @@ void TypeCheck::on_parameter_types(Bytes body) {
 }
 
 void TypeCheck::on_columns(Backend& backend, ResultShape shape) {
-  const std::size_t open = exchange_.replies().describing(); // without this one
+  const std::size_t open = core_.exchange.replies().describing(); // without this one
   if (described_.size() <= open) return;
   const Describe& describe = described_[described_.size() - open - 1];
   if (describe.statement == nullptr) return;
@@ -142,13 +143,13 @@ void TypeCheck::reject(Backend& backend, const Describe& check) {
 
 bool TypeCheck::on_error(Backend& backend, const Progress& failed) {
   // The server skips to the Sync. The checks remain if the error is that of an earlier batch.
-  while (withheld_ != nullptr && exchange_.replies().describing() == 0)
+  while (withheld_ != nullptr && core_.exchange.replies().describing() == 0)
     send_next_part(backend, kNoStatement);
   return std::exchange(has_rejected_, false) && failed.of == Sent::Bind;
 }
 
 void TypeCheck::on_finished() {
-  if (!exchange_.idle()) return;
+  if (!core_.exchange.idle()) return;
   described_.clear();
   withheld_.reset();
   has_rejected_ = false;

@@ -15,8 +15,7 @@
 #include <vector>
 
 #include "child/backend/backend.h"
-#include "child/protocol/exchange.h"
-#include "child/protocol/prepared.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 
 namespace weir::child {
@@ -27,8 +26,8 @@ void drop_copies_with_other_columns(ServerStatements& server, const Batch& batch
 
 class TypeCheck {
 public:
-  TypeCheck(Exchange& exchange, StatementNames& names, ClientStatements& statements)
-      : exchange_(exchange), names_(names), statements_(statements) {}
+  TypeCheck(SessionCore& core, ClientStatements& statements)
+      : core_(core), statements_(statements) {}
 
   // Sending, for each message in order. `out` ends where the added messages belong.
   bool needs_check(const ServerStatements& server, const Batch& batch, const BatchItem& item) const;
@@ -69,8 +68,7 @@ private:
   void send_next_part(Backend& backend, std::string_view closed);
   void reject(Backend& backend, const Describe& check);
 
-  Exchange& exchange_;
-  StatementNames& names_;
+  SessionCore& core_;
   ClientStatements& statements_;
   std::vector<Describe> described_; // the last entries are outstanding
   std::unique_ptr<Withheld> withheld_;

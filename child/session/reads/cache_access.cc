@@ -4,7 +4,6 @@
 #include <bit>
 
 #include "child/read/read_shape.h"
-#include "child/state/server_timeouts.h"
 
 namespace weir::child {
 namespace {
@@ -49,43 +48,11 @@ std::uint64_t query_string_key(std::string_view database, std::string_view text)
   return shmem::written_key(database, text);
 }
 
-bool CacheAccess::has_unknown_state() const {
-  const auto is_outdated = [this](const Backend& held) { return has_outdated_defaults(held); };
-  const bool settings_are_pending = state_.leaves_out() || parameters_.is_invalidated();
-  const bool login_has_changed = client_.is_rerouted() || connections_.find(is_outdated) != nullptr;
-  return settings_are_pending || login_has_changed || !parsing_.is_standard() ||
-         writes_.has_suspects();
-}
-
-// The server would end a connection that looks idle while its client is served from the cache.
-bool CacheAccess::needs_server_activity() const {
-  if (connections_.empty()) return false;
-  const ServerTimeouts limits = server_timeouts(state_, client_.login->timeouts);
-  return (transaction_.node() >= 0 ? limits.idle_in_transaction : limits.idle_session).count() > 0;
-}
-
-std::string_view CacheAccess::objection() const {
-  if (client_.causal_mode() == config::CausalMode::Strict || causal_.min_lsn() != 0)
-    return "the session uses causal_reads = strict or pgweir.min_lsn";
-  if (!effects_.idle() || listen_.active() || client_.identity.is_replication())
-    return "the session has state on a server, such as a temporary table or a lock";
-  if (transaction_.status() == 'E' || transaction_.lost() || !writes_.has_only_read())
-    return "the transaction has written, taken a lock or failed";
-  if (!transaction_.idle() && effects_.ran_excused_code())
-    return "the transaction has called a function that pgweir has not analyzed";
-  if (!router_.takes_new_snapshot()) return "the transaction is not READ COMMITTED";
-  if (has_unknown_state()) return "the session's settings are not all known";
-  if (needs_server_activity()) return "the server has an idle timeout for the session's connection";
-  if (client_.servers->is_out_of_touch())
-    return "this proxy has lost contact with the other members";
-  return {};
-}
-
 std::string CacheAccess::explain(std::string_view text) const {
   if (!client_.route().client.caches_results) return {};
-  const lb::Cacheability& statement = parsing_.resolve(parsing_.parse(text)).cacheability;
+  const lb::Cacheability& statement = core_.parsing.resolve(core_.parsing.parse(text)).cacheability;
   const lb::CacheHint hint = lb::read_cache_hint(text);
-  std::string why(objection());
+  std::string why(verdict_.objection(Reader::Cached));
   if (client_.policy().matches_primary_pattern(text))
     why = "it matches primary_routing_query_pattern_list";
   if (!lb::may_cache(statement.bar, hint))
@@ -114,15 +81,15 @@ void CacheAccess::add_session(std::string& key) const {
   if (image != nullptr) {
     for (const StateImage::Setting& setting : image->settings) add_key_field(key, setting.replay);
   }
-  add_key_count(key, state_.has_local() ? state_.block().size() : 0);
-  if (state_.has_local()) {
-    for (const std::string& statement : state_.block()) add_key_field(key, statement);
+  add_key_count(key, core_.state.has_local() ? core_.state.block().size() : 0);
+  if (core_.state.has_local()) {
+    for (const std::string& statement : core_.state.block()) add_key_field(key, statement);
   }
 }
 
 bool CacheAccess::make_key(const Batch& batch, std::string& key) const {
   constexpr std::size_t kMaxState = 1U << 20U; // it would be copied for each read
-  if (state_.memory() > kMaxState) return false;
+  if (core_.state.memory() > kMaxState) return false;
   key.clear();
   add_session(key);
   if (batch.items.front().what == Sent::Bind) return add_key_prepared(batch, key);
@@ -151,7 +118,7 @@ Freshness CacheAccess::freshness(const Resolution& text) const {
 }
 
 std::int64_t CacheAccess::stamp_us(const Backend& backend) const {
-  if (has_outdated_defaults(backend) || backend.has_moved()) return 0;
+  if (verdict_.has_outdated_defaults(backend) || backend.has_moved()) return 0;
   const std::optional<bool> is_standby = backend.parameters.standby(); // unknown before version 14
   const std::int64_t now_us = monotonic_microseconds(client_.now());
   if (client_.is_primary(backend))

@@ -1,5 +1,5 @@
-// What the query cache needs to know about a session: whether it may use the cache now, the key of
-// its read, and which writes that read must see (rule 40).
+// What the query cache needs to know about a session: the key of its read, and which writes that
+// read must see (rule 40).
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,8 @@
 #include <string_view>
 
 #include "child/read/cache_rules.h"
-#include "child/session/routing/router.h"
+#include "child/session/core/session_core.h"
+#include "child/session/reads/read_verdict.h"
 #include "child/session/tracking/state_sync.h"
 
 namespace weir::child {
@@ -17,18 +18,9 @@ std::uint64_t query_string_key(std::string_view database, std::string_view text)
 
 class CacheAccess {
 public:
-  CacheAccess(const ClientContext& client, const SessionState& state,
-              const Transaction& transaction, const ParameterReporter& parameters,
-              const ParseContext& parsing, const ConnectionSet& connections,
-              const ListenState& listen, const SideEffectTracker& effects,
-              const WriteTracker& writes, const CausalReads& causal, const Router& router,
-              StateSync& sync)
-      : client_(client), state_(state), transaction_(transaction), parameters_(parameters),
-        parsing_(parsing), connections_(connections), listen_(listen), effects_(effects),
-        writes_(writes), causal_(causal), router_(router), sync_(sync) {}
+  CacheAccess(const SessionCore& core, const ReadVerdict& verdict, StateSync& sync)
+      : core_(core), client_(core.client), verdict_(verdict), sync_(sync) {}
 
-  // Why the session cannot use the cache now, as a clause; empty if it can.
-  std::string_view objection() const;
   // For SHOW ROUTE. Empty if the cache is off for this session.
   std::string explain(std::string_view text) const;
 
@@ -41,25 +33,12 @@ public:
   std::int64_t stamp_us(const Backend& backend) const;
 
 private:
-  bool has_unknown_state() const;
-  bool needs_server_activity() const;
-  bool has_outdated_defaults(const Backend& backend) const {
-    return backend.login_change < client_.login->oldest_change;
-  }
   void add_session(std::string& key) const;
   std::int64_t last_write(const Resolution& text) const;
 
+  const SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const Transaction& transaction_;
-  const ParameterReporter& parameters_;
-  const ParseContext& parsing_;
-  const ConnectionSet& connections_;
-  const ListenState& listen_;
-  const SideEffectTracker& effects_;
-  const WriteTracker& writes_;
-  const CausalReads& causal_;
-  const Router& router_;
+  const ReadVerdict& verdict_;
   StateSync& sync_;
 };
 

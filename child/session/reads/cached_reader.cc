@@ -23,11 +23,12 @@ CachedReader::Outcome CachedReader::serve(Batch& batch, Monotonic since) {
   const FactsPtr* facts = statements_.resolve_whole(batch);
   if (facts == nullptr) return Outcome::Miss;
   client_.services.resolver.refresh();
-  const Resolution& text = parsing_.resolve(*facts);
+  const Resolution& text = core_.parsing.resolve(*facts);
   if (!lb::may_cache(text.cacheability.bar, lb::read_cache_hint(text_of_read(batch))))
     return Outcome::Miss;
   std::string& key = client_.services.runtime.message_room();
-  if (!access_.objection().empty() || !access_.make_key(batch, key)) return Outcome::Miss;
+  if (!verdict_.objection(Reader::Cached).empty() || !access_.make_key(batch, key))
+    return Outcome::Miss;
 
   // The samples show that nothing has changed, and how far the standbys have replayed.
   if (client_.servers->replicates() && cache().wants_sample())
@@ -36,6 +37,7 @@ CachedReader::Outcome CachedReader::serve(Batch& batch, Monotonic since) {
   const ResultStore::Result* result = cache().find(lookup.key);
   if (result != nullptr && is_valid(result->origin, lookup.rules)) {
     deliver(lookup, *result);
+    host_.on_read_done(client_.now());
     return Outcome::Hit;
   }
   CacheFill* other = cache().find_fill(lookup.key);
@@ -62,14 +64,14 @@ void CachedReader::deliver(const Lookup& lookup, const ResultStore::Result& resu
   cache().record_of(recorder_.key_of(lookup.facts)).on_hit();
   const BatchItem& first = lookup.batch.items.front();
   if (first.what != Sent::Bind) statements_.on_local(first);
-  state_.on_query();
+  core_.state.on_query();
   causal_.on_cached_read(lookup.rules.last_write);
   if (client_.may_log_traffic()) log_cached_read(client_, lookup.batch);
 
   std::string& reply = client_.services.runtime.message_room(); // the key is no longer needed
   reply = result.reply;
-  wire::encode_ready_for_query(reply, transaction_.status());
-  output_.write_soon(as_bytes(reply));
+  wire::encode_ready_for_query(reply, core_.transaction.status());
+  core_.output.write_soon(as_bytes(reply));
   client_.traffic.count(shmem::Traffic::Sent, reply.size());
   recorder_.record(
       lookup.facts,
@@ -79,11 +81,11 @@ void CachedReader::deliver(const Lookup& lookup, const ResultStore::Result& resu
 bool CachedReader::may_wait(const Lookup& lookup, const CacheFill& fill, Monotonic since) const {
   constexpr Milliseconds kPatience{2000};
   // The server does not count the wait, so that must be a small part of the session's limit.
-  const Milliseconds limit = statement_limit(state_, client_.login->timeouts);
+  const Milliseconds limit = statement_limit(core_.state, client_.login->timeouts);
   if (limit.count() > 0 && limit < 10 * kPatience) return false;
   // The other session may need this one's connection, or wait behind its locks.
   const bool may_block_it =
-      transaction_.node() >= 0 || (client_.shares_connections() && !connections_.empty());
+      core_.transaction.node() >= 0 || (client_.shares_connections() && !core_.connections.empty());
   return !may_block_it && is_valid(fill.origin, lookup.rules) && client_.now() - since < kPatience;
 }
 
@@ -119,7 +121,7 @@ void CachedReader::start_copy(const Backend& backend) {
   if (!client_.is_primary(backend) && (lacks_write || is_old))
     client_.services.cluster.request_sample(monotonic_milliseconds(client_.now()));
   if (lacks_write) return abandon();
-  output_.set_tap(this);
+  core_.output.set_tap(this);
 }
 
 void CachedReader::on_reply_bytes(Bytes bytes) {
@@ -130,16 +132,16 @@ void CachedReader::on_reply_bytes(Bytes bytes) {
 
 void CachedReader::store() {
   const std::optional<std::string_view> tag =
-      shape_.match_reply(as_bytes(fill_->reply), transaction_.status());
+      shape_.match_reply(as_bytes(fill_->reply), core_.transaction.status());
   if (!tag) return abandon();
-  output_.set_tap(nullptr);
+  core_.output.set_tap(nullptr);
   const std::size_t size = fill_->reply.size() - ReadShape::kReadySize;
   cache().finish(std::move(fill_), size, rows_in_tag(*tag));
 }
 
 void CachedReader::abandon() {
   if (fill_ == nullptr) return;
-  output_.set_tap(nullptr);
+  core_.output.set_tap(nullptr);
   cache().abandon(std::move(fill_));
 }
 

@@ -8,36 +8,25 @@
 
 #include "child/read/query_cache.h"
 #include "child/read/read_shape.h"
+#include "child/session/core/session_core.h"
 #include "child/session/reads/cache_access.h"
 #include "child/session/statistics/statement_recorder.h"
 
 namespace weir::child {
 
-class CachedReadHost {
-public:
-  // The batch must be served again. Must not run the session's loop at once.
-  virtual void serve_again_soon() = 0;
-
-protected:
-  ~CachedReadHost() = default;
-};
-
 class CachedReader final : private FillWaiter, private ReplyTap {
 public:
   enum class Outcome : std::uint8_t {
     Miss, // the batch takes the normal path
-    Hit,  // the client has its reply, including ReadyForQuery
+    Hit,  // on_read_done() has been called
     Wait, // call serve() again after serve_again_soon(), and after a while in any case
   };
 
-  CachedReader(const ClientContext& client, const ParseContext& parsing,
-               const Transaction& transaction, const ConnectionSet& connections,
-               const CacheAccess& access, SessionState& state, ClientWriter& output,
+  CachedReader(SessionCore& core, const ReadVerdict& verdict, const CacheAccess& access,
                CausalReads& causal, ClientStatements& statements, StatementRecorder& recorder,
-               CachedReadHost& host)
-      : client_(client), parsing_(parsing), transaction_(transaction), connections_(connections),
-        access_(access), state_(state), output_(output), causal_(causal), statements_(statements),
-        recorder_(recorder), host_(host) {}
+               ReadHost& host)
+      : core_(core), client_(core.client), verdict_(verdict), access_(access), causal_(causal),
+        statements_(statements), recorder_(recorder), host_(host) {}
   ~CachedReader() { abandon(); }
   CachedReader(const CachedReader&) = delete;
   CachedReader& operator=(const CachedReader&) = delete;
@@ -77,17 +66,14 @@ private:
   void start_copy(const Backend& backend);
   void store();
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const ParseContext& parsing_;
-  const Transaction& transaction_;
-  const ConnectionSet& connections_;
+  const ReadVerdict& verdict_;
   const CacheAccess& access_;
-  SessionState& state_;
-  ClientWriter& output_;
   CausalReads& causal_;
   ClientStatements& statements_;
   StatementRecorder& recorder_;
-  CachedReadHost& host_;
+  ReadHost& host_;
 
   std::unique_ptr<CacheFill> fill_;
   // These three are of the fill.

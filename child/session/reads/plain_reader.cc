@@ -10,12 +10,13 @@
 namespace weir::child {
 
 bool PlainReader::is_ready() const {
-  const bool is_first_try = !attempt_.resent() && !attempt_.overriding_reason();
+  const bool is_first_try = !core_.attempt.resent() && !core_.attempt.overriding_reason();
   const auto needs_care = [this](const Backend& held) {
-    const bool is_extra = client_.shares_connections() && held.node() != attempt_.node();
+    const bool is_extra = client_.shares_connections() && held.node() != core_.attempt.node();
     return is_extra || held.status != 'I' || held.has_moved();
   };
-  return exchange_.at_sync_point() && is_first_try && connections_.find(needs_care) == nullptr;
+  return core_.exchange.at_sync_point() && is_first_try &&
+         core_.connections.find(needs_care) == nullptr;
 }
 
 bool PlainReader::route(Batch& batch) {
@@ -23,14 +24,14 @@ bool PlainReader::route(Batch& batch) {
   const FactsPtr* facts = statements_.resolve_single(batch);
   if (facts == nullptr) return false;
   client_.services.resolver.refresh();
-  const Resolution& text = parsing_.resolve(*facts);
+  const Resolution& text = core_.parsing.resolve(*facts);
   if (!text.plain || parser::calls_signal_function((*facts)->facts.statements.front()))
     return false;
-  attempt_.set_target(*text.plain);
-  attempt_.set_read_key(LoadMeter::read_key(client_, *facts));
-  attempt_.set_reads_tables(CausalReads::reads_tables(text));
+  core_.attempt.set_target(*text.plain);
+  core_.attempt.set_read_key(LoadMeter::read_key(client_, *facts));
+  core_.attempt.set_reads_tables(CausalReads::reads_tables(text));
   const lb::Visibility wanted = causal_.wanted(text);
-  attempt_.set_behind(causal_.behind(wanted), wanted);
+  core_.attempt.set_behind(causal_.behind(wanted), wanted);
   read_.emplace(batch, text);
   mode_ = Mode::Routed;
   return true;
@@ -38,9 +39,9 @@ bool PlainReader::route(Batch& batch) {
 
 void PlainReader::send(Backend& backend, Retention retention) {
   const Batch& batch = read().batch();
-  exchange_.start(batch);
-  for (const BatchItem& item : batch.items) exchange_.sent(item, false);
-  exchange_.retain(retention);
+  core_.exchange.start(batch);
+  for (const BatchItem& item : batch.items) core_.exchange.sent(item, false);
+  core_.exchange.retain(retention);
   effects_.on_exchange_start(backend);
   record(backend);
   if (!read().is_repeatable()) writes_.expect_lock_wait(read().facts());
@@ -60,18 +61,19 @@ void PlainReader::record(const Backend& backend) {
   const Batch& batch = read().batch();
   if (batch.extended()) statements_.on_transient_bind(batch.items.front());
   if (read().form() != PlainRead::Form::Prepared) statements_.on_sent(batch.items.front());
-  count_statements(client_, batch, attempt_, backend.node());
-  if (client_.may_log_traffic()) log_statements(client_, batch, attempt_, backend, output_);
+  count_statements(client_, batch, core_.attempt, backend.node());
+  if (client_.may_log_traffic())
+    log_statements(client_, batch, core_.attempt, backend, core_.output);
   meter_.on_sent(backend, batch);
 }
 
 bool PlainReader::take_reply(Backend& backend, Bytes bytes) {
   if (mode_ != Mode::Sent) return false;
   mode_ = Mode::Allowed;
-  if (output_.held() > 0 || output_.mid_message()) return false;
+  if (core_.output.held() > 0 || core_.output.mid_message()) return false;
   const std::optional<std::string_view> tag = read().match_reply(bytes);
   if (!tag) return false;
-  exchange_.drop_replies();
+  core_.exchange.drop_replies();
   forward(backend, bytes, *tag);
   return true;
 }
@@ -80,10 +82,10 @@ void PlainReader::forward(Backend& backend, Bytes reply, std::string_view tag) {
   writes_.on_last_reply(backend);
   meter_.on_message('Z', reply.size());
   meter_.on_completed(tag);
-  output_.write_soon(reply);
+  core_.output.write_soon(reply);
   client_.traffic.count(shmem::Traffic::Sent, reply.size());
   if (client_.may_log_traffic()) log_server_messages(client_, backend.node(), reply);
-  if (!names_.nothing_pending()) names_.unnamed_succeeded(backend);
+  if (!core_.names.nothing_pending()) core_.names.unnamed_succeeded(backend);
 }
 
 } // namespace weir::child

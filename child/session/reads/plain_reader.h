@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "child/read/plain_read.h"
-#include "child/session/core/connection_set.h"
+#include "child/session/core/session_core.h"
 #include "child/session/relay/batch_sender.h"
 #include "child/session/routing/causal_reads.h"
 
@@ -13,16 +13,13 @@ namespace weir::child {
 
 class PlainReader {
 public:
-  PlainReader(const ClientContext& client, const ParseContext& parsing,
-              const ConnectionSet& connections, const CausalReads& causal, Attempt& attempt,
-              Exchange& exchange, StatementNames& names, ClientWriter& output,
-              SideEffectTracker& effects, WriteTracker& writes, ClientStatements& statements,
-              StateSync& sync, StatementMeter& meter)
-      : client_(client), parsing_(parsing), connections_(connections), causal_(causal),
-        attempt_(attempt), exchange_(exchange), names_(names), output_(output), effects_(effects),
-        writes_(writes), statements_(statements), sync_(sync), meter_(meter) {}
+  PlainReader(SessionCore& core, const CausalReads& causal, SideEffectTracker& effects,
+              WriteTracker& writes, ClientStatements& statements, StateSync& sync,
+              StatementMeter& meter)
+      : core_(core), client_(core.client), causal_(causal), effects_(effects), writes_(writes),
+        statements_(statements), sync_(sync), meter_(meter) {}
 
-  // Whether Router::allows_plain_reads() holds. Any batch that is not a plain read ends it.
+  // Whether ReadVerdict allows it. Any batch that is not a plain read ends it.
   void allow(bool allowed) {
     if (!allowed || mode_ == Mode::Off) mode_ = allowed ? Mode::Allowed : Mode::Off;
   }
@@ -48,14 +45,9 @@ private:
 
   bool is_ready() const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const ParseContext& parsing_;
-  const ConnectionSet& connections_;
   const CausalReads& causal_;
-  Attempt& attempt_;
-  Exchange& exchange_;
-  StatementNames& names_;
-  ClientWriter& output_;
   SideEffectTracker& effects_;
   WriteTracker& writes_;
   ClientStatements& statements_;

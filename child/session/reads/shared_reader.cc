@@ -14,26 +14,26 @@ bool is_single(const Batch& batch) {
 } // namespace
 
 bool SharedReader::is_eligible() const {
-  const bool is_enabled = client_.route().client.read_pipelining && client_.shares_connections() &&
-                          client_.config().track_statements;
-  const bool may_be_writable = attempt_.node() == client_.nodes().primary;
+  const bool may_be_writable = core_.attempt.node() == client_.nodes().primary;
   const PlainRead& read = plain_.read();
-  return is_enabled && read.is_repeatable() && !(may_be_writable && read.calls_user_functions());
+  return read.is_repeatable() && !(may_be_writable && read.calls_user_functions());
 }
 
 const BackendGroup* SharedReader::group() const {
   const auto& groups = client_.login->groups;
-  const auto index = static_cast<std::size_t>(attempt_.node());
+  const auto index = static_cast<std::size_t>(core_.attempt.node());
   return index < groups.size() && !client_.is_rerouted() ? groups[index] : nullptr;
 }
 
-bool SharedReader::join() {
+bool SharedReader::join(const ReadVerdict& verdict) {
   work_us_.reset();
-  statement_ = is_eligible() ? recorder_.key_of(plain_.read().facts()) : 0;
+  statement_ =
+      verdict.allows_sharing() && is_eligible() ? recorder_.key_of(plain_.read().facts()) : 0;
   const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
-  if (runs == nullptr || !is_single(plain_.read().batch()) || attempt_.was_declined()) return false;
+  if (runs == nullptr || !is_single(plain_.read().batch()) || core_.attempt.was_declined())
+    return false;
   work_us_ = runs->expected_work_us(now_ms());
-  if (!work_us_ || !connections_.empty() || group() == nullptr) return false;
+  if (!work_us_ || !core_.connections.empty() || group() == nullptr) return false;
   ReadChannel* channel = client_.services.read_channels.find(*group(), *this);
   if (channel == nullptr) return false;
   opened_channel_ = false;
@@ -49,10 +49,10 @@ bool SharedReader::fits(const Backend& backend) const {
   }
   const PlainRead& read = plain_.read();
   const bool has_settings = backend.key() == client_.identity.key && sync_.is_current(backend) &&
-                            parameters_.knows_defaults(backend);
+                            core_.parameters.knows_defaults(backend);
   if (!has_settings || !read.can_run_on(backend)) return false;
   if (read.calls_user_functions() && client_.is_writable(backend)) return false;
-  if (!causal_.admits(backend) || backend.predates_outside_ddl()) return false;
+  if (!routing_.causal.admits(backend) || backend.predates_outside_ddl()) return false;
   return !setup_.may_check_definitions(backend, read.facts());
 }
 
@@ -60,8 +60,8 @@ bool SharedReader::fits(const Backend& backend) const {
 // its read would wait for a whole connection while later reads passed it on channels.
 void SharedReader::on_waiting() {
   const bool may_share =
-      statement_ != 0 && is_single(plain_.read().batch()) && !attempt_.was_declined();
-  if (may_share && connections_.empty() && group() != nullptr)
+      statement_ != 0 && is_single(plain_.read().batch()) && !core_.attempt.was_declined();
+  if (may_share && core_.connections.empty() && group() != nullptr)
     client_.services.read_channels.add_waiting(*group(), *this);
 }
 
@@ -74,7 +74,8 @@ bool SharedReader::open_channel(Backend& backend) {
   ReadChannels& channels = client_.services.read_channels;
   if (!channels.is_worth_opening(backend, sync_.image().get(), client_.number, *work_us_))
     return false;
-  std::unique_ptr<Backend> shared = connections_.share(backend, state_.version(), sync_.image());
+  std::unique_ptr<Backend> shared =
+      core_.connections.share(backend, core_.state.version(), sync_.image());
   if (shared == nullptr) return false;
   opened_channel_ = true;
   enter(channels.open(std::move(shared)));
@@ -111,16 +112,15 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
     runs->add_shared_run(timing.work_us, reply.size(), now_ms());
     if (timing.stall_us > 0) runs->add_stall(timing.stall_us, now_ms());
   }
-  reader_.next(); // the input has moved since the batch was routed
+  core_.reader.next(); // the input has moved since the batch was routed
   if (!opened_channel_) client_.traffic.count(shmem::Traffic::Assignments);
-  if (attempt_.take_replay_wait())
-    client_.traffic.waited_for_replay(monotonic_microseconds(sent_at_) - attempt_.arrived_at_us());
-  if (attempt_.reads_tables()) causal_.on_read_sent(backend);
+  routing_.on_sent(backend, sent_at_);
   client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Answered);
   plain_.record(backend);
   meter_.on_pipelined(std::max(sent_at_, timing.started_at));
   plain_.forward(backend, reply, *tag);
-  host_.on_shared_read_done(sent_at_);
+  routing_.load.on_answered();
+  host_.on_read_done(sent_at_);
 }
 
 void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
@@ -128,7 +128,7 @@ void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
   client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Repeated);
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
   if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, now_ms());
-  attempt_.on_declined();
+  core_.attempt.on_declined();
   host_.serve_again_soon();
 }
 

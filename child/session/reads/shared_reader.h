@@ -8,40 +8,26 @@
 #include <optional>
 
 #include "child/read/read_channels.h"
+#include "child/session/core/session_core.h"
 #include "child/session/reads/plain_reader.h"
+#include "child/session/reads/read_verdict.h"
 #include "child/session/setup/connection_setup.h"
 
 namespace weir::child {
 
-class SharedReadHost {
-public:
-  // The client has its reply, so the batch must be finished.
-  virtual void on_shared_read_done(Monotonic sent_at) = 0;
-  // The batch must be served again. Must not run the session's loop at once.
-  virtual void serve_again_soon() = 0;
-  // The batch should leave its pool's queue and be served again at once.
-  virtual void on_channel_offered() = 0;
-
-protected:
-  ~SharedReadHost() = default;
-};
-
 class SharedReader final : private ChannelUser, private ChannelCandidate {
 public:
-  SharedReader(const ClientContext& client, const SessionState& state,
-               const ParameterReporter& parameters, const ConnectionSetup& setup,
-               BatchReader& reader, Attempt& attempt, ConnectionSet& connections,
-               CausalReads& causal, StateSync& sync, StatementRecorder& recorder,
-               StatementMeter& meter, PlainReader& plain, SharedReadHost& host)
-      : client_(client), state_(state), parameters_(parameters), setup_(setup), reader_(reader),
-        attempt_(attempt), connections_(connections), causal_(causal), sync_(sync),
+  SharedReader(SessionCore& core, const ConnectionSetup& setup, RoutingPart& routing,
+               StateSync& sync, StatementRecorder& recorder, StatementMeter& meter,
+               PlainReader& plain, ReadHost& host)
+      : core_(core), client_(core.client), setup_(setup), routing_(routing), sync_(sync),
         recorder_(recorder), meter_(meter), plain_(plain), host_(host) {}
   ~SharedReader() { leave(); }
   SharedReader(const SharedReader&) = delete;
   SharedReader& operator=(const SharedReader&) = delete;
 
   // Call for each plain read once it has a node. True if it has joined a channel.
-  bool join();
+  bool join(const ReadVerdict& verdict);
   // The read has to wait for a connection, and may get a place on a channel instead.
   void on_waiting();
   void stop_waiting() { unlink(); }
@@ -67,19 +53,15 @@ private:
   void enter(ReadChannel& channel);
   std::int64_t now_ms() const { return monotonic_milliseconds(client_.now()); }
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const ParameterReporter& parameters_;
   const ConnectionSetup& setup_;
-  BatchReader& reader_;
-  Attempt& attempt_;
-  ConnectionSet& connections_;
-  CausalReads& causal_;
+  RoutingPart& routing_;
   StateSync& sync_;
   StatementRecorder& recorder_;
   StatementMeter& meter_;
   PlainReader& plain_;
-  SharedReadHost& host_;
+  ReadHost& host_;
 
   // Of the current read.
   std::uint64_t statement_ = 0;         // its key in the statistics; 0 if its runs are not watched

@@ -11,8 +11,8 @@ namespace weir::child {
 
 // pgweir must be able to give the whole reply itself.
 bool CommitResolver::is_plain_commit(const Batch& batch) const {
-  if (!transaction_.on_primary() || transaction_.status() != 'T' || !batch.complete() ||
-      !exchange_.at_sync_point() ||
+  if (!core_.transaction.on_primary() || core_.transaction.status() != 'T' || !batch.complete() ||
+      !core_.exchange.at_sync_point() ||
       batch.any([](auto& item) { return item.parses_named() || item.what == Sent::Close; }))
     return false;
   const StatementList statements = statements_of(batch);
@@ -28,9 +28,10 @@ void CommitResolver::on_xid_row(Bytes body) {
 }
 
 bool CommitResolver::begin(int node, Error unknown) {
-  if (!knows_xid() || exchange_.running().size() != 1 || exchange_.reply_begun()) return false;
+  if (!knows_xid() || core_.exchange.running().size() != 1 || core_.exchange.reply_begun())
+    return false;
   lost_ = std::make_unique<LostCommit>(
-      LostCommit{node, client_.now(), exchange_.replies().outstanding(), std::move(unknown)});
+      LostCommit{node, client_.now(), core_.exchange.replies().outstanding(), std::move(unknown)});
   return true;
 }
 
@@ -67,8 +68,8 @@ void CommitResolver::answer(std::string_view status) {
     wire::encode_error(out, lost->unknown);
   }
   wire::encode_ready_for_query(out, 'I');
-  output_.write(out);
-  transaction_.on_local_ready('I', status != "committed");
+  core_.output.write(out);
+  core_.transaction.on_local_ready('I', status != "committed");
 }
 
 } // namespace weir::child

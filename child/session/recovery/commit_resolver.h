@@ -3,11 +3,7 @@
 #pragma once
 
 #include "child/protocol/commit_outcome.h"
-#include "child/protocol/exchange.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/client_writer.h"
-#include "child/session/core/setup_runner.h"
-#include "child/state/transaction.h"
+#include "child/session/core/session_core.h"
 
 namespace weir::child {
 
@@ -15,9 +11,7 @@ class CommitResolver {
 public:
   static constexpr std::string_view kXidQuery = "SELECT pg_catalog.txid_current_if_assigned()";
 
-  CommitResolver(const ClientContext& client, const Exchange& exchange, Transaction& transaction,
-                 ClientWriter& output)
-      : client_(client), exchange_(exchange), transaction_(transaction), output_(output) {}
+  explicit CommitResolver(SessionCore& core) : core_(core), client_(core.client) {}
 
   // Call for each batch. True if kXidQuery must precede it.
   bool on_send(const Batch& batch) {
@@ -46,10 +40,8 @@ private:
   };
   bool is_plain_commit(const Batch& batch) const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const Exchange& exchange_;
-  Transaction& transaction_;
-  ClientWriter& output_;
   std::uint64_t xid_ = 0;
   std::unique_ptr<LostCommit> lost_;
 };

@@ -43,8 +43,9 @@ bool is_deliberate(const Error& error) {
 
 Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool fatal,
                          bool reprepare) const {
-  if (!exchange_.retains() || exchange_.reply_begun() || attempt_.tied()) return Rerun::No;
-  if (reprepare && !attempt_.reprepared() && transaction_.idle()) {
+  if (!core_.exchange.retains() || core_.exchange.reply_begun() || core_.attempt.tied())
+    return Rerun::No;
+  if (reprepare && !core_.attempt.reprepared() && core_.transaction.idle()) {
     client_.write_log(
         log::Level::Info,
         "preparing a statement again on node {}: it no longer exists there, or its result type has changed",
@@ -53,12 +54,12 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
   }
   // A read aside runs again inside its transaction, which then fails as it would directly.
   const bool again =
-      attempt_.aside()
+      core_.attempt.aside()
           ? sqlstate != sqlstate::kQueryCanceled
-          : (exchange_.opening() && attempt_.failures() < kMaxRetries) ||
-                may_retry(sqlstate, fatal, transaction_.idle() || transaction_.can_move(),
-                          attempt_.failures());
-  if (!again || exchange_.retention() != Retention::ForRetry) return Rerun::No;
+          : (core_.exchange.opening() && core_.attempt.failures() < kMaxRetries) ||
+                may_retry(sqlstate, fatal, core_.transaction.idle() || core_.transaction.can_move(),
+                          core_.attempt.failures());
+  if (!again || core_.exchange.retention() != Retention::ForRetry) return Rerun::No;
   client_.write_log(log::Level::Info,
                     "node {} rejected a read with SQLSTATE {}; retrying on another node",
                     backend.node(), sqlstate);
@@ -67,82 +68,83 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
 
 void Recovery::prepare_retry(int node, Rerun rerun) {
   if (rerun == Rerun::Reprepare) return;
-  if (exchange_.rerun() == Rerun::Elsewhere) attempt_.set_conflict_node(node);
-  attempt_.count_failure();
-  attempt_.exclude(node);
-  attempt_.override_reason(lb::Reason::RunAgain);
-  transaction_.ties().drop_unconfirmed();
-  if (transaction_.on_standby()) transaction_.detach();
-  if (rerun != Rerun::OnPrimary && !attempt_.aside()) return;
-  attempt_.require_primary(lb::Reason::RunAgain);
-  attempt_.use(attempt_.aside() ? transaction_.node() : client_.nodes().primary);
+  if (core_.exchange.rerun() == Rerun::Elsewhere) core_.attempt.set_conflict_node(node);
+  core_.attempt.count_failure();
+  core_.attempt.exclude(node);
+  core_.attempt.override_reason(lb::Reason::RunAgain);
+  core_.transaction.ties().drop_unconfirmed();
+  if (core_.transaction.on_standby()) core_.transaction.detach();
+  if (rerun != Rerun::OnPrimary && !core_.attempt.aside()) return;
+  core_.attempt.require_primary(lb::Reason::RunAgain);
+  core_.attempt.use(core_.attempt.aside() ? core_.transaction.node() : client_.nodes().primary);
 }
 
 void Recovery::on_resent(const Backend& backend) const {
-  if (attempt_.conflict_node() < 0 || !client_.is_primary(backend)) return;
+  if (core_.attempt.conflict_node() < 0 || !client_.is_primary(backend)) return;
   const auto count = client_.services.conflict_reports.happened(client_.now());
   if (!count) return;
   client_.write_log(log::Level::Log,
                     "a read was canceled on node {} by a conflict with recovery, and runs again on "
                     "the primary{}; see hot_standby_feedback and max_standby_streaming_delay",
-                    attempt_.conflict_node(),
+                    core_.attempt.conflict_node(),
                     *count > 1 ? fmt::format(" ({} reads since the last message)", *count) : "");
 }
 
 Recovery::Verdict Recovery::on_lost(const Backend& backend, bool active, const Error& error) {
-  const bool busy = active && !exchange_.at_sync_point();
+  const bool busy = active && !core_.exchange.at_sync_point();
   if (client_.is_writable(backend))
-    effects_.on_primary_lost((busy || backend.node() == transaction_.node()) &&
+    effects_.on_primary_lost((busy || backend.node() == core_.transaction.node()) &&
                              !commit_.knows_xid());
-  if (active && output_.mid_message())
+  if (active && core_.output.mid_message())
     return {Action::Disconnect,
             make_fatal(sqlstate::kConnectionFailure,
                        fmt::format("connection to node {} was lost in the middle of a message",
                                    backend.node()))};
-  if (active && exchange_.forwarded_fatal()) return {Action::Close, backend.farewell};
+  if (active && core_.exchange.forwarded_fatal()) return {Action::Close, backend.farewell};
   return busy ? on_lost_exchange(backend, error) : on_lost_idle(backend, error);
 }
 
 Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& error) {
-  if (backend.node() != transaction_.node())
+  if (backend.node() != core_.transaction.node())
     return survives(backend) || client_.identity.is_replication() ? Verdict{}
                                                                   : disconnect(backend, error);
-  if (transaction_.can_move()) {
-    transaction_.detach();
+  if (core_.transaction.can_move()) {
+    core_.transaction.detach();
     return {};
   }
   if (!survives(backend) || is_deliberate(error)) return disconnect(backend, error);
   client_.write_log(log::Level::Log,
                     "a transaction was aborted because its connection to node {} was lost: {}",
                     backend.node(), error.one_line());
-  transaction_.on_lost(make_error(sqlstate::kSerializationFailure,
-                                  "server connection was lost; the transaction was aborted",
-                                  fmt::format("Node {}: {}.", backend.node(), error.message),
-                                  "Nothing was committed. Retry the transaction."));
+  core_.transaction.on_lost(make_error(sqlstate::kSerializationFailure,
+                                       "server connection was lost; the transaction was aborted",
+                                       fmt::format("Node {}: {}.", backend.node(), error.message),
+                                       "Nothing was committed. Retry the transaction."));
   return {};
 }
 
 Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error& error) {
   const bool standby_read =
-      !client_.is_writable(backend) && exchange_.retention() == Retention::ForRetry &&
-      (transaction_.node() < 0 || transaction_.can_move() || attempt_.aside());
-  const bool primary_read = exchange_.retains() && attempt_.is_balanced() && transaction_.idle() &&
-                            client_.has_other_nodes() && survives(backend) &&
-                            error.sqlstate == sqlstate::kConnectionFailure;
+      !client_.is_writable(backend) && core_.exchange.retention() == Retention::ForRetry &&
+      (core_.transaction.node() < 0 || core_.transaction.can_move() || core_.attempt.aside());
+  const bool primary_read = core_.exchange.retains() && core_.attempt.is_balanced() &&
+                            core_.transaction.idle() && client_.has_other_nodes() &&
+                            survives(backend) && error.sqlstate == sqlstate::kConnectionFailure;
   // Any other reason for the primary, such as a standby's refusal, means that it may write.
-  const bool any_node_would_do =
-      attempt_.overriding_reason().value_or(lb::Reason::NotReplayed) == lb::Reason::NotReplayed;
+  const bool any_node_would_do = core_.attempt.overriding_reason().value_or(
+                                     lb::Reason::NotReplayed) == lb::Reason::NotReplayed;
   const bool may_repeat = standby_read || (primary_read && any_node_would_do);
-  if (may_repeat && attempt_.failures() < kMaxRetries && !exchange_.reply_begun() &&
-      !attempt_.tied()) {
+  if (may_repeat && core_.attempt.failures() < kMaxRetries && !core_.exchange.reply_begun() &&
+      !core_.attempt.tied()) {
     if (standby_read && is_recovery_conflict(backend.farewell.sqlstate))
-      attempt_.set_conflict_node(backend.node());
+      core_.attempt.set_conflict_node(backend.node());
     prepare_retry(backend.node(), Rerun::Elsewhere);
     return {Action::Retry};
   }
   if (standby_read) return answer_lost_read(backend, error);
   if (survives(backend) && !is_deliberate(error)) return answer_lost_exchanges(backend, error);
-  if (is_deliberate(error) || transaction_.node() >= 0 || !effects_.pins().survives_reconnect())
+  if (is_deliberate(error) || core_.transaction.node() >= 0 ||
+      !effects_.pins().survives_reconnect())
     return disconnect(backend, error);
   return {Action::Disconnect,
           make_fatal(sqlstate::kConnectionFailure, error.message,
@@ -166,26 +168,26 @@ Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& erro
 Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error& error) {
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
-  if (!exchange_.failed())
-    output_.error(make_error(
+  if (!core_.exchange.failed())
+    core_.output.error(make_error(
         sqlstate::kSerializationFailure, "server connection was lost during a read",
         fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement."));
-  if (attempt_.aside()) return {Action::FailTransaction};
-  transaction_.on_local_ready(
-      effective_status() != 'I' || reader_.batch().leaves_block_open() ? 'E' : 'I', true);
-  output_.ready(transaction_.status());
+  if (core_.attempt.aside()) return {Action::FailTransaction};
+  core_.transaction.on_local_ready(
+      effective_status() != 'I' || core_.reader.batch().leaves_block_open() ? 'E' : 'I', true);
+  core_.output.ready(core_.transaction.status());
   return {Action::Answered};
 }
 
 void Recovery::add_possible_work(const FactsPtr& facts, LostExchange& lost) const {
   if (facts == nullptr) return add_what_was_done(nullptr, lost.did);
-  if (!parsing_.resolve(facts).plain) add_what_was_done(&facts->facts, lost.did);
+  if (!core_.parsing.resolve(facts).plain) add_what_was_done(&facts->facts, lost.did);
 }
 
 // The exchanges whose end the client has not seen, in order.
 std::vector<LostExchange> Recovery::outstanding() const {
-  const std::vector<Sent> messages = exchange_.replies().outstanding();
-  std::span<const Exchange::Running> running = exchange_.running();
+  const std::vector<Sent> messages = core_.exchange.replies().outstanding();
+  std::span<const Exchange::Running> running = core_.exchange.running();
   std::vector<LostExchange> all(1);
   const auto add_next = [&] {
     add_possible_work(running.front().facts, all.back());
@@ -193,9 +195,9 @@ std::vector<LostExchange> Recovery::outstanding() const {
   };
   // Completed statements of an extended batch commit only at its Sync, and may have included a
   // COMMIT.
-  if (exchange_.completed_any() &&
+  if (core_.exchange.completed_any() &&
       (messages.empty() || !is_one_of(messages[0], Sent::Query, Sent::FunctionCall)))
-    all[0].did.push_back(!transaction_.idle() && state_.block().empty()
+    all[0].did.push_back(!core_.transaction.idle() && core_.state.block().empty()
                              ? LostExchange::Did::Anything
                              : LostExchange::Did::Write);
   // The server's FATAL answered these, but the client has not seen it.
@@ -208,17 +210,18 @@ std::vector<LostExchange> Recovery::outstanding() const {
     all.back().asks = !all.back().unanswered.empty();
     if (ends_exchange(message)) all.emplace_back().asks = false;
   }
-  all[0].asks = !exchange_.failed();
-  if (exchange_.failed()) all[0].did.clear(); // the server skipped the rest
+  all[0].asks = !core_.exchange.failed();
+  if (core_.exchange.failed()) all[0].did.clear(); // the server skipped the rest
 
   all.back().ended = false;
-  if (all.size() > 1 && !exchange_.replies().unsynced() && !exchange_.replies().skipping())
+  if (all.size() > 1 && !core_.exchange.replies().unsynced() &&
+      !core_.exchange.replies().skipping())
     all.pop_back();
   return all;
 }
 
 bool Recovery::may_commit(const Backend& backend) const {
-  return client_.is_writable(backend) && exchange_.may_write() &&
+  return client_.is_writable(backend) && core_.exchange.may_write() &&
          std::ranges::any_of(
              answer_lost(outstanding(), effective_status()).answers,
              [](auto& answer) { return answer.sqlstate == sqlstate::kStatementCompletionUnknown; });
@@ -233,7 +236,7 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
                     "connection to node {} was lost in the middle of a request: {}", backend.node(),
                     cause_of_loss(backend, error));
   const std::string_view first = lost.answers[0].sqlstate;
-  if (single && first == sqlstate::kStatementCompletionUnknown && !transaction_.idle() &&
+  if (single && first == sqlstate::kStatementCompletionUnknown && !core_.transaction.idle() &&
       commit_.begin(backend.node(), lost_error(first, backend, error)))
     return {Action::ResolveCommit};
   std::string out;
@@ -245,42 +248,43 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
         out, code.empty() ? nullptr : std::make_unique<Error>(lost_error(code, backend, error)),
         exchanges[i].ended, status);
   }
-  output_.write(out);
-  if (!lost.same_block) transaction_.on_local_ready('I', true);
-  transaction_.on_local_ready(lost.answers.back().status, true);
-  state_.forget_savepoints();
+  core_.output.write(out);
+  if (!lost.same_block) core_.transaction.on_local_ready('I', true);
+  core_.transaction.on_local_ready(lost.answers.back().status, true);
+  core_.state.forget_savepoints();
   return {Action::Answered};
 }
 
 void Recovery::end_lost_exchange(std::string& out, std::unique_ptr<Error> error, bool synced,
                                  char status) {
   // A client that waits for nothing gets the error with its next message.
-  if (error != nullptr && (!exchange_.idle() || exchange_.replies().skipping()))
+  if (error != nullptr && (!core_.exchange.idle() || core_.exchange.replies().skipping()))
     wire::encode_error(out, *std::exchange(error, nullptr));
   if (synced) return wire::encode_ready_for_query(out, status);
-  reader_.skip_to_sync(std::move(error));
+  core_.reader.skip_to_sync(std::move(error));
 }
 
 // A lone BEGIN has done nothing, and drivers take its failure to mean that no transaction is open.
 bool Recovery::defer_lost_begin(const LostExchange& lost) {
-  if (effective_status() != 'I' || exchange_.failed() || client_.pool_mode == PoolMode::Statement ||
-      client_.identity.is_replication() || lost.did != std::vector{LostExchange::Did::Begin} ||
-      exchange_.running().size() != 1 || lost.unanswered.empty())
+  if (effective_status() != 'I' || core_.exchange.failed() ||
+      client_.pool_mode == PoolMode::Statement || client_.identity.is_replication() ||
+      lost.did != std::vector{LostExchange::Did::Begin} || core_.exchange.running().size() != 1 ||
+      lost.unanswered.empty())
     return false;
   // Only a server can check and describe another statement.
   const bool prepares_more =
       std::count(lost.unanswered.begin() + 1, lost.unanswered.end(), Sent::Parse) > 0 ||
       std::ranges::count(lost.unanswered, Sent::DescribeStatement) > 0;
   if (prepares_more) return false;
-  const parser::Statement* begin = only_statement(exchange_.running()[0].facts);
+  const parser::Statement* begin = only_statement(core_.exchange.running()[0].facts);
   if (begin == nullptr || begin->opaque_effects || !begin->sets.empty()) return false;
   const std::string_view tag = begin->identifier.empty() ? "BEGIN" : "START TRANSACTION";
   std::string out;
   for (const Sent message : lost.unanswered) encode_empty_reply(out, message, tag);
   wire::encode_ready_for_query(out, 'T');
-  output_.write(out);
-  state_.on_completed(*begin, tag);
-  transaction_.on_local_ready('T', false);
+  core_.output.write(out);
+  core_.state.on_completed(*begin, tag);
+  core_.transaction.on_local_ready('T', false);
   return true;
 }
 
@@ -292,9 +296,9 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   if (failure.kind == Kind::NoRoom) return {Action::Refuse, no_room_in_ledger()};
   if (failure.kind == Kind::Timeout && client_.now() < deadline) {
     // A read has waited its short time for a standby, which may have been promoted meanwhile.
-    if (primary) return attempt_.choose_again(), Verdict{Action::Continue};
-    attempt_.exclude(node);
-    attempt_.override_reason(lb::Reason::StandbyBusy);
+    if (primary) return core_.attempt.choose_again(), Verdict{Action::Continue};
+    core_.attempt.exclude(node);
+    core_.attempt.override_reason(lb::Reason::StandbyBusy);
     return {Action::Continue};
   }
   if (failure.kind == Kind::Timeout || (primary && failure.kind == Kind::Full)) {
@@ -305,12 +309,12 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
                                                   client_.login->limits.query_wait.count())};
   }
   if (!primary) {
-    attempt_.exclude(node);
-    return {attempt_.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
+    core_.attempt.exclude(node);
+    return {core_.attempt.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
   }
   if (failure.login.is_refusal() && client_.services.runtime.pgbouncer_errors())
     return {Action::Disconnect, failure.login.error};
-  attempt_.choose_again();
+  core_.attempt.choose_again();
   const bool waits =
       is_one_of(failure.login.kind, Login::Unreachable, Login::NotUsable, Login::Timeout) &&
       !failure.give_up && client_.now() < deadline;
@@ -318,29 +322,30 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
 }
 
 Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
-  const Batch& batch = reader_.batch();
+  const Batch& batch = core_.reader.batch();
   error.severity = Severity::Error;
-  if (attempt_.aside()) {
-    output_.error(error);
+  if (core_.attempt.aside()) {
+    core_.output.error(error);
     return {Action::FailTransaction};
   }
-  if (!on_server && transaction_.node() >= 0 &&
-      !is_admitted(client_, transaction_, transaction_.node()))
+  if (!on_server && core_.transaction.node() >= 0 &&
+      !is_admitted(client_, core_.transaction, core_.transaction.node()))
     return {Action::DropTransaction, std::move(error)};
   // The client and the server would disagree about what has failed.
-  if (!exchange_.at_sync_point() || (transaction_.on_primary() && !on_server))
+  if (!core_.exchange.at_sync_point() || (core_.transaction.on_primary() && !on_server))
     return {Action::Disconnect, std::move(error)};
   if (on_server) {
-    transaction_.fail();
-  } else if (!transaction_.idle() || batch.leaves_block_open()) {
-    transaction_.on_local_ready('E', true); // otherwise the next statements would autocommit
+    core_.transaction.fail();
+  } else if (!core_.transaction.idle() || batch.leaves_block_open()) {
+    core_.transaction.on_local_ready('E', true); // otherwise the next statements would autocommit
   }
   client_.write_log(log::Level::Error, "{}", error.one_line());
   const bool no_connection =
       is_one_of(error.sqlstate, sqlstate::kTooManyConnections, sqlstate::kCannotConnectNow);
-  output_.error(no_connection && client_.services.runtime.pgbouncer_errors() ? as_pgbouncer(error)
-                                                                             : error);
-  batch.ends_exchange() ? output_.ready(transaction_.status()) : reader_.skip_to_sync();
+  core_.output.error(
+      no_connection && client_.services.runtime.pgbouncer_errors() ? as_pgbouncer(error) : error);
+  batch.ends_exchange() ? core_.output.ready(core_.transaction.status())
+                        : core_.reader.skip_to_sync();
   return {Action::Answered};
 }
 

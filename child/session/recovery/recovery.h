@@ -2,17 +2,10 @@
 // answers the client accordingly (rules 8 and 17). Nothing that may write ever runs twice.
 #pragma once
 
-#include "child/protocol/batch_reader.h"
-#include "child/protocol/exchange.h"
 #include "child/protocol/lost_exchange.h"
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/client_writer.h"
-#include "child/session/core/parse_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/recovery/commit_resolver.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
@@ -37,12 +30,8 @@ public:
     Error error{};
   };
 
-  Recovery(const ClientContext& client, const Exchange& exchange, const ParseContext& parsing,
-           SessionState& state, Transaction& transaction, Attempt& attempt, BatchReader& reader,
-           ClientWriter& output, SideEffectTracker& effects, CommitResolver& commit)
-      : client_(client), exchange_(exchange), parsing_(parsing), state_(state),
-        transaction_(transaction), attempt_(attempt), reader_(reader), output_(output),
-        effects_(effects), commit_(commit) {}
+  Recovery(SessionCore& core, SideEffectTracker& effects, CommitResolver& commit)
+      : core_(core), client_(core.client), effects_(effects), commit_(commit) {}
 
   // Whether a server's error is hidden and the batch sent again. `reprepare`: the error concerns
   // only a shared statement.
@@ -65,6 +54,17 @@ public:
   }
   // What is in progress could commit without a further message from the client.
   bool may_commit(const Backend& backend) const;
+  // It may be waiting for a synchronous standby.
+  bool may_await_standby() const {
+    return client_.modes().synchronous_commits && !core_.exchange.idle() &&
+           may_commit(*core_.connections.active());
+  }
+  // A statement runs that is useless without its client.
+  bool has_cancellable_work() const {
+    if (const SetupQuery* query = core_.runner.foreground()) return query->takes_locks;
+    return !core_.exchange.idle() && !client_.identity.is_replication() &&
+           !may_commit(*core_.connections.active());
+  }
 
 private:
   Verdict on_lost_idle(const Backend& backend, const Error& error);
@@ -78,19 +78,13 @@ private:
   void add_possible_work(const FactsPtr& facts, LostExchange& lost) const;
   // Includes the transaction control that has completed in the current exchange.
   char effective_status() const {
-    const bool ended = exchange_.failed() && exchange_.ended_transaction();
-    if ((transaction_.idle() || ended) && state_.block().empty()) return 'I';
-    return state_.block_has_failed() ? 'E' : 'T';
+    const bool ended = core_.exchange.failed() && core_.exchange.ended_transaction();
+    if ((core_.transaction.idle() || ended) && core_.state.block().empty()) return 'I';
+    return core_.state.block_has_failed() ? 'E' : 'T';
   }
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const Exchange& exchange_;
-  const ParseContext& parsing_;
-  SessionState& state_;
-  Transaction& transaction_;
-  Attempt& attempt_;
-  BatchReader& reader_;
-  ClientWriter& output_;
   SideEffectTracker& effects_;
   CommitResolver& commit_;
 };

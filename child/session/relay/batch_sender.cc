@@ -41,43 +41,45 @@ bool can_repeat(const ClientStatements& statements, const PreparedStatement& sta
 } // namespace
 
 void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
-  const bool skipped = exchange_.replies().skipping();
-  const bool set_up = exchange_.at_sync_point();
+  const bool skipped = core_.exchange.replies().skipping();
+  const bool set_up = core_.exchange.at_sync_point();
   if (batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
-  exchange_.start(batch);
-  if (exchange_.idle() && !skipped && batch.complete()) exchange_.retain(retention(backend, batch));
-  if (exchange_.retains() &&
+  core_.exchange.start(batch);
+  if (core_.exchange.idle() && !skipped && batch.complete())
+    core_.exchange.retain(retention(backend, batch));
+  if (core_.exchange.retains() &&
       batch.any([](auto& item) { return item.parses_named() || item.closes_statement(); }))
-    names_.checkpoint();
+    core_.names.checkpoint();
   if (sync_.resets_startup(plan) || changes_names(batch, plan) ||
       statements_.parses_existing_name(batch))
-    exchange_.forbid_pipelining();
+    core_.exchange.forbid_pipelining();
   if (plan.any([](auto& one) { return !one.text->plain; }) ||
       batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
-    exchange_.sent_possible_write();
+    core_.exchange.sent_possible_write();
   batch.any_executed([this](const parser::Statement& statement) {
     if (statement.needs_unused_database)
       client_.services.cluster.recall_database(statement.identifier);
     return false;
   });
   start_scan(batch);
-  effects_.on_sent(backend, batch, plan, attempt_, scan_ != nullptr);
+  effects_.on_sent(backend, batch, plan, core_.attempt, scan_ != nullptr);
   if (!skipped) {
     report(backend, batch);
     meter_.on_sent(backend, batch);
   }
-  writes_.before_send(backend, batch, plan, attempt_);
+  writes_.before_send(backend, batch, plan, core_.attempt);
   write(backend, batch, plan, set_up);
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
     backend.prepared.erase(std::string());
-  if (!skipped && (attempt_.target().read_only || transaction_.ties().any()))
+  if (!skipped && (core_.attempt.target().read_only || core_.transaction.ties().any()))
     update_ties(backend, batch, plan);
 }
 
 void BatchSender::update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan) {
-  StandbyTies& ties = transaction_.ties();
-  record_ties(batch, plan, attempt_.target(), backend.node(), !client_.is_writable(backend), ties);
-  if (exchange_.retention() != Retention::ForRetry || attempt_.tied()) ties.confirm();
+  StandbyTies& ties = core_.transaction.ties();
+  record_ties(batch, plan, core_.attempt.target(), backend.node(), !client_.is_writable(backend),
+              ties);
+  if (core_.exchange.retention() != Retention::ForRetry || core_.attempt.tied()) ties.confirm();
   // Only the primary is probed, so a standby that ran code with unknown effects is not reused.
   const auto may_leave_state = [](const Resolution* text) {
     return text != nullptr && (text->effects.opaque_state || !text->effects.unverified.empty());
@@ -91,28 +93,31 @@ void BatchSender::update_ties(Backend& backend, const Batch& batch, const RouteP
 // A batch runs twice only if the server itself reports that it cannot write, if the batch is a
 // plain read, or if nothing of it has run.
 Retention BatchSender::retention(const Backend& backend, const Batch& batch) const {
-  const bool movable =
-      transaction_.status() == 'T' && !transaction_.on_primary() && state_.block_is_repeatable();
+  const bool movable = core_.transaction.status() == 'T' && !core_.transaction.on_primary() &&
+                       core_.state.block_is_repeatable();
   if (!client_.is_writable(backend) &&
-      (attempt_.aside() || (transaction_.idle() ? attempt_.is_read() : movable)))
+      (core_.attempt.aside() || (core_.transaction.idle() ? core_.attempt.is_read() : movable)))
     return Retention::ForRetry;
-  const bool alone = transaction_.idle() && !batch.more_follows && exchange_.at_sync_point();
-  if (alone && ((attempt_.is_balanced() && client_.has_other_nodes()) ||
-                (!attempt_.reprepared() && StatementMapper::relies_on_server(batch))))
+  const bool alone =
+      core_.transaction.idle() && !batch.more_follows && core_.exchange.at_sync_point();
+  if (alone && ((core_.attempt.is_balanced() && client_.has_other_nodes()) ||
+                (!core_.attempt.reprepared() && StatementMapper::relies_on_server(batch))))
     return Retention::UnlessPipelined;
   return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;
 }
 
 [[gnu::always_inline]] inline void BatchSender::report(const Backend& backend, const Batch& batch) {
-  count_statements(client_, batch, attempt_, backend.node());
-  if (client_.may_log_traffic()) log_statements(client_, batch, attempt_, backend, output_);
+  count_statements(client_, batch, core_.attempt, backend.node());
+  if (client_.may_log_traffic())
+    log_statements(client_, batch, core_.attempt, backend, core_.output);
 }
 
 // Without a Sync, so that a failure makes the server skip the batch (rule 2).
 void BatchSender::inject(Backend& backend, std::string_view sql, std::string& out) {
   wire::encode_run(out, sql);
-  for (const Sent message : {Sent::Parse, Sent::Bind, Sent::Execute}) exchange_.injected(message);
-  names_.unrelated_sent();
+  for (const Sent message : {Sent::Parse, Sent::Bind, Sent::Execute})
+    core_.exchange.injected(message);
+  core_.names.unrelated_sent();
   backend.prepared.insert_or_assign(std::string(), 0); // not the client's unnamed statement
 }
 
@@ -125,11 +130,11 @@ bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const Route
     inject(backend, CommitResolver::kXidQuery, out);
     wire::encode_flush(out); // the row must arrive before the COMMIT runs
   }
-  if (!transaction_.deferred()) return needs_xid;
-  for (const std::string& sql : state_.block()) inject(backend, sql, out);
-  exchange_.opens_transaction(state_.block().size());
-  transaction_.open_on(backend.node(), client_.is_writable(backend));
-  backend.applied = state_.version();
+  if (!core_.transaction.deferred()) return needs_xid;
+  for (const std::string& sql : core_.state.block()) inject(backend, sql, out);
+  core_.exchange.opens_transaction(core_.state.block().size());
+  core_.transaction.open_on(backend.node(), client_.is_writable(backend));
+  backend.applied = core_.state.version();
   return true;
 }
 
@@ -145,7 +150,7 @@ bool BatchSender::supply_names(Backend& backend, const Batch& batch, const Batch
       added |= supply(backend, batch, name, name_only, out);
   };
   if (item.what == Sent::Close) return false;
-  if (!item.statement_name.empty() && names_.is_by_sql(item.statement_name))
+  if (!item.statement_name.empty() && core_.names.is_by_sql(item.statement_name))
     need(item.statement_name, item.parses());
   if (item.text_facts() == nullptr) return added;
   for (const parser::Statement& statement : item.text_facts()->facts.statements) {
@@ -160,17 +165,17 @@ bool BatchSender::supply_names(Backend& backend, const Batch& batch, const Batch
 bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view name,
                          bool name_only, std::string& out) {
   constexpr std::string_view kHelper = "pgweir_prepare"; // the unnamed ones may be in use
-  PreparedPtr statement = names_.find(name);
+  PreparedPtr statement = core_.names.find(name);
   const auto there = backend.prepared.find(name);
   const bool exists = there != backend.prepared.end();
-  if (names_.is_pending(name) ||
+  if (core_.names.is_pending(name) ||
       (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)) ||
       (exists && statement != nullptr && (name_only || there->second == statement->generation)))
     return false;
   const auto close = [&](char kind, std::string_view closed) {
     wire::encode_close(out, kind, closed);
-    exchange_.injected(Sent::Close);
-    kind == 'S' ? names_.close_sent(std::string(closed), true) : names_.unrelated_sent();
+    core_.exchange.injected(Sent::Close);
+    kind == 'S' ? core_.names.close_sent(std::string(closed), true) : core_.names.unrelated_sent();
   };
   if (exists) close('S', name);
   if (statement == nullptr) return exists;
@@ -186,22 +191,22 @@ bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view 
     wire::encode_parse(out, kHelper, statement->prepare_text);
     wire::encode_bind(out, kHelper, kHelper, {});
     wire::encode_execute(out, kHelper, 0);
-    for (const Sent sent : {Sent::Parse, Sent::Bind, Sent::Execute}) exchange_.injected(sent);
-    names_.unrelated_sent();
+    for (const Sent sent : {Sent::Parse, Sent::Bind, Sent::Execute}) core_.exchange.injected(sent);
+    core_.names.unrelated_sent();
     close('P', kHelper);
     wire::encode_close(out, 'S', kHelper); // its reply shows that the PREPARE has succeeded
   } else {
     out += statement->parse_message;
   }
-  exchange_.injected(statement->by_sql ? Sent::Close : Sent::Parse);
-  names_.parse_sent(std::move(statement), true);
+  core_.exchange.injected(statement->by_sql ? Sent::Close : Sent::Parse);
+  core_.names.parse_sent(std::move(statement), true);
   return true;
 }
 
 void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up) {
   std::string& out = client_.services.runtime.message_room();
-  out = as_text(exchange_.take_withheld_sync());
-  const bool skipped = exchange_.replies().skipping();
+  out = as_text(core_.exchange.take_withheld_sync());
+  const bool skipped = core_.exchange.replies().skipping();
   bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
   const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
   Supplied supplied;
@@ -217,7 +222,7 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
       copied = add_extended(backend, batch, item, copied, out);
       continue;
     }
-    exchange_.sent(item, adds_sync);
+    core_.exchange.sent(item, adds_sync);
     if (!skipped) statements_.on_sent(item);
   }
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
@@ -237,7 +242,7 @@ std::size_t BatchSender::add_extended(const Backend& backend, const Batch& batch
     copied = copy_up_to(batch, item.offset, copied, out) + item.size;
     append_renamed(out, batch, item);
   }
-  exchange_.sent(item, false);
+  core_.exchange.sent(item, false);
   statements_.on_sent(item);
   types_.on_sent(item);
   if (TypeCheck::needs_description(batch, item)) {
@@ -254,14 +259,14 @@ std::size_t BatchSender::prepare(Backend& backend, const Batch& batch, const Bat
   out += as_text(batch.bytes.subspan(copied, item.offset - copied));
   const std::size_t size = out.size();
   mapper_.prepare(backend, batch, index, out);
-  if (index == 0 && out.size() > size && transaction_.idle() && batch.leaves_block_open())
-    exchange_.guards_begin();
+  if (index == 0 && out.size() > size && core_.transaction.idle() && batch.leaves_block_open())
+    core_.exchange.guards_begin();
   return item.offset;
 }
 
 void BatchSender::start_scan(const Batch& batch) {
   scan_.reset();
-  if (batch.end != Batch::End::Oversize || !parsing_.is_standard()) return;
+  if (batch.end != Batch::End::Oversize || !core_.parsing.is_standard()) return;
   const BatchItem& item = batch.items.back();
   if (!is_one_of(item.what, Sent::Query, Sent::Parse)) return;
   scan_ = std::make_unique<Scan>();
@@ -270,7 +275,8 @@ void BatchSender::start_scan(const Batch& batch) {
 }
 
 void BatchSender::pass_through(Backend& backend, Bytes bytes, bool complete) {
-  if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
+  if (const Bytes sync = core_.exchange.take_withheld_sync(); !sync.empty())
+    backend.send_soon(sync);
   if (scan_ != nullptr) {
     const std::size_t header = std::min(bytes.size(), scan_->header_left);
     scan_->header_left -= header;
@@ -292,9 +298,9 @@ void BatchSender::finish_scan(const Backend& backend) {
     std::const_pointer_cast<PreparedStatement>(scan->statement)->facts = facts;
     return effects_.on_scanned(facts, nullptr);
   }
-  exchange_.set_oversize_facts(facts);
+  core_.exchange.set_oversize_facts(facts);
   meter_.on_scanned(facts);
-  const Resolution& text = resolver.resolve_once(facts, parsing_.id());
+  const Resolution& text = resolver.resolve_once(facts, core_.parsing.id());
   writes_.on_scanned(backend, text);
   effects_.on_scanned(facts, &text);
 }

@@ -2,12 +2,7 @@
 // in the components that follow its effects.
 #pragma once
 
-#include "child/protocol/exchange.h"
-#include "child/protocol/prepared.h"
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/client_writer.h"
-#include "child/session/core/parse_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/prepared/statement_mapper.h"
 #include "child/session/prepared/type_check.h"
@@ -16,23 +11,18 @@
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/state_sync.h"
 #include "child/session/tracking/write_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 #include "parser/long_text.h"
 
 namespace weir::child {
 
 class BatchSender {
 public:
-  BatchSender(const ClientContext& client, const SessionState& state, const Attempt& attempt,
-              const ParseContext& parsing, Transaction& transaction, Exchange& exchange,
-              StatementNames& names, ClientWriter& output, SideEffectTracker& effects,
-              WriteTracker& writes, ClientStatements& statements, StatementMapper& mapper,
-              StateSync& sync, CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
-      : client_(client), state_(state), attempt_(attempt), parsing_(parsing),
-        transaction_(transaction), exchange_(exchange), names_(names), output_(output),
-        effects_(effects), writes_(writes), statements_(statements), mapper_(mapper), sync_(sync),
-        commit_(commit), meter_(meter), types_(types) {}
+  BatchSender(SessionCore& core, SideEffectTracker& effects, WriteTracker& writes,
+              ClientStatements& statements, StatementMapper& mapper, StateSync& sync,
+              CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
+      : core_(core), client_(core.client), effects_(effects), writes_(writes),
+        statements_(statements), mapper_(mapper), sync_(sync), commit_(commit), meter_(meter),
+        types_(types) {}
 
   // Opens a deferred transaction in the same write. The exchange's retention() then says whether
   // the batch must stay in the input.
@@ -73,14 +63,8 @@ private:
                            std::size_t copied, std::string& out);
   void write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const Attempt& attempt_;
-  const ParseContext& parsing_;
-  Transaction& transaction_;
-  Exchange& exchange_;
-  StatementNames& names_;
-  ClientWriter& output_;
   SideEffectTracker& effects_;
   WriteTracker& writes_;
   ClientStatements& statements_;

@@ -118,10 +118,11 @@ private:
 };
 
 void ReplyRelay::forward(Bytes bytes) {
-  if (!exchange_.retains() || exchange_.reply_begun()) return output_.write_soon(bytes);
-  if (exchange_.discarding()) return;
-  output_.hold(bytes);
-  if (output_.held() > kMaxBuffered) begin_reply();
+  if (!core_.exchange.retains() || core_.exchange.reply_begun())
+    return core_.output.write_soon(bytes);
+  if (core_.exchange.discarding()) return;
+  core_.output.hold(bytes);
+  if (core_.output.held() > kMaxBuffered) begin_reply();
 }
 
 ReplyRelay::Event ReplyRelay::stop(Event event, Error error) {
@@ -135,12 +136,13 @@ ReplyRelay::Event ReplyRelay::violation(const Backend& backend, std::string_view
 }
 
 ReplyRelay::Result ReplyRelay::feed(Backend& backend, Bytes bytes) {
-  if (compare_parameters_) output_.cork(); // reports will be dropped, which would split the write
+  if (compare_parameters_)
+    core_.output.cork(); // reports will be dropped, which would split the write
   writes_.on_reply(backend);
   Run run(*this, bytes);
-  if (output_.mid_message()) {
-    run.take(output_.take_rest(bytes.size()));
-    if (!output_.forwards_rest()) run.drop();
+  if (core_.output.mid_message()) {
+    run.take(core_.output.take_rest(bytes.size()));
+    if (!core_.output.forwards_rest()) run.drop();
   }
   const Bytes messages = run.rest();
   std::optional<Event> event;
@@ -159,7 +161,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
   if (header.status == wire::FrameStatus::Violation || !header.known)
     return violation(backend, "an invalid message");
   // Checked before the message is complete, so that it cannot pass for the next batch's reply.
-  if (exchange_.idle() && !is_one_of(tag, 'N', 'S', 'A', 'E', 'Z', 'K', 'R', 'v'))
+  if (core_.exchange.idle() && !is_one_of(tag, 'N', 'S', 'A', 'E', 'Z', 'K', 'R', 'v'))
     return violation(backend, fmt::format("unsolicited message \"{}\"", printable_tag(tag)));
   if (is_incomplete(header, rest)) return Event::NeedMore;
   const std::size_t size = std::min(header.total(), rest.size());
@@ -167,7 +169,8 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     return violation(backend, "an invalid ReadyForQuery");
   const Bytes message = run.take(size);
   std::optional<Event> event;
-  if (is_one_of(tag, 'D', 'd') && exchange_.reply_begun() && exchange_.replies().executing()) {
+  if (is_one_of(tag, 'D', 'd') && core_.exchange.reply_begun() &&
+      core_.exchange.replies().executing()) {
     // Further rows reveal nothing.
   } else if (!is_one_of(tag, 'N', 'A', 'S', 'K', 'R', 'v')) {
     event = on_reply(backend, tag, message, run);
@@ -186,13 +189,14 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
   if (!run.dropped()) meter_.on_message(tag, header.total());
   if (signalled_id_ != 0 && size == header.total() && !run.dropped())
     amend_signal_reply(tag, message, run);
-  if (size < header.total() && !event) output_.expect_rest(header.total() - size, !run.dropped());
+  if (size < header.total() && !event)
+    core_.output.expect_rest(header.total() - size, !run.dropped());
   return event;
 }
 
 void ReplyRelay::amend_signal_reply(char tag, Bytes message, Run& run) {
   constexpr std::size_t kBooleanRowSize = 12;
-  if (exchange_.number() != signal_exchange_) {
+  if (core_.exchange.number() != signal_exchange_) {
     signalled_id_ = 0;
   } else if (tag == 'N') {
     // The text depends on lc_messages.
@@ -217,32 +221,33 @@ bool ReplyRelay::on_asynchronous(Backend& backend, char tag, Bytes message) {
   if (tag != 'S') return false;
   const auto parameter = wire::parse_parameter_status(message.subspan(5));
   return parameter && backend.parameters.note(parameter->name, parameter->value) &&
-         !exchange_.discarding() && parameters_.update(backend, parameter->name, parameter->value);
+         !core_.exchange.discarding() &&
+         core_.parameters.update(backend, parameter->name, parameter->value);
 }
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag, Bytes message,
                                                       Run& run) {
   using Reply = Progress::Event;
   const Bytes body = message.subspan(5);
-  const Progress progress = exchange_.feed(tag);
+  const Progress progress = core_.exchange.feed(tag);
   switch (progress.event) {
   case Reply::Unexpected:
     run.drop();
-    return violation(backend,
-                     fmt::format("{} message \"{}\"", printable_tag(tag),
-                                 exchange_.at_sync_point() ? "unsolicited" : "out-of-sequence"));
+    return violation(
+        backend, fmt::format("{} message \"{}\"", printable_tag(tag),
+                             core_.exchange.at_sync_point() ? "unsolicited" : "out-of-sequence"));
   case Reply::Error: return on_error(backend, message, progress, run);
   case Reply::Ready: return on_ready_message(backend, static_cast<char>(body[0]), run);
   case Reply::ParsedAlready: run.drop(std::string_view("1\0\0\0\4", 5)); [[fallthrough]];
   case Reply::Parsed:
-  case Reply::Closed: names_.succeeded(backend); break;
+  case Reply::Closed: core_.names.succeeded(backend); break;
   case Reply::Other:
     if (is_one_of(progress.of, Sent::DescribeStatement, Sent::DescribePortal))
       on_description(backend, tag, body);
     break;
   default:
-    if (progress.hidden && tag == 'D' && !exchange_.opening()) commit_.on_xid_row(body);
-    if (progress.hidden || exchange_.discarding()) break;
+    if (progress.hidden && tag == 'D' && !core_.exchange.opening()) commit_.on_xid_row(body);
+    if (progress.hidden || core_.exchange.discarding()) break;
     begin_reply();
     if (progress.event == Reply::StatementDone) return on_completed(backend, tag, body);
   }
@@ -258,23 +263,23 @@ void ReplyRelay::on_description(Backend& backend, char tag, Bytes body) {
 std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char tag, Bytes body) {
   using enum parser::StatementKind;
   const std::string_view command = as_text(body).substr(0, as_text(body).find('\0'));
-  const Exchange::Completion done = exchange_.complete(command);
+  const Exchange::Completion done = core_.exchange.complete(command);
   meter_.on_completed(command);
   writes_.on_command_tag(command);
   if (tag == 'C') effects_.on_command_tag(command, done);
   if (done.statement == nullptr) return std::nullopt;
   const parser::Statement& statement = *done.statement;
   const bool reads = is_one_of(statement.kind, Select, CopyOut, Explain, Execute);
-  if (reads) state_.on_query();
+  if (reads) core_.state.on_query();
   // set_config() runs with the only row, and not again when a suspended portal is resumed.
   if (statement.sets.empty() ? reads || is_one_of(statement.kind, Insert, Update, Delete)
                              : command == "SELECT 0")
     return std::nullopt;
 
   state_changed_ = true;
-  transaction_.on_completed(statement);
-  state_.on_completed(statement, command,
-                      statement.sets.empty() ? "" : parameters_.value("client_encoding"));
+  core_.transaction.on_completed(statement);
+  core_.state.on_completed(statement, command,
+                           statement.sets.empty() ? "" : core_.parameters.value("client_encoding"));
   if (listen_.active()) listen_.on_completed(statement, command);
   effects_.on_completed(backend, done);
   statements_.on_completed(backend, done);
@@ -293,7 +298,8 @@ std::optional<ReplyRelay::Event> ReplyRelay::check_memory() {
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes message,
                                                       const Progress& progress, Run& run) {
-  if (const Bytes sync = exchange_.take_withheld_sync(); !sync.empty()) backend.send_soon(sync);
+  if (const Bytes sync = core_.exchange.take_withheld_sync(); !sync.empty())
+    backend.send_soon(sync);
   auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const bool fatal = is_one_of(fields.severity, "FATAL", "PANIC");
   if (fields.sqlstate == sqlstate::kQueryCanceled) backend.commit_canceled = false;
@@ -301,34 +307,36 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
       types_.on_error(backend, progress) && fields.sqlstate == sqlstate::kInvalidSqlStatementName;
   if (changed_type) fields.sqlstate = sqlstate::kFeatureNotSupported;
   const std::string translated =
-      changed_type ? changed_shape_error()
-                   : mapper_.translate_error(reader_.batch(), message, progress, fields.sqlstate);
+      changed_type
+          ? changed_shape_error()
+          : mapper_.translate_error(core_.reader.batch(), message, progress, fields.sqlstate);
   const bool reprepare =
       !changed_type && StatementMapper::on_error(backend, progress, fields.sqlstate);
   const Exchange::Failure failure = failure_of(message, fields.sqlstate, !fields.where.empty());
-  names_.skipped(progress.skipped_parses + progress.skipped_closes, progress.of == Sent::Parse);
-  if ((failure == Exchange::Failure::DuringExecution || exchange_.completed_any()) &&
-      !names_.empty())
+  core_.names.skipped(progress.skipped_parses + progress.skipped_closes,
+                      progress.of == Sent::Parse);
+  if ((failure == Exchange::Failure::DuringExecution || core_.exchange.completed_any()) &&
+      !core_.names.empty())
     effects_.on_execution_error();
   client_.services.rows.counts(backend.node()).count(error_class(fields.severity));
-  if (!exchange_.discarding())
-    exchange_.discard(recovery_.on_error(backend, fields.sqlstate, fatal, reprepare));
+  if (!core_.exchange.discarding())
+    core_.exchange.discard(recovery_.on_error(backend, fields.sqlstate, fatal, reprepare));
   if (fatal) backend.farewell = fields.to_error();
-  if (exchange_.discarding() || (fatal && !ends_session(backend))) {
+  if (core_.exchange.discarding() || (fatal && !ends_session(backend))) {
     run.drop();
     // The end of the stream follows. Nothing new may be sent there meanwhile.
-    if (fatal && exchange_.at_sync_point())
+    if (fatal && core_.exchange.at_sync_point())
       return stop(Event::Lost, make_error(sqlstate::kConnectionFailure, backend.farewell.message));
     return std::nullopt;
   }
-  exchange_.fail(failure, progress.hidden);
+  core_.exchange.fail(failure, progress.hidden);
   meter_.on_error(progress.of);
   begin_reply();
   if (!translated.empty()) run.drop(translated);
   if (fatal) {
     client_.write_log(log::Level::Log, "node {} terminated the session: {}", backend.node(),
                       backend.farewell.one_line());
-    exchange_.forward_fatal();
+    core_.exchange.forward_fatal();
   }
   return std::nullopt;
 }
@@ -336,12 +344,13 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
 // Otherwise the FATAL is hidden, and Recovery handles the lost connection.
 bool ReplyRelay::ends_session(const Backend& backend) const {
   const std::string_view code = backend.farewell.sqlstate;
-  if (code == sqlstate::kAdminShutdown && terminates_itself(exchange_)) return true;
+  if (code == sqlstate::kAdminShutdown && terminates_itself(core_.exchange)) return true;
   if (is_one_of(code, "57P01", "57P02", "57P03")) return false; // the client did not cause these
-  if (!client_.is_primary(backend) && exchange_.retention() == Retention::ForRetry) return false;
+  if (!client_.is_primary(backend) && core_.exchange.retention() == Retention::ForRetry)
+    return false;
   // A connection may have been idle in the pool, or beside another one, while the client was not.
-  if (code == sqlstate::kIdleSessionTimeout) return exchange_.idle();
-  return !exchange_.idle() || !recovery_.survives(backend) ||
+  if (code == sqlstate::kIdleSessionTimeout) return core_.exchange.idle();
+  return !core_.exchange.idle() || !recovery_.survives(backend) ||
          is_one_of(code, sqlstate::kIdleInTransactionTimeout, sqlstate::kTransactionTimeout);
 }
 
@@ -354,11 +363,11 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
                            "transaction blocks not allowed in statement pooling mode",
                            "pool_mode is statement."));
   }
-  const bool owes_settings = state_.owes_startup() || backend.owes_baseline;
+  const bool owes_settings = core_.state.owes_startup() || backend.owes_baseline;
   const bool compare = std::exchange(compare_parameters_, false) && !owes_settings;
-  if (!exchange_.discarding()) begin_reply();
-  if (exchange_.discarding() || attempt_.aside()) {
-    if (!attempt_.aside()) writes_.on_ready(false);
+  if (!core_.exchange.discarding()) begin_reply();
+  if (core_.exchange.discarding() || core_.attempt.aside()) {
+    if (!core_.attempt.aside()) writes_.on_ready(false);
     backend.commit_canceled = false;
     run.drop();
     return Event::Ready;
@@ -368,11 +377,13 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   writes_.on_ready(status == 'I');
   if (backend.commit_canceled) report_canceled_commit(backend, run);
   if (compare || listen_.active()) run.flush();
-  if (compare) parameters_.report_all(backend);
+  if (compare) core_.parameters.report_all(backend);
   if (listen_.active()) listen_.on_ready(backend);
-  const bool restores = owes_settings && exchange_.idle() && status != 'E' && !exchange_.opening();
-  if (exchange_.opening() ||
-      (listen_.active() && status == 'I' && listen_.delays_ready(exchange_.idle() && !restores)) ||
+  const bool restores =
+      owes_settings && core_.exchange.idle() && status != 'E' && !core_.exchange.opening();
+  if (core_.exchange.opening() ||
+      (listen_.active() && status == 'I' &&
+       listen_.delays_ready(core_.exchange.idle() && !restores)) ||
       restores)
     run.drop();
   return restores ? Event::RestoreStartup : Event::Ready;
@@ -381,38 +392,38 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
 // client_min_messages can hide the warning of ends_commit_wait(). A cancel request that has caused
 // no error has either come too late or ended that wait, and nothing tells which.
 void ReplyRelay::report_canceled_commit(Backend& backend, Run& run) {
-  if (exchange_.idle()) backend.commit_canceled = false;
-  if (exchange_.failed()) return;
+  if (core_.exchange.idle()) backend.commit_canceled = false;
+  if (core_.exchange.failed()) return;
   run.flush();
-  output_.error(make_error(
+  core_.output.error(make_error(
       sqlstate::kStatementCompletionUnknown,
       "the request was canceled while it may have been waiting for a synchronous standby",
       "It has completed on the primary, but a failover may lose it."));
 }
 
 bool ReplyRelay::on_ready(Backend& backend) {
-  if (exchange_.opening()) { // the injected BEGIN failed, but the client has a transaction
-    transaction_.on_local_ready('E', true);
-    backend.applied = state_.block_version();
-    output_.ready('E');
+  if (core_.exchange.opening()) { // the injected BEGIN failed, but the client has a transaction
+    core_.transaction.on_local_ready('E', true);
+    backend.applied = core_.state.block_version();
+    core_.output.ready('E');
   } else {
-    backend.applied = transaction_.on_ready(backend.status, exchange_.failed(), backend.node(),
-                                            client_.is_writable(backend));
+    backend.applied = core_.transaction.on_ready(backend.status, core_.exchange.failed(),
+                                                 backend.node(), client_.is_writable(backend));
   }
   const bool changed = std::exchange(state_changed_, false);
   // SET DateStyle may change only half of the value. The server has reported all of it.
-  if (changed && transaction_.idle() && state_.has_set("datestyle")) {
+  if (changed && core_.transaction.idle() && core_.state.has_set("datestyle")) {
     const auto style = backend.parameters.find("DateStyle");
     if (style != backend.parameters.end())
-      backend.applied = state_.adopt({{"datestyle", style->second}});
+      backend.applied = core_.state.adopt({{"datestyle", style->second}});
   }
-  effects_.on_ready(backend, changed || (exchange_.failed() && transaction_.idle()));
+  effects_.on_ready(backend, changed || (core_.exchange.failed() && core_.transaction.idle()));
   return changed;
 }
 
 ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {
   std::size_t taken = 0;
-  while (!output_.mid_message()) {
+  while (!core_.output.mid_message()) {
     const Bytes rest = bytes.subspan(taken);
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (is_incomplete(header, rest)) break;
@@ -429,8 +440,8 @@ ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {
     }
     if ((header.tag != 'N' || client_.is_primary(backend)) &&
         on_asynchronous(backend, header.tag, message))
-      output_.write(header.tag == 'A' ? listen_.for_client(backend, message)
-                                      : std::string(as_text(message)));
+      core_.output.write(header.tag == 'A' ? listen_.for_client(backend, message)
+                                           : std::string(as_text(message)));
     taken += message.size();
   }
   return {Event::NeedMore, taken};

@@ -2,13 +2,7 @@
 // messages, and passes what they reveal to the other components.
 #pragma once
 
-#include "child/protocol/batch_reader.h"
-#include "child/protocol/exchange.h"
-#include "child/protocol/prepared.h"
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/client_writer.h"
-#include "child/session/core/parameter_reporter.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/prepared/statement_mapper.h"
 #include "child/session/prepared/type_check.h"
@@ -18,8 +12,6 @@
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/write_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
@@ -37,16 +29,13 @@ public:
     std::size_t taken = 0;
   };
 
-  ReplyRelay(const ClientContext& client, const Attempt& attempt, const BatchReader& reader,
-             const StatementMapper& mapper, const Recovery& recovery, SessionState& state,
-             Transaction& transaction, Exchange& exchange, StatementNames& names,
-             ClientWriter& output, ParameterReporter& parameters, ListenState& listen,
-             SideEffectTracker& effects, WriteTracker& writes, ClientStatements& statements,
-             CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
-      : client_(client), attempt_(attempt), reader_(reader), mapper_(mapper), recovery_(recovery),
-        state_(state), transaction_(transaction), exchange_(exchange), names_(names),
-        output_(output), parameters_(parameters), listen_(listen), effects_(effects),
-        writes_(writes), statements_(statements), commit_(commit), meter_(meter), types_(types) {}
+  ReplyRelay(SessionCore& core, const StatementMapper& mapper, const Recovery& recovery,
+             ListenState& listen, SideEffectTracker& effects, WriteTracker& writes,
+             ClientStatements& statements, CommitResolver& commit, StatementMeter& meter,
+             TypeCheck& types)
+      : core_(core), client_(core.client), mapper_(mapper), recovery_(recovery), listen_(listen),
+        effects_(effects), writes_(writes), statements_(statements), commit_(commit), meter_(meter),
+        types_(types) {}
 
   // Bytes of the active connection, up to the next event. Consecutive messages leave in one write.
   Result feed(Backend& backend, Bytes bytes);
@@ -56,7 +45,7 @@ public:
 
   // Of the state that replies add to.
   std::size_t session_memory() const {
-    return state_.memory() + statements_.memory() + listen_.memory();
+    return core_.state.memory() + statements_.memory() + listen_.memory();
   }
 
   // Applies the transaction status that ended the exchange.
@@ -70,12 +59,12 @@ public:
   // server's warning about an unknown process.
   void confirm_signal(std::uint32_t login_id) {
     signalled_id_ = login_id;
-    signal_exchange_ = exchange_.number();
+    signal_exchange_ = core_.exchange.number();
   }
   // Sends the held replies. The batch can then not run again.
   void begin_reply() {
-    exchange_.begin_reply();
-    output_.release_held();
+    core_.exchange.begin_reply();
+    core_.output.release_held();
   }
 
 private:
@@ -97,17 +86,10 @@ private:
   Event stop(Event event, Error error);
   Event violation(const Backend& backend, std::string_view what);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const Attempt& attempt_;
-  const BatchReader& reader_;
   const StatementMapper& mapper_;
   const Recovery& recovery_;
-  SessionState& state_;
-  Transaction& transaction_;
-  Exchange& exchange_;
-  StatementNames& names_;
-  ClientWriter& output_;
-  ParameterReporter& parameters_;
   ListenState& listen_;
   SideEffectTracker& effects_;
   WriteTracker& writes_;

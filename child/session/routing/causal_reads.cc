@@ -24,15 +24,15 @@ bool may_read_anything(const Resolution& text) {
 
 // Code can set any value. No standby satisfies an invalid one.
 std::uint64_t CausalReads::min_lsn() const {
-  if (state_.is_pristine()) return 0;
-  const SessionState::Current setting = state_.current(kMinLsn);
+  if (core_.state.is_pristine()) return 0;
+  const SessionState::Current setting = core_.state.current(kMinLsn);
   if (setting.known && setting.value.value_or("").empty()) return 0;
   return parse_lsn(setting.value.value_or("")).value_or(UINT64_MAX);
 }
 
 std::int64_t CausalReads::arrival_us() const {
-  return attempt_.arrived_at_us() != 0 ? attempt_.arrived_at_us()
-                                       : monotonic_microseconds(monotonic_now());
+  return core_.attempt.arrived_at_us() != 0 ? core_.attempt.arrived_at_us()
+                                            : monotonic_microseconds(monotonic_now());
 }
 
 // Writes are dated in milliseconds. A read need not see those after its arrival, and no standby
@@ -40,16 +40,17 @@ std::int64_t CausalReads::arrival_us() const {
 std::int64_t CausalReads::end_of_write_us(std::int64_t written_at) const {
   if (written_at == 0) return 0;
   const std::int64_t end_us = (written_at + 1) * kMicrosecondsPerMillisecond - 1;
-  return attempt_.arrived_at_us() != 0 ? std::min(end_us, attempt_.arrived_at_us()) : end_us;
+  return core_.attempt.arrived_at_us() != 0 ? std::min(end_us, core_.attempt.arrived_at_us())
+                                            : end_us;
 }
 
 // The session's own write counts for all tables in every mode (rule 38): it may have depended on
 // rows, or fired triggers, that this pgweir knows nothing about.
 void CausalReads::add_writes(lb::Visibility& wanted, const TableKeys& tables) const {
-  if (attempt_.arrived_at_us() != 0 &&
-      attempt_.has_fixed_writes(client_.services.resolver.epoch())) {
-    wanted.written_at_us = attempt_.wanted().written_at_us;
-    wanted.written_by_others = attempt_.wanted().written_by_others;
+  if (core_.attempt.arrived_at_us() != 0 &&
+      core_.attempt.has_fixed_writes(client_.services.resolver.epoch())) {
+    wanted.written_at_us = core_.attempt.wanted().written_at_us;
+    wanted.written_by_others = core_.attempt.wanted().written_by_others;
     return;
   }
   const std::int64_t own = std::max(writes_.last_write(), cached_write_);
@@ -157,7 +158,7 @@ lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {
 
 lb::NodeSet CausalReads::behind_or_unchecked(const lb::Visibility& wanted) const {
   lb::NodeSet nodes = behind(wanted);
-  for (const auto& held : connections_.all()) {
+  for (const auto& held : core_.connections.all()) {
     if (is_behind(*held, wanted)) nodes.set(static_cast<std::size_t>(held->node()));
   }
   return nodes;
@@ -188,8 +189,8 @@ bool CausalReads::is_behind(const Backend& backend, const lb::Visibility& wanted
 
 bool CausalReads::admits(const Backend& backend) const {
   if (client_.is_primary(backend)) return true;
-  if (is_behind(backend, attempt_.wanted())) return false;
-  if (!client_.policy().delay_limit().set() || !attempt_.is_read()) return true;
+  if (is_behind(backend, core_.attempt.wanted())) return false;
+  if (!client_.policy().delay_limit().set() || !core_.attempt.is_read()) return true;
   const auto delays = client_.services.cluster.delays();
   const auto node = static_cast<std::size_t>(backend.node());
   return node >= delays.size() || !delays[node].is_partial ||
@@ -204,7 +205,7 @@ lb::StandbyOption CausalReads::lagging_option(int standby, const lb::Visibility&
   const lb::Lack lack = lack_of(standby, replay, wanted);
   if (lack == lb::Lack::Nothing) {
     // Unless its connection is the reason, a sample has arrived since it was found behind.
-    const Backend* held = connections_.at(standby);
+    const Backend* held = core_.connections.at(standby);
     const bool leads_elsewhere = held != nullptr && is_behind(*held, wanted);
     return {standby, lb::first_need(wanted), leads_elsewhere ? lb::kEndlessWait : 0};
   }
@@ -231,7 +232,7 @@ std::int64_t CausalReads::return_wait(const lb::Visibility& wanted) const {
 }
 
 std::int64_t CausalReads::needed_sample_us(int standby) const {
-  const lb::Visibility wanted = attempt_.wanted().on(standby);
+  const lb::Visibility wanted = core_.attempt.wanted().on(standby);
   return wanted.lsn != 0 ? arrival_us() : std::min(wanted.latest_us(), arrival_us());
 }
 
@@ -250,7 +251,7 @@ void CausalReads::on_read_sent(const Backend& backend) {
   if (node == read_node_ && backend.server_id == read_server_) return;
   read_server_ = backend.server_id;
   // A cursor or snapshot may be older than what the session has seen on another node since.
-  read_node_ = attempt_.tied() ? -1 : node;
+  read_node_ = core_.attempt.tied() ? -1 : node;
 }
 
 // Without WAL positions, the session would stay on the primary for good.
@@ -260,7 +261,7 @@ void CausalReads::on_cached_read(std::int64_t written_at) {
 
 void CausalReads::report_if_stale(int node) const {
   const lb::Lack lack =
-      lb::lack_of(client_.services.cluster.positions().standby(node), node, attempt_.wanted(),
+      lb::lack_of(client_.services.cluster.positions().standby(node), node, core_.attempt.wanted(),
                   lb::PrimaryOutage::Recent, monotonic_milliseconds(client_.now()));
   if (lack == lb::Lack::Nothing || node == client_.nodes().primary ||
       !client_.services.stale_read_reports.happened(client_.now()))

@@ -3,11 +3,9 @@
 // the session's previous read.
 #pragma once
 
-#include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
-#include "child/session/core/connection_set.h"
+#include "child/session/core/session_core.h"
 #include "child/session/tracking/write_tracker.h"
-#include "child/state/session_state.h"
 #include "lb/scheduler.h"
 
 namespace weir::child {
@@ -17,10 +15,8 @@ public:
   static constexpr std::string_view kMinLsn = "pgweir.min_lsn";
   static constexpr std::string_view kLastLsn = "pgweir.last_lsn";
 
-  CausalReads(const ClientContext& client, const SessionState& state, const WriteTracker& writes,
-              const ConnectionSet& connections, const Attempt& attempt)
-      : client_(client), state_(state), writes_(writes), connections_(connections),
-        attempt_(attempt) {}
+  CausalReads(const SessionCore& core, const WriteTracker& writes)
+      : core_(core), client_(core.client), writes_(writes) {}
 
   // The mode that takes effect for this session now.
   config::CausalMode mode() const { return client_.effective_causal_mode(); }
@@ -89,11 +85,9 @@ private:
   void report_if_stale(int node) const;
   void finish_read(int own_node);
 
+  const SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
   const WriteTracker& writes_;
-  const ConnectionSet& connections_;
-  const Attempt& attempt_;
   std::int64_t read_at_us_ = 0; // when the previous read ended; 0 if there was none
   int read_node_ = -1;          // -1 if no single node has all that the session has seen
   ServerId read_server_ = 0;

@@ -41,8 +41,8 @@ lb::NodeSet ReadBalancer::avoided() const {
   for (std::size_t id = 0; id < groups.size(); ++id) {
     if (groups[id] != nullptr && groups[id]->refuses()) nodes.set(id);
   }
-  for (const auto& backend : connections_.all())
-    nodes.set(static_cast<std::size_t>(backend->node()), connections_.is_busy(*backend));
+  for (const auto& backend : core_.connections.all())
+    nodes.set(static_cast<std::size_t>(backend->node()), core_.connections.is_busy(*backend));
   if (client_.nodes().held && client_.nodes().primary >= 0)
     nodes.set(static_cast<std::size_t>(client_.nodes().primary));
   return nodes;
@@ -52,14 +52,14 @@ lb::NodeSet ReadBalancer::avoided() const {
   return {.view = client_.nodes(),
           .policy = client_.policy(),
           .candidates = standby_only ? lb::Candidates::Standbys : lb::Candidates::Readable,
-          .excluded = attempt_.excluded() | avoided(),
+          .excluded = core_.attempt.excluded() | avoided(),
           .delays = client_.services.cluster.delays(),
           .now = monotonic_milliseconds(client_.now())};
 }
 
 ReadBalancer::Choice ReadBalancer::choose_named(int node, bool standby_only) const {
   if (!lb::may_read(inputs(standby_only), node)) return {{client_.nodes().primary}};
-  if (!attempt_.behind().test(static_cast<std::size_t>(node))) return {{node}};
+  if (!core_.attempt.behind().test(static_cast<std::size_t>(node))) return {{node}};
   return {placer_.place(node), node, true};
 }
 
@@ -84,7 +84,7 @@ bool ReadBalancer::must_draw_again() const {
   if (algorithm != lb::Algorithm::Weighted && client_.now() - chosen_at_ >= kMeasuredChoiceLifetime)
     return causal_.allows_move();
   // Sessions on a node without a queue would get more than its share of the reads.
-  const bool move_needs_sample = attempt_.wanted().read_at_us != 0;
+  const bool move_needs_sample = core_.attempt.wanted().read_at_us != 0;
   return chosen_at_ <= cluster.read_queued_at() &&
          (!move_needs_sample || choices_ >= kReadsPerDraw);
 }
@@ -94,15 +94,15 @@ bool ReadBalancer::must_draw_again() const {
 lb::NodeSet ReadBalancer::crowded() const {
   constexpr std::int64_t kUsablePart = 4;
   lb::NodeSet nodes;
-  if (client_.shares_connections() || connections_.empty()) return nodes;
+  if (client_.shares_connections() || core_.connections.empty()) return nodes;
   // The pools of one database and user have the same size on all nodes.
-  const BackendGroup& own = *connections_.all().front()->home;
+  const BackendGroup& own = *core_.connections.all().front()->home;
   const std::int64_t limit =
       std::min({own.limits.pool_size, own.limits.database, own.limits.user, own.limits.node});
   const std::int64_t max_pool = client_.config().max_pool;
   const auto& groups = client_.login->groups;
   for (std::size_t id = 0; std::cmp_less(id, client_.nodes().count); ++id) {
-    if (connections_.at(static_cast<int>(id)) != nullptr) continue;
+    if (core_.connections.at(static_cast<int>(id)) != nullptr) continue;
     const BackendGroup* group = id < groups.size() ? groups[id] : nullptr;
     const std::int64_t used_here = group != nullptr ? group->total - std::ssize(group->idle) : 0;
     const std::int64_t used = client_.services.cluster.loads().connections[id];
@@ -125,7 +125,7 @@ int ReadBalancer::assign(const lb::ReaderInputs& in) const {
   if (may_stay && !causal_.allows_move()) return in.kept;
   if (may_stay && load.node(in.kept).factor(now_us) > lb::NodeLoad::kSlowFactor) {
     allowed.nodes &= ~crowded().reset(kept);
-  } else if ((may_stay || attempt_.excluded().any()) && in.view.primary >= 0) {
+  } else if ((may_stay || core_.attempt.excluded().any()) && in.view.primary >= 0) {
     // A full standby refuses at once, but on the primary the read would queue with the writers.
     const auto primary = static_cast<std::size_t>(in.view.primary);
     if (crowded()[primary]) allowed.nodes.reset(primary);
@@ -142,12 +142,12 @@ int ReadBalancer::assign(const lb::ReaderInputs& in) const {
 
 // The node that the read should use if it can, or -1 to draw one.
 int ReadBalancer::own_node(const lb::ReaderInputs& in) const {
-  if (attempt_.rejected_lagging()) {
-    const int previous = attempt_.wanted().read_node; // it has what the session has read
+  if (core_.attempt.rejected_lagging()) {
+    const int previous = core_.attempt.wanted().read_node; // it has what the session has read
     const bool is_usable = in.view.has(previous) && in.view.at(previous).weight > 0;
     return is_usable && in.redirect.to == lb::Redirect::To::None ? previous : -1;
   }
-  if (attempt_.drawn() >= 0) return attempt_.drawn();
+  if (core_.attempt.drawn() >= 0) return core_.attempt.drawn();
   return in.policy.algorithm() == lb::Algorithm::Adaptive && in.view.count > 1 ? assign(in)
                                                                                : in.kept;
 }
@@ -158,8 +158,8 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
   Random& random = client_.services.runtime.random();
   const shmem::NodeView& nodes = cluster.nodes();
   const lb::Algorithm algorithm = client_.policy().algorithm();
-  const bool has_drawn = attempt_.drawn() >= 0;
-  if (!has_drawn && transaction_.node() < 0 && must_draw_again()) node_ = -1;
+  const bool has_drawn = core_.attempt.drawn() >= 0;
+  if (!has_drawn && core_.transaction.node() < 0 && must_draw_again()) node_ = -1;
   causal_.retry_failed_sampling();
   if (!redirect_) redirect_ = redirect();
   if (redirect_unit_ < 0 || client_.config().statement_level_load_balance)
@@ -176,7 +176,7 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
     inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
   inputs.kept = own_node(inputs);
   const lb::Reader reader = lb::choose_reader(inputs);
-  if (reader.drawn >= 0 && !standby_only && attempt_.excluded().none() && !nodes.held) {
+  if (reader.drawn >= 0 && !standby_only && core_.attempt.excluded().none() && !nodes.held) {
     choices_ = node_ < 0 ? 1 : choices_ + 1;
     if (node_ < 0 || reader.drawn != node_) chosen_at_ = client_.now();
     node_ = reader.drawn;
@@ -188,11 +188,11 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
 ReadBalancer::Choice ReadBalancer::place(const lb::ReaderInputs& in,
                                          const lb::Reader& reader) const {
   const int primary = in.view.primary;
-  const int previous = attempt_.wanted().read_node;
-  const bool lags = attempt_.behind().test(static_cast<std::size_t>(reader.node));
+  const int previous = core_.attempt.wanted().read_node;
+  const bool lags = core_.attempt.behind().test(static_cast<std::size_t>(reader.node));
   const bool moves_to_primary =
       reader.drawn == primary && previous != primary && in.redirect.to == lb::Redirect::To::None;
-  if (!lags && (!moves_to_primary || causal_.return_wait(attempt_.wanted()) == 0))
+  if (!lags && (!moves_to_primary || causal_.return_wait(core_.attempt.wanted()) == 0))
     return {{reader.node}, reader.drawn};
   lb::NodeSet standbys;
   for (int id = 0; id < in.view.count; ++id) {
@@ -230,9 +230,10 @@ std::vector<int> ReadBalancer::candidates(const lb::Target& target, int current,
 }
 
 void ReadBalancer::on_nodes_changed(bool grown) {
-  if (grown && transaction_.node() < 0) node_ = -1;
-  if (node_ < 0 || connections_.empty() || connections_.acquiring()) return;
-  if (!lb::eligible_node(client_.nodes(), node_) || connections_.at(node_) == nullptr) node_ = -1;
+  if (grown && core_.transaction.node() < 0) node_ = -1;
+  if (node_ < 0 || core_.connections.empty() || core_.connections.acquiring()) return;
+  if (!lb::eligible_node(client_.nodes(), node_) || core_.connections.at(node_) == nullptr)
+    node_ = -1;
 }
 
 void ReadBalancer::save(SessionSnapshot& snapshot) const {

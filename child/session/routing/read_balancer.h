@@ -1,11 +1,8 @@
 // Owns the node that is assigned to a session's reads, and chooses the node for each of them.
 #pragma once
 
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/connection_set.h"
+#include "child/session/core/session_core.h"
 #include "child/session/routing/read_placer.h"
-#include "child/state/transaction.h"
 #include "lb/reader.h"
 #include "lb/redirect.h"
 
@@ -13,10 +10,8 @@ namespace weir::child {
 
 class ReadBalancer {
 public:
-  ReadBalancer(const ClientContext& client, const Transaction& transaction, const Attempt& attempt,
-               const ConnectionSet& connections, const CausalReads& causal)
-      : client_(client), transaction_(transaction), attempt_(attempt), connections_(connections),
-        causal_(causal), placer_(client, transaction, attempt, causal) {}
+  ReadBalancer(const SessionCore& core, const CausalReads& causal)
+      : core_(core), client_(core.client), causal_(causal), placer_(core, causal) {}
 
   struct Choice : lb::Placement { // its node is -1 if that is the primary and there is none
     int drawn = -1;               // by the weights
@@ -66,10 +61,8 @@ private:
   lb::ReaderInputs inputs(bool standby_only) const;
   lb::Redirect redirect() const;
 
+  const SessionCore& core_;
   const ClientContext& client_;
-  const Transaction& transaction_;
-  const Attempt& attempt_;
-  const ConnectionSet& connections_;
   const CausalReads& causal_;
   ReadPlacer placer_;
   int node_ = -1;

@@ -15,7 +15,7 @@ bool next_read_waits_too(lb::Lack lack, const lb::Visibility& wanted) {
 } // namespace
 
 std::int64_t ReadPlacer::usual_time() const {
-  return client_.services.cluster.load().usual_times().find(attempt_.read_key(),
+  return client_.services.cluster.load().usual_times().find(core_.attempt.read_key(),
                                                             monotonic_microseconds(client_.now()));
 }
 
@@ -30,10 +30,11 @@ lb::Placement ReadPlacer::place(int assigned, const lb::NodeSet& standbys) const
   for (int id = 0; id < client_.nodes().count; ++id) {
     const auto index = static_cast<std::size_t>(id);
     if (!standbys[index]) continue;
-    options.push_back(attempt_.behind()[index] ? causal_.lagging_option(id, attempt_.wanted())
-                                               : lb::StandbyOption{id});
+    options.push_back(core_.attempt.behind()[index]
+                          ? causal_.lagging_option(id, core_.attempt.wanted())
+                          : lb::StandbyOption{id});
   }
-  return decide(assigned, attempt_.wanted(), {options.data(), options.size()});
+  return decide(assigned, core_.attempt.wanted(), {options.data(), options.size()});
 }
 
 lb::Placement ReadPlacer::decide(int assigned, const lb::Visibility& wanted,
@@ -43,7 +44,7 @@ lb::Placement ReadPlacer::decide(int assigned, const lb::Visibility& wanted,
   for (lb::StandbyOption& one : options) one.cost = cost_of(one.node);
   const bool buys_one_read = std::ranges::all_of(
       options, [&](auto& one) { return next_read_waits_too(one.lack, wanted); });
-  const std::int64_t arrived_at_us = attempt_.arrived_at_us();
+  const std::int64_t arrived_at_us = core_.attempt.arrived_at_us();
   const std::int64_t patience_us =
       assigned == client_.nodes().primary ? primary_patience_us_ : patience_us_;
   const lb::ReadRequest read{
@@ -56,7 +57,7 @@ lb::Placement ReadPlacer::decide(int assigned, const lb::Visibility& wanted,
       .patience = buys_one_read ? 0 : patience_us,
       .timeout = client_.config().causal_reads_timeout * kMicroseconds,
       .strict = causal_.mode() == config::CausalMode::Strict,
-      .in_transaction = transaction_.on_standby()};
+      .in_transaction = core_.transaction.on_standby()};
   const int node = client_.nodes().primary;
   const lb::PrimaryOption primary{.node = node,
                                   .cost = cost_of(node),
@@ -82,18 +83,19 @@ lb::NodeSet ReadPlacer::out_of_reach(const lb::Visibility& wanted) const {
 
 // A session that avoids the primary does so because of its later reads.
 lb::Lack ReadPlacer::lack_on(int node) const {
-  return node == client_.nodes().primary ? lb::Lack::EarlierRead
-                                         : causal_.lagging_option(node, attempt_.wanted()).lack;
+  return node == client_.nodes().primary
+             ? lb::Lack::EarlierRead
+             : causal_.lagging_option(node, core_.attempt.wanted()).lack;
 }
 
 void ReadPlacer::on_rejected(const lb::StandbyOption& standby) {
-  const int previous = attempt_.wanted().read_node;
+  const int previous = core_.attempt.wanted().read_node;
   const int node = previous >= 0 && previous != standby.node ? previous : client_.nodes().primary;
   if (node >= 0) on_detour(standby.lack, standby.node, node);
 }
 
 void ReadPlacer::on_detour(lb::Lack lack, int assigned, int node) {
-  const lb::Visibility& wanted = attempt_.wanted();
+  const lb::Visibility& wanted = core_.attempt.wanted();
   client_.services.rows.counts(assigned).count(shmem::Diversion::Lag);
   detour_node_ = node;
   if (next_read_waits_too(lack, wanted)) return;

@@ -2,33 +2,32 @@
 // session has collected on other nodes than its own.
 #pragma once
 
+#include "child/session/core/session_core.h"
 #include "child/session/routing/causal_reads.h"
-#include "child/state/transaction.h"
 #include "lb/scheduler.h"
 
 namespace weir::child {
 
 class ReadPlacer {
 public:
-  ReadPlacer(const ClientContext& client, const Transaction& transaction, const Attempt& attempt,
-             const CausalReads& causal)
-      : client_(client), transaction_(transaction), attempt_(attempt), causal_(causal) {}
+  ReadPlacer(const SessionCore& core, const CausalReads& causal)
+      : core_(core), client_(core.client), causal_(causal) {}
 
   // For the current batch, which may use these standbys or the primary.
   lb::Placement place(int assigned, const lb::NodeSet& standbys) const;
   // The same with one standby.
   lb::Placement place(const lb::StandbyOption& standby) const {
-    return decide(standby.node, attempt_.wanted(), {&standby, 1});
+    return decide(standby.node, core_.attempt.wanted(), {&standby, 1});
   }
   lb::Placement place(int standby) const {
-    return place(causal_.lagging_option(standby, attempt_.wanted()));
+    return place(causal_.lagging_option(standby, core_.attempt.wanted()));
   }
   // The standbys that lack `wanted` and are not worth a wait, for SHOW ROUTE.
   lb::NodeSet out_of_reach(const lb::Visibility& wanted) const;
 
   // The current batch runs on `node`.
   void on_placed(int assigned, int node) {
-    const int previous = attempt_.wanted().read_node;
+    const int previous = core_.attempt.wanted().read_node;
     if (previous >= 0 && previous != detour_node_) patience_us_ = 0; // the session has moved
     if (previous == client_.nodes().primary) primary_patience_us_ = 0;
     if (node != assigned) on_detour(lack_on(assigned), assigned, node);
@@ -44,9 +43,8 @@ private:
   std::int64_t usual_time() const;
   std::int64_t cost_of(int node) const;
 
+  const SessionCore& core_;
   const ClientContext& client_;
-  const Transaction& transaction_;
-  const Attempt& attempt_;
   const CausalReads& causal_;
   std::int64_t patience_us_ = 0;
   int detour_node_ = -1; // where it was collected

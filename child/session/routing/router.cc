@@ -62,36 +62,36 @@ lb::Target make_target(lb::Scope scope, lb::Reason reason, lb::Reason cause) {
 
 lb::SessionRouting Router::session_facts(bool reads_aside) const {
   lb::SessionRouting session;
-  session.transaction_status = transaction_.status();
-  session.block_on_standby = transaction_.on_standby();
-  session.block_held = transaction_.deferred();
-  session.standby_lost =
-      transaction_.deferred() && (!state_.before_queries() || transaction_.ties().any());
-  session.block_modes = state_.block_modes();
-  session.chained_modes = state_.inherited_modes();
+  session.transaction_status = core_.transaction.status();
+  session.block_on_standby = core_.transaction.on_standby();
+  session.block_held = core_.transaction.deferred();
+  session.standby_lost = core_.transaction.deferred() &&
+                         (!core_.state.before_queries() || core_.transaction.ties().any());
+  session.block_modes = core_.state.block_modes();
+  session.chained_modes = core_.state.inherited_modes();
   session.reads_aside = reads_aside;
   session.transactions_kept = writes_.keeps_transactions();
   session.reads_kept = writes_.keeps_reads();
   session.shared_listening = listen_.listens();
-  session.nonstandard_strings = parsing_.nonstandard_strings();
-  session.unsafe_encoding = parsing_.unsafe_encoding();
+  session.nonstandard_strings = core_.parsing.nonstandard_strings();
+  session.unsafe_encoding = core_.parsing.unsafe_encoding();
   session.replication = client_.identity.is_replication();
-  session.session_parameters = parsing_.own_settings();
+  session.session_parameters = core_.parsing.own_settings();
   session.no_primary =
       client_.nodes().held || (client_.nodes().primary < 0 && shmem::all_checked(client_.nodes()));
   effects_.describe(session);
-  session.open_cursor &= !transaction_.on_standby(); // it is the transaction's own
+  session.open_cursor &= !core_.transaction.on_standby(); // it is the transaction's own
   session.allows_ties = client_.servers->replicates();
   // pg_dump, which sets this parameter, also reads unlogged tables and sequences.
   session.repeatable_reads =
-      client_.config().load_balance_repeatable_read && !state_.has_set("synchronize_seqscans");
+      client_.config().load_balance_repeatable_read && !core_.state.has_set("synchronize_seqscans");
   if (session.unusual_isolation) {
     session.default_modes = default_modes();
     session.block_modes = lb::with_defaults(session.block_modes, session.default_modes);
   }
   // The server would end the idle connection while the client is busy on a standby.
   session.pinned = !effects_.pins().survives_reconnect() &&
-                   server_timeouts(state_, client_.login->timeouts).idle_session.count() > 0;
+                   server_timeouts(core_.state, client_.login->timeouts).idle_session.count() > 0;
   return session;
 }
 
@@ -100,7 +100,7 @@ parser::TransactionModes Router::default_modes() const {
   using enum parser::TransactionModes::Isolation;
   const LoginInfo& login = *client_.login;
   parser::TransactionModes modes;
-  const auto level = state_.current("default_transaction_isolation");
+  const auto level = core_.state.current("default_transaction_isolation");
   if (level.value) {
     const std::string name = lower(*level.value);
     if (is_one_of(name, "read committed", "read uncommitted")) modes.isolation = ReadCommitted;
@@ -108,7 +108,7 @@ parser::TransactionModes Router::default_modes() const {
   } else if (level.known && !login.serializable_default) {
     modes.isolation = login.repeatable_default ? RepeatableRead : ReadCommitted;
   }
-  const auto read_only = state_.current("default_transaction_read_only");
+  const auto read_only = core_.state.current("default_transaction_read_only");
   if (read_only.value ? is_one_of(lower(*read_only.value), "on", "true", "yes", "1")
                       : read_only.known && login.read_only_default)
     modes.read_only = parser::Tristate::Yes;
@@ -117,50 +117,44 @@ parser::TransactionModes Router::default_modes() const {
 
 bool Router::takes_new_snapshot() const {
   using enum parser::TransactionModes::Isolation;
-  auto level = transaction_.idle() ? Unset : state_.block_modes().isolation;
+  auto level = core_.transaction.idle() ? Unset : core_.state.block_modes().isolation;
   if (level == Unset)
     level = effects_.has_unusual_isolation() ? default_modes().isolation : ReadCommitted;
-  if (transaction_.idle()) return level != Unset; // a SERIALIZABLE read can fail or wait
-  const bool modes_are_known = !state_.block().empty() && state_.block_is_repeatable();
+  if (core_.transaction.idle()) return level != Unset; // a SERIALIZABLE read can fail or wait
+  const bool modes_are_known = !core_.state.block().empty() && core_.state.block_is_repeatable();
   // The default at its BEGIN counts, and may have been another.
   const bool default_may_differ = effects_.has_unusual_isolation() &&
-                                  (state_.has_uncommitted() || state_.has_local()) &&
-                                  state_.block_modes().isolation == Unset;
+                                  (core_.state.has_uncommitted() || core_.state.has_local()) &&
+                                  core_.state.block_modes().isolation == Unset;
   return modes_are_known && !default_may_differ && is_one_of(level, ReadCommitted, ReadUncommitted);
 }
 
 // The transaction is READ ONLY, and is or could be on a standby.
 bool Router::is_read_only() const {
-  return (transaction_.deferred() || transaction_.on_standby()) && client_.servers->replicates() &&
+  return (core_.transaction.deferred() || core_.transaction.on_standby()) &&
+         client_.servers->replicates() &&
          session_facts(false).block_modes.read_only == parser::Tristate::Yes;
 }
 
 // Outside a transaction, a standby waits for the client's Sync and may have an open portal.
 bool Router::reads_cursor_on_standby() const {
-  return transaction_.idle() && !exchange_.at_sync_point() && connections_.active() != nullptr &&
-         !client_.is_writable(*connections_.active());
+  return core_.transaction.idle() && !core_.exchange.at_sync_point() &&
+         core_.connections.active() != nullptr && !client_.is_writable(*core_.connections.active());
 }
 
 // The batch opens or reads a portal and has no Sync. If a later batch of the exchange needs the
 // primary, pgweir adds the Sync, which must not change anything.
 bool Router::may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const {
   if (batch.end != Batch::End::Flush || plan.any_statement(std::not_fn(is_query))) return false;
-  return transaction_.idle() ? is_driver_cursor(batch) : is_read_only();
-}
-
-bool Router::allows_plain_reads() const {
-  return client_.services.runtime.lets_reads_through() && client_.overrides.config() == nullptr &&
-         parsing_.is_standard() && effects_.allows_plain_reads() && writes_.idle() &&
-         !writes_.has_suspects() && !writes_.keeps_reads() && statements_.idle() &&
-         !listen_.active() && !state_.leaves_out();
+  return core_.transaction.idle() ? is_driver_cursor(batch) : is_read_only();
 }
 
 bool Router::affects_route(const Batch& batch, const BatchItem& item) const {
   if (is_one_of(item.what, Sent::Sync, Sent::Close)) return false;
   // A standby's portal was checked at its Bind, and no later write or DDL can move it.
-  const bool is_unnamed_there = transaction_.on_standby() && item.name.empty();
-  const bool on_standby =
-      is_unnamed_there || transaction_.ties().has_cursor(item.name) || reads_cursor_on_standby();
+  const bool is_unnamed_there = core_.transaction.on_standby() && item.name.empty();
+  const bool on_standby = is_unnamed_there || core_.transaction.ties().has_cursor(item.name) ||
+                          reads_cursor_on_standby();
   return !on_standby || !continues_portal(batch, item);
 }
 
@@ -183,25 +177,25 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
     const FactsPtr& facts = item.text_facts();
     all_known &= facts != nullptr;
     if (facts == nullptr || std::exchange(planned[facts.get()], true)) continue;
-    plan.entries.push_back({&parsing_.resolve(facts)});
+    plan.entries.push_back({&core_.parsing.resolve(facts)});
     items.push_back(route_item(plan.entries.back(), item.statement != nullptr
                                                         ? item.statement->primary_pattern
                                                         : batch.pattern));
   }
   plan.shows_prepared = plan.any(reads_prepared_view) && client_.shares_statements();
   if (is_unfinished(batch, plan))
-    attempt_.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
-                                                               : lb::Reason::Unfinished);
+    core_.attempt.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
+                                                                    : lb::Reason::Unfinished);
   lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);
-  if (is_predictable(target)) plan.opening = opening_of(parsing_.id(), batch);
+  if (is_predictable(target)) plan.opening = opening_of(core_.parsing.id(), batch);
   if (plan.opening != 0 && starts_on_primary(plan.opening))
     target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
-  attempt_.set_target(target);
-  attempt_.set_reads_tables(!all_known || target.repeatable || plan.any(entry_reads_tables));
+  core_.attempt.set_target(target);
+  core_.attempt.set_reads_tables(!all_known || target.repeatable || plan.any(entry_reads_tables));
   if (const lb::Placement wait = avoid_stale_standbys(plan); wait.waits())
     return {.catch_up = wait};
   if (client_.config().routing_dry_run) apply_dry_run();
-  if (!transaction_.ties().any()) return {};
+  if (!core_.transaction.ties().any()) return {};
   return follow_ties(batch, plan, {items.data(), items.size()});
 }
 
@@ -219,26 +213,27 @@ bool Router::starts_on_primary(std::uint64_t opening) const {
 
 // The result waits if the batch should first wait for the standby of its transaction.
 lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
-  const bool may_use_standby = attempt_.is_read() || transaction_.on_standby();
-  if (!may_use_standby || transaction_.ties().has_snapshot()) return {};
+  const bool may_use_standby = core_.attempt.is_read() || core_.transaction.on_standby();
+  if (!may_use_standby || core_.transaction.ties().has_snapshot()) return {};
   lb::Visibility wanted;
-  if (attempt_.target().repeatable) { // its later statements may read any table
+  if (core_.attempt.target().repeatable) { // its later statements may read any table
     wanted = causal_.wanted_by_snapshot();
   } else {
     for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
   }
-  const bool is_checked_later = exchange_.at_sync_point() && ReplayCheck::covers(attempt_);
+  const bool is_checked_later =
+      core_.exchange.at_sync_point() && ReplayCheck::covers(core_.attempt);
   lb::NodeSet nodes =
       is_checked_later ? causal_.behind(wanted) : causal_.behind_or_unchecked(wanted);
-  if (attempt_.rejected_lagging()) nodes |= attempt_.excluded();
-  attempt_.set_behind(nodes, wanted);
-  if (!must_move(attempt_.target(), nodes)) return {};
-  if (attempt_.node() < 0) {
-    const lb::Placement placement = balancer_.placer().place(transaction_.node());
-    if (placement.waits() && !attempt_.rejected_lagging()) return placement;
-    client_.services.rows.counts(transaction_.node()).count(shmem::Diversion::Lag);
+  if (core_.attempt.rejected_lagging()) nodes |= core_.attempt.excluded();
+  core_.attempt.set_behind(nodes, wanted);
+  if (!must_move(core_.attempt.target(), nodes)) return {};
+  if (core_.attempt.node() < 0) {
+    const lb::Placement placement = balancer_.placer().place(core_.transaction.node());
+    if (placement.waits() && !core_.attempt.rejected_lagging()) return placement;
+    client_.services.rows.counts(core_.transaction.node()).count(shmem::Diversion::Lag);
   }
-  attempt_.set_target(
+  core_.attempt.set_target(
       make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
   return {};
 }
@@ -252,7 +247,7 @@ lb::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {
 // The transaction's standby lacks writes that its next statement must see.
 bool Router::must_move(const lb::Target& target, const lb::NodeSet& behind) const {
   return target.reason == lb::Reason::BlockOnStandby &&
-         behind.test(static_cast<std::size_t>(transaction_.node()));
+         behind.test(static_cast<std::size_t>(core_.transaction.node()));
 }
 
 lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) const {
@@ -267,15 +262,15 @@ lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) 
       !item.facts->runs.empty() || only->identifier.size() > kMaxNameBytes ||
       effects_.pins().has(Pin::Prepared))
     return item;
-  const PreparedPtr prepared = names_.find(only->identifier);
+  const PreparedPtr prepared = core_.names.find(only->identifier);
   if (prepared == nullptr || prepared->facts == nullptr) return item;
   entry.prepared = prepared.get();
-  entry.executed = &parsing_.resolve(prepared->facts);
+  entry.executed = &core_.parsing.resolve(prepared->facts);
   item.primary_pattern |= prepared->primary_pattern;
   if (!item.kept_by_write) item.kept_by_write = writes_.objection(*entry.executed);
   // A standby that already has the statement keeps it valid, as the primary does.
-  const Backend* reader =
-      connections_.at(transaction_.on_standby() ? transaction_.node() : balancer_.kept_node());
+  const Backend* reader = core_.connections.at(
+      core_.transaction.on_standby() ? core_.transaction.node() : balancer_.kept_node());
   if (statements_.is_current(*prepared) ||
       (reader != nullptr && reader->prepared.contains(prepared->name) &&
        reader->prepared.at(prepared->name) == prepared->generation)) {
@@ -289,13 +284,13 @@ lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) 
 
 lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
                           std::span<const lb::RouteItem> items, bool all_known) {
-  if (transaction_.lost())
+  if (core_.transaction.lost())
     return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::BlockMoves);
   const lb::Target target = target_of(batch, items, all_known);
   if (const auto cause = protocol_objection(batch, plan, target.read_only)) {
-    if (transaction_.on_standby())
+    if (core_.transaction.on_standby())
       return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, *cause);
-    attempt_.require_primary(*cause);
+    core_.attempt.require_primary(*cause);
   }
   return target;
 }
@@ -304,10 +299,11 @@ lb::Target Router::target_of(const Batch& batch, std::span<const lb::RouteItem> 
                              bool all_known) const {
   if (all_known && !items.empty())
     return lb::route(items, session_facts(may_read_aside(batch)), client_.policy());
-  if (transaction_.on_standby() && !items.empty())
+  if (core_.transaction.on_standby() && !items.empty())
     return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NothingKnown);
   // Sync and Close go where the session is. The primary answers for unknown names.
-  const bool stays = transaction_.node() >= 0 || (all_known && connections_.active() != nullptr);
+  const bool stays =
+      core_.transaction.node() >= 0 || (all_known && core_.connections.active() != nullptr);
   const lb::Reason reason = batch.extended() ? lb::Reason::NothingKnown : lb::Reason::FunctionCall;
   lb::Target target = make_target(stays ? lb::Scope::SameNode : lb::Scope::Primary, reason, reason);
   target.read_only = stays && is_read_only();
@@ -317,11 +313,11 @@ lb::Target Router::target_of(const Batch& batch, std::span<const lb::RouteItem> 
 // Reasons for the primary that the query strings do not show.
 std::optional<lb::Reason> Router::protocol_objection(const Batch& batch, const RoutePlan& plan,
                                                      bool may_tie) const {
-  if (batch.kind == Batch::Kind::Simple || transaction_.on_primary()) return std::nullopt;
+  if (batch.kind == Batch::Kind::Simple || core_.transaction.on_primary()) return std::nullopt;
   if (batch.kind == Batch::Kind::Function) return lb::Reason::FunctionCall;
-  if (!transaction_.idle() || plan.any_statement(is_begin)) {
+  if (!core_.transaction.idle() || plan.any_statement(is_begin)) {
     // Like a cursor, an open portal would keep the transaction from moving.
-    const bool may_keep = may_tie && !transaction_.ties().is_full();
+    const bool may_keep = may_tie && !core_.transaction.ties().is_full();
     const bool leaves_portal = batch.leaves_portal();
     const auto needs_primary = [&](const BatchItem& item) {
       if (item.what != Sent::Bind || (item.name.empty() && !leaves_portal)) return false;
@@ -332,7 +328,7 @@ std::optional<lb::Reason> Router::protocol_objection(const Batch& batch, const R
     if (!may_tie && binds_date_word(batch)) return lb::Reason::NowInBlock;
   }
   // The rest of the batch could need the primary after the transaction has ended on the standby.
-  if (transaction_.on_standby() && !batch.complete() && batch.has_execute() &&
+  if (core_.transaction.on_standby() && !batch.complete() && batch.has_execute() &&
       !may_flush_on_standby(batch, plan))
     return lb::Reason::Unfinished;
   return statements_.names_sql_statement(batch) ? std::optional(lb::Reason::SqlPrepare)
@@ -342,14 +338,17 @@ std::optional<lb::Reason> Router::protocol_objection(const Batch& batch, const R
 // Only under READ COMMITTED, where each statement has its own snapshot anyway.
 bool Router::may_read_aside(const Batch& batch) const {
   using enum parser::TransactionModes::Isolation;
-  if (!writes_.allows_reads_aside() || !transaction_.on_primary() || transaction_.status() != 'T')
+  if (!writes_.allows_reads_aside() || !core_.transaction.on_primary() ||
+      core_.transaction.status() != 'T')
     return false;
-  if (!batch.complete() || attempt_.primary_only() || !exchange_.at_sync_point()) return false;
-  if (transaction_.ties().any()) return false; // it could choose the tied standby
+  if (!batch.complete() || core_.attempt.primary_only() || !core_.exchange.at_sync_point())
+    return false;
+  if (core_.transaction.ties().any()) return false; // it could choose the tied standby
   // Its BEGIN was not seen, or it has settings that a standby would lack.
-  if (state_.block().empty() || state_.has_local() || state_.version() != state_.block_version())
+  if (core_.state.block().empty() || core_.state.has_local() ||
+      core_.state.version() != core_.state.block_version())
     return false;
-  const auto level = state_.block_modes().isolation;
+  const auto level = core_.state.block_modes().isolation;
   if (level == Unset ? session_facts(false).unusual_isolation
                      : !is_one_of(level, ReadCommitted, ReadUncommitted))
     return false;
@@ -359,41 +358,42 @@ bool Router::may_read_aside(const Batch& batch) const {
 
 void Router::apply_dry_run() {
   // The read would have waited for its barrier, and earlier reads would not have used the primary.
-  lb::Visibility wanted = attempt_.wanted();
+  lb::Visibility wanted = core_.attempt.wanted();
   wanted.read_at_us = 0;
-  attempt_.set_behind(balancer_.placer().out_of_reach(wanted), wanted);
-  lb::Target target = attempt_.target();
-  if (attempt_.is_read()) {
+  core_.attempt.set_behind(balancer_.placer().out_of_reach(wanted), wanted);
+  lb::Target target = core_.attempt.target();
+  if (core_.attempt.is_read()) {
     target.scope = std::exchange(target.aside, false) ? lb::Scope::SameNode : lb::Scope::Primary;
-    attempt_.override_reason(lb::Reason::DryRun);
+    core_.attempt.override_reason(lb::Reason::DryRun);
   }
-  attempt_.set_target(target, choose_node().node);
+  core_.attempt.set_target(target, choose_node().node);
 }
 
 int Router::current_node() const {
-  const Backend* active = connections_.active();
-  return transaction_.node() < 0 && active != nullptr ? active->node() : transaction_.node();
+  const Backend* active = core_.connections.active();
+  return core_.transaction.node() < 0 && active != nullptr ? active->node()
+                                                           : core_.transaction.node();
 }
 
 Router::Choice Router::choose_node() {
-  const lb::Target& target = attempt_.target();
+  const lb::Target& target = core_.attempt.target();
   if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {{current_node()}};
-  if (attempt_.tied() && target.aside) return {{target.node}};
+  if (core_.attempt.tied() && target.aside) return {{target.node}};
   const int primary = client_.nodes().primary;
   Choice choice{{primary}};
   if (!client_.servers->replicates()) return choice;
-  if (target.scope == lb::Scope::AnyReadable && !attempt_.primary_only()) {
+  if (target.scope == lb::Scope::AnyReadable && !core_.attempt.primary_only()) {
     choice = balancer_.choose(target.prefer_standby);
-  } else if (target.scope == lb::Scope::Node && !attempt_.primary_only() &&
+  } else if (target.scope == lb::Scope::Node && !core_.attempt.primary_only() &&
              target.node < client_.nodes().count) {
     choice = balancer_.choose_named(target.node, target.aside);
   }
-  if (target.aside && choice.node == primary) choice.node = transaction_.node();
+  if (target.aside && choice.node == primary) choice.node = core_.transaction.node();
   return choice;
 }
 
 bool Router::may_defer(const parser::Statement& begin) const {
-  return transaction_.idle() && client_.pool_mode != PoolMode::Statement &&
+  return core_.transaction.idle() && client_.pool_mode != PoolMode::Statement &&
          lb::may_hold(begin, session_facts(false), client_.policy()) && balancer_.has_standby();
 }
 
@@ -401,7 +401,7 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
   constexpr std::size_t kMaxNames = 100;
   Resolver& resolver = client_.services.resolver;
   resolver.refresh();
-  RoutePlan::Entry entry{&parsing_.resolve(parsing_.parse(text))};
+  RoutePlan::Entry entry{&core_.parsing.resolve(core_.parsing.parse(text))};
   const lb::RouteItem item = route_item(entry, client_.policy().matches_primary_pattern(text));
   const lb::SessionRouting session = session_facts(may_read_aside(batch));
   const parser::Statement* only = only_statement(entry.text->facts);
@@ -411,12 +411,12 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
                       ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
                       : lb::route({&item, 1}, session, client_.policy());
   if (is_predictable(answer.target) &&
-      starts_on_primary(add_to_opening(parsing_.id(), entry.text->facts.get())))
+      starts_on_primary(add_to_opening(core_.parsing.id(), entry.text->facts.get())))
     answer.target =
         make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
   const lb::NodeSet lagging = balancer_.placer().out_of_reach(
       answer.target.repeatable ? causal_.wanted_by_snapshot() : wanted_by(entry));
-  if (transaction_.on_standby() && transaction_.ties().has_snapshot())
+  if (core_.transaction.on_standby() && core_.transaction.ties().has_snapshot())
     answer.target =
         make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby, lb::Reason::BlockOnStandby);
   else if (must_move(answer.target, lagging))
@@ -433,8 +433,8 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
                           : item.facts->statements.size();
   for (const parser::StatementFacts* facts : {item.facts, item.executed}) {
     if (facts == nullptr) continue;
-    for (auto& name : lb::explain_names(*facts, resolver.input(parsing_.id()), client_.policy(),
-                                        resolver.catalog(), kMaxNames + 1))
+    for (auto& name : lb::explain_names(*facts, resolver.input(core_.parsing.id()),
+                                        client_.policy(), resolver.catalog(), kMaxNames + 1))
       answer.names.push_back(std::move(name));
   }
   answer.more_names = answer.names.size() > kMaxNames;

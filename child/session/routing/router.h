@@ -2,36 +2,25 @@
 // target and the node in the attempt.
 #pragma once
 
-#include "child/protocol/exchange.h"
-#include "child/protocol/prepared.h"
-#include "child/routing/attempt.h"
 #include "child/routing/show_route.h"
 #include "child/routing/tie_use.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/connection_set.h"
-#include "child/session/core/parse_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/routing/causal_reads.h"
 #include "child/session/routing/read_balancer.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/write_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class Router {
 public:
-  Router(const ClientContext& client, const SessionState& state, const Transaction& transaction,
-         const Exchange& exchange, const StatementNames& names, const ParseContext& parsing,
-         const ConnectionSet& connections, const ListenState& listen,
-         const SideEffectTracker& effects, const WriteTracker& writes, const CausalReads& causal,
-         const ClientStatements& statements, Attempt& attempt, ReadBalancer& balancer)
-      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
-        names_(names), parsing_(parsing), connections_(connections), listen_(listen),
-        effects_(effects), writes_(writes), causal_(causal), statements_(statements),
-        attempt_(attempt), balancer_(balancer) {}
+  Router(SessionCore& core, const ListenState& listen, const SideEffectTracker& effects,
+         const WriteTracker& writes, const CausalReads& causal, const ClientStatements& statements,
+         ReadBalancer& balancer)
+      : core_(core), client_(core.client), listen_(listen), effects_(effects), writes_(writes),
+        causal_(causal), statements_(statements), balancer_(balancer) {}
 
   // What the transaction's standby and its ties there require before the attempt's target applies.
   struct TieVerdict {
@@ -42,8 +31,6 @@ public:
   };
   // Fills the empty plan and sets the attempt's target.
   TieVerdict plan(const Batch& batch, RoutePlan& plan);
-  // The session has nothing that PlainReader would overlook.
-  bool allows_plain_reads() const;
   // The next statement sees all that has been committed before it. False too if the transaction has
   // modes or settings that SessionState::block() lacks.
   bool takes_new_snapshot() const;
@@ -90,19 +77,13 @@ private:
   }
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const Transaction& transaction_;
-  const Exchange& exchange_;
-  const StatementNames& names_;
-  const ParseContext& parsing_;
-  const ConnectionSet& connections_;
   const ListenState& listen_;
   const SideEffectTracker& effects_;
   const WriteTracker& writes_;
   const CausalReads& causal_;
   const ClientStatements& statements_;
-  Attempt& attempt_;
   ReadBalancer& balancer_;
 };
 

@@ -38,20 +38,21 @@ Error needs_two_nodes(Reason cause) {
 
 Router::TieVerdict Router::follow_ties(const Batch& batch, const RoutePlan& plan,
                                        std::span<const lb::RouteItem> items) {
-  const StandbyTies& ties = transaction_.ties();
-  attempt_.set_tied(false);
-  if (transaction_.lost()) return {};
-  const bool stays = transaction_.on_standby() && attempt_.target().scope == lb::Scope::SameNode;
+  const StandbyTies& ties = core_.transaction.ties();
+  core_.attempt.set_tied(false);
+  if (core_.transaction.lost()) return {};
+  const bool stays =
+      core_.transaction.on_standby() && core_.attempt.target().scope == lb::Scope::SameNode;
   if (begins_with_end(batch)) return {.unties = !stays};
   if (ties.has_snapshot()) return follow_snapshot(batch, plan, stays);
-  if (transaction_.status() == 'E') return {};
+  if (core_.transaction.status() == 'E') return {};
 
   const CursorUse cursors = cursors_used(batch, ties);
   const bool may_need_time = ties.has_time() && !cursors.other;
   // Only the catalog shows whether a view or function calls now().
   if (!cursors.tied && !(may_need_time && uses_transaction_time(batch, plan)))
     return {.waits = may_need_time && !stays && awaits_lookup(plan)};
-  attempt_.set_tied(stays);
+  core_.attempt.set_tied(stays);
   return stays ? TieVerdict{} : read_on_tied_standby(batch, plan, items, cursors);
 }
 
@@ -60,14 +61,14 @@ Router::TieVerdict Router::follow_ties(const Batch& batch, const RoutePlan& plan
 Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RoutePlan& plan,
                                                 std::span<const lb::RouteItem> items,
                                                 const CursorUse& cursors) {
-  const StandbyTies& ties = transaction_.ties();
-  const Backend* standby = connections_.at(ties.node());
+  const StandbyTies& ties = core_.transaction.ties();
+  const Backend* standby = core_.connections.at(ties.node());
   if (standby == nullptr || client_.is_writable(*standby)) return {.error = lost_standby()};
   if (standby->status != 'T')
     return cursors.tied ? TieVerdict{.error = lost_standby()} : TieVerdict{};
 
-  std::optional<Reason> cause = attempt_.target().cause;
-  if (transaction_.on_primary())
+  std::optional<Reason> cause = core_.attempt.target().cause;
+  if (core_.transaction.on_primary())
     cause = cursors.other ? Reason::Cursor : objection_of_tied_standby(batch, plan, items);
   if (cause) {
     return {.waits = is_one_of(*cause, Reason::NotReplayed, Reason::CatalogPending,
@@ -78,17 +79,17 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
   target.scope = lb::Scope::Node;
   target.node = ties.node();
   target.aside = true;
-  attempt_.set_target(target);
-  attempt_.set_tied(true);
+  core_.attempt.set_target(target);
+  core_.attempt.set_tied(true);
   return {};
 }
 
 // No other node has the snapshot, so the standby gets every statement and refuses what it cannot
 // do.
 Router::TieVerdict Router::follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays) {
-  if (!transaction_.on_standby()) return {.error = lost_standby()};
-  attempt_.set_target(on_tied_standby());
-  attempt_.set_tied(true);
+  if (!core_.transaction.on_standby()) return {.error = lost_standby()};
+  core_.attempt.set_target(on_tied_standby());
+  core_.attempt.set_tied(true);
   if (stays) return {};
   return {.waits = awaits_lookup(plan), .error = objection_of_snapshot(batch, plan)};
 }
@@ -98,8 +99,8 @@ std::optional<Reason>
 Router::objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
                                   std::span<const lb::RouteItem> items) const {
   using enum parser::StatementKind;
-  const StandbyTies& ties = transaction_.ties();
-  if (!batch.complete() || attempt_.primary_only()) return Reason::Unfinished;
+  const StandbyTies& ties = core_.transaction.ties();
+  if (!batch.complete() || core_.attempt.primary_only()) return Reason::Unfinished;
   if (!plan.any_statement([](auto& one) { return !is_one_of(one.kind, Fetch, CloseCursor); }))
     return std::nullopt;
   if (plan.any_statement(std::not_fn(is_query))) return Reason::MultiStatement;

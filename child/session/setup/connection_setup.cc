@@ -47,31 +47,36 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
   // A transaction that has its snapshot cannot move, so a check could change nothing.
-  if (!transaction_.ties().has_snapshot()) {
-    if (auto query = definitions_.next_query(backend, batch, plan); query || attempt_.node() < 0)
+  if (!core_.transaction.ties().has_snapshot()) {
+    if (auto query = definitions_.next_query(backend, batch, plan);
+        query || core_.attempt.node() < 0)
       return query;
   }
   drop_copies_with_other_columns(backend, batch);
   if (auto query = catch_up(backend, batch, plan)) return query;
   if (auto query = preparer_.read_settings(backend)) return query;
   if (auto query = preparer_.prepare(backend, batch, plan);
-      query || attempt_.node() != backend.node())
+      query || core_.attempt.node() != backend.node())
     return query;
   if (backend.status != 'E' && effects_.sequences().must_discard(backend, batch, plan))
     return discard_sequences(backend);
-  if (transaction_.idle()) return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
-  if (backend.node() == transaction_.node() || attempt_.aside() || opens_with_batch(batch))
+  if (core_.transaction.idle())
+    return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
+  if (backend.node() == core_.transaction.node() || core_.attempt.aside() ||
+      opens_with_batch(batch))
     return nullptr;
-  if (transaction_.node() < 0 || transaction_.can_move()) return open_transaction(backend);
-  attempt_.use(transaction_.node()); // the standby will refuse what it cannot do
+  if (core_.transaction.node() < 0 || core_.transaction.can_move())
+    return open_transaction(backend);
+  core_.attempt.use(core_.transaction.node()); // the standby will refuse what it cannot do
   return nullptr;
 }
 
 // Removes what earlier users have left on the connection, and applies the session's settings.
 SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
                                         const RoutePlan& plan) {
-  const bool in_transaction = backend.node() == transaction_.node();
-  if (!in_transaction && backend.status == 'T' && backend.node() == transaction_.ties().node()) {
+  const bool in_transaction = backend.node() == core_.transaction.node();
+  if (!in_transaction && backend.status == 'T' &&
+      backend.node() == core_.transaction.ties().node()) {
     if (auto query = update_tied_standby(backend)) return query;
   }
   if (!in_transaction && backend.status != 'I') return roll_back_abandoned();
@@ -115,7 +120,7 @@ SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
 // The health checks call the node the primary, but it last reported being a standby. Any reply
 // carries its current role.
 SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
-  if (attempt_.is_read() || client_.is_writable(backend) ||
+  if (core_.attempt.is_read() || client_.is_writable(backend) ||
       !client_.services.cluster.knows_roles() || client_.node(backend.node()).always_primary)
     return nullptr;
   if (client_.is_primary(backend)) {
@@ -123,12 +128,12 @@ SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
     if (client_.node(backend.node()).role == shmem::NodeRole::Standby) return nullptr;
   } else {
     // The node was assumed to be the primary until this connection reported its role.
-    const bool was_assumed = attempt_.target().scope == lb::Scope::Primary && !attempt_.tied() &&
-                             shmem::has_client_roles(client_.nodes());
+    const bool was_assumed = core_.attempt.target().scope == lb::Scope::Primary &&
+                             !core_.attempt.tied() && shmem::has_client_roles(client_.nodes());
     if (!was_assumed) return nullptr;
   }
   return setup_sql(backend, "", [this, &backend](InternalResult&) {
-    attempt_.choose_again();
+    core_.attempt.choose_again();
     if (client_.is_writable(backend) || !client_.is_primary(backend)) return SetupOutcome::Continue;
     client_.services.cluster.suspect(backend.node());
     return SetupOutcome::AwaitPrimary;
@@ -139,7 +144,7 @@ SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
 void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan) {
   if (!batch.complete() || backend.status != 'I' || listen_.active()) return;
   const bool sequences = effects_.sequences().must_discard(backend, batch, plan);
-  if (transaction_.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
+  if (core_.transaction.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
     return;
   Replay replay = sync_.prelude_for(backend, sequences);
   if (replay.empty() || !preparer_.has_statements(backend, batch, plan)) return;
@@ -150,7 +155,7 @@ void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const R
 // BatchSender can put the deferred BEGIN into the batch's write.
 bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
   using enum parser::StatementKind;
-  if (!transaction_.deferred() || !batch.complete() || abandoned() != nullptr) return false;
+  if (!core_.transaction.deferred() || !batch.complete() || abandoned() != nullptr) return false;
   if (batch.kind != Batch::Kind::Simple) return batch.extended();
   // A Query may then need a Sync behind it, which COPY FROM STDIN would swallow.
   return !batch.items.front().facts->facts.statements.empty() &&
@@ -160,15 +165,15 @@ bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
 
 SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
   // A failed transaction must fail there too, so that ROLLBACK TO and AND CHAIN keep their meaning.
-  const bool failed = transaction_.status() == 'E';
+  const bool failed = core_.transaction.status() == 'E';
   std::string messages;
-  for (const std::string& sql : state_.block()) wire::encode_query(messages, sql);
+  for (const std::string& sql : core_.state.block()) wire::encode_query(messages, sql);
   const bool lifts_timeout = lifts_idle_timeout();
   if (lifts_timeout) wire::encode_query(messages, kLiftIdleTimeout);
   if (failed) wire::encode_query(messages, "ROLLBACK TO SAVEPOINT \"this one does not exist\"");
   const auto opened = [this, &backend, failed](InternalResult& result) {
     // A lost transaction is opened only to be rolled back, so any error will do.
-    if (result.error && !(failed && (transaction_.lost() ||
+    if (result.error && !(failed && (core_.transaction.lost() ||
                                      result.error->sqlstate == sqlstate::kInvalidSavepoint))) {
       if (client_.is_primary(backend)) return SetupOutcome::Disconnect;
       client_.write_log(log::Level::Info,
@@ -176,29 +181,30 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
                         backend.node(), result.error->one_line());
       return SetupOutcome::SkipNode;
     }
-    backend.applied = state_.version();
+    backend.applied = core_.state.version();
     // Its copy of the transaction stays open, and will be rolled back.
-    if (Backend* tied = connections_.at(transaction_.ties().node())) {
-      tied->applied = state_.block_version();
-      tied_settings_ = settings_of_block(state_.block());
+    if (Backend* tied = core_.connections.at(core_.transaction.ties().node())) {
+      tied->applied = core_.state.block_version();
+      tied_settings_ = settings_of_block(core_.state.block());
     }
-    transaction_.open_on(backend.node(), client_.is_writable(backend));
-    parameters_.report_all(backend);
+    core_.transaction.open_on(backend.node(), client_.is_writable(backend));
+    core_.parameters.report_all(backend);
     return SetupOutcome::Moved;
   };
   return setup_messages(backend, std::move(messages), opened,
-                        static_cast<int>(state_.block().size()) + (failed ? 1 : 0) +
+                        static_cast<int>(core_.state.block().size()) + (failed ? 1 : 0) +
                             (lifts_timeout ? 1 : 0));
 }
 
 bool ConnectionSetup::lifts_idle_timeout() const {
-  return transaction_.ties().node() >= 0 &&
-         server_timeouts(state_, client_.login->timeouts).idle_in_transaction.count() > 0;
+  return core_.transaction.ties().node() >= 0 &&
+         server_timeouts(core_.state, client_.login->timeouts).idle_in_transaction.count() > 0;
 }
 
 SetupQueryPtr ConnectionSetup::keep_tied_standby() const {
-  Backend* tied = lifts_idle_timeout() ? connections_.at(transaction_.ties().node()) : nullptr;
-  if (tied == nullptr || tied->status != 'T' || connections_.is_busy(*tied)) return nullptr;
+  Backend* tied =
+      lifts_idle_timeout() ? core_.connections.at(core_.transaction.ties().node()) : nullptr;
+  if (tied == nullptr || tied->status != 'T' || core_.connections.is_busy(*tied)) return nullptr;
   std::string messages;
   encode_named_run(messages, kLiftIdleTimeout);
   wire::encode_sync(messages);
@@ -209,7 +215,7 @@ SetupQueryPtr ConnectionSetup::keep_tied_standby() const {
 
 // A fetch formats its rows with the current settings, such as client_encoding.
 SetupQueryPtr ConnectionSetup::update_tied_standby(Backend& standby) {
-  const std::vector<std::string> settings = settings_of_block(state_.block());
+  const std::vector<std::string> settings = settings_of_block(core_.state.block());
   const auto first_new = std::ranges::mismatch(settings, tied_settings_).in1;
   std::string messages;
   for (auto sql = first_new; sql != settings.end(); ++sql) encode_named_run(messages, *sql);
@@ -224,9 +230,9 @@ SetupQueryPtr ConnectionSetup::update_tied_standby(Backend& standby) {
 }
 
 Backend* ConnectionSetup::abandoned() const {
-  return connections_.find([this](Backend& one) {
-    return one.status != 'I' && one.node() != transaction_.node() &&
-           one.node() != transaction_.ties().node() && !connections_.is_busy(one);
+  return core_.connections.find([this](Backend& one) {
+    return one.status != 'I' && one.node() != core_.transaction.node() &&
+           one.node() != core_.transaction.ties().node() && !core_.connections.is_busy(one);
   });
 }
 
@@ -234,8 +240,17 @@ SetupQueryPtr ConnectionSetup::roll_back_abandoned() const {
   Backend* backend = abandoned();
   if (backend == nullptr) return nullptr;
   // A tied standby is rolled back late, when a chained transaction may have begun.
-  backend->applied = std::min(backend->applied, state_.block_version());
+  backend->applied = std::min(backend->applied, core_.state.block_version());
   return setup_sql(*backend, "ROLLBACK");
+}
+
+bool ConnectionSetup::can_pipeline(const Backend& backend, const Batch& batch,
+                                   const RoutePlan& plan) const {
+  if (core_.state.leaves_out()) return false; // its settings must be replayed
+  const bool after_sync = core_.exchange.replies().exchanges() > 0;
+  return !preparer_.needs_idle_connection(backend, batch, plan, after_sync) &&
+         !effects_.sequences().must_discard(backend, batch, plan) &&
+         !must_discard_plans(backend, plan);
 }
 
 } // namespace weir::child

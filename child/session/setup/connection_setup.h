@@ -2,36 +2,27 @@
 // and in which order. Also opens a deferred transaction and moves one off a standby (rules 10, 11).
 #pragma once
 
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/connection_set.h"
-#include "child/session/core/parameter_reporter.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/statement_setup.h"
 #include "child/session/setup/definition_check.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/state_sync.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class ConnectionSetup {
 public:
-  ConnectionSetup(const ClientContext& client, const SessionState& state,
-                  const ConnectionSet& connections, const SideEffectTracker& effects,
-                  Transaction& transaction, Attempt& attempt, ParameterReporter& parameters,
-                  ListenState& listen, StateSync& sync, StatementSetup& preparer,
-                  const ParseContext& parsing)
-      : client_(client), state_(state), connections_(connections), effects_(effects),
-        transaction_(transaction), attempt_(attempt), parameters_(parameters), listen_(listen),
-        sync_(sync), preparer_(preparer), definitions_(client, parsing, attempt) {}
+  ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
+                  StateSync& sync, StatementSetup& preparer)
+      : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
+        preparer_(preparer), definitions_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The same for a batch that depends only on the settings and the catalog.
   SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
-    if (auto query = definitions_.next_query(backend, batch, {}); query || attempt_.node() < 0)
+    if (auto query = definitions_.next_query(backend, batch, {}); query || core_.attempt.node() < 0)
       return query;
     if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
     return sync_.replay(backend, batch);
@@ -44,14 +35,18 @@ public:
   SetupQueryPtr roll_back_abandoned() const;
   // After a move: keeps the server from ending the transaction that stays open on the standby.
   SetupQueryPtr keep_tied_standby() const;
-  // The connection's cached plans may be wrong for this batch.
-  bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const;
+  // The batch needs no round trip of its own, so it can follow outstanding replies.
+  bool can_pipeline(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
   void next_batch() {
     plans_discarded_on_ = 0;
     definitions_.next_batch();
+    sync_.next_batch();
+    preparer_.next_batch();
   }
 
 private:
+  // The connection's cached plans may be wrong for this batch.
+  bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const;
   SetupQueryPtr catch_up(Backend& backend, const Batch& batch, const RoutePlan& plan);
   SetupQueryPtr discard_plans(Backend& backend);
   SetupQueryPtr check_role(Backend& backend);
@@ -62,13 +57,9 @@ private:
   SetupQueryPtr update_tied_standby(Backend& standby);
   SetupQueryPtr open_transaction(Backend& backend);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const ConnectionSet& connections_;
   const SideEffectTracker& effects_;
-  Transaction& transaction_;
-  Attempt& attempt_;
-  ParameterReporter& parameters_;
   ListenState& listen_;
   StateSync& sync_;
   StatementSetup& preparer_;

@@ -23,7 +23,7 @@ SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
   using Server = CatalogWatch::Server;
   const Server server = client_.is_primary(backend) ? Server::Primary : Server::Standby;
-  const CatalogWatch::Database& database = client_.services.resolver.watched(parsing_.id());
+  const CatalogWatch::Database& database = client_.services.resolver.watched(core_.parsing.id());
   if (CatalogWatch::may_be_due(database, server, client_.now()) && backend.status == 'I') {
     if (auto query = periodic_check(backend, server)) return query;
   }
@@ -36,12 +36,12 @@ SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
 bool DefinitionCheck::may_be_due(const Backend& backend, const FactsPtr& facts) const {
   using Server = CatalogWatch::Server;
   const Server server = client_.is_primary(backend) ? Server::Primary : Server::Standby;
-  const CatalogWatch::Database& database = client_.services.resolver.watched(parsing_.id());
+  const CatalogWatch::Database& database = client_.services.resolver.watched(core_.parsing.id());
   if (CatalogWatch::may_be_due(database, server, client_.now()) && checks_periodically())
     return true;
   if (server == Server::Primary || client_.causal_mode() != config::CausalMode::Strict)
     return false;
-  const Resolution& text = parsing_.resolve(facts);
+  const Resolution& text = core_.parsing.resolve(facts);
   if (!text.resolved.reads_beyond && !text.resolved.user_functions) return false;
   CatalogWatch::Check check;
   check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
@@ -60,7 +60,7 @@ SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Se
   if (!checks_periodically()) return nullptr;
   const std::chrono::seconds period(client_.config().catalog_check_period);
   CatalogWatch::Check check = client_.services.catalog_lookup.watch().take_due(
-      client_.services.resolver.watched(parsing_.id()), server, client_.now(), period);
+      client_.services.resolver.watched(core_.parsing.id()), server, client_.now(), period);
   if (check.empty()) return nullptr;
   if (!is_denied()) return run(backend, std::move(check));
   fall_back(backend, check);
@@ -69,7 +69,8 @@ SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Se
 
 SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch,
                                             const RoutePlan& plan) {
-  const bool can_move = !attempt_.tied() && backend.status != 'E' && !attempt_.primary_only();
+  const bool can_move =
+      !core_.attempt.tied() && backend.status != 'E' && !core_.attempt.primary_only();
   if (!can_move || verified_on_ == backend.serial) return nullptr;
   // The standby was chosen because this position is at or after the read's barrier.
   CatalogWatch::Check check;
@@ -87,7 +88,7 @@ SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch
   const auto has_text = [](const BatchItem& item) { return item.text_facts() != nullptr; };
   if (const auto item = std::ranges::find_if(batch.items, has_text);
       plan.entries.empty() && item != batch.items.end())
-    add(parsing_.resolve(item->text_facts()));
+    add(core_.parsing.resolve(item->text_facts()));
   if (check.empty() || (only_tables && !watch.admits_table_check(client_.now()))) return nullptr;
   verified_on_ = backend.serial;
   if (!is_denied()) return run(backend, std::move(check));
@@ -101,7 +102,7 @@ SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) 
     using enum CatalogWatch::Outcome;
     const CatalogWatch::Outcome outcome =
         result.error ? Failed : client_.services.catalog_lookup.watch().finish(check, result.rows);
-    if (outcome == Changed) attempt_.choose_again();
+    if (outcome == Changed) core_.attempt.choose_again();
     if (outcome == Failed) on_failure(backend, check, result);
     // The pool resets its other connections, but this one is already taken.
     const bool may_have_leak =
@@ -127,10 +128,10 @@ void DefinitionCheck::on_failure(const Backend& backend, const CatalogWatch::Che
 
 void DefinitionCheck::fall_back(const Backend& backend, const CatalogWatch::Check& check) {
   if (check.lsn == 0) return CatalogWatch::leave_to_service(check);
-  attempt_.choose_again();
+  core_.attempt.choose_again();
   // An open transaction moves to the primary if its statement has an unknown name.
   if (backend.status != 'I') return client_.services.catalog_lookup.watch().discard(check);
-  attempt_.require_primary(lb::Reason::CatalogPending);
+  core_.attempt.require_primary(lb::Reason::CatalogPending);
 }
 
 // The role recently lacked the privilege to read the catalog.

@@ -10,19 +10,15 @@
 
 #include "child/backend/backend.h"
 #include "child/protocol/batch.h"
-#include "child/routing/attempt.h"
 #include "child/routing/catalog_watch.h"
 #include "child/routing/route_plan.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/parse_context.h"
-#include "child/session/core/setup_runner.h"
+#include "child/session/core/session_core.h"
 
 namespace weir::child {
 
 class DefinitionCheck {
 public:
-  DefinitionCheck(const ClientContext& client, const ParseContext& parsing, Attempt& attempt)
-      : client_(client), parsing_(parsing), attempt_(attempt) {}
+  explicit DefinitionCheck(SessionCore& core) : core_(core), client_(core.client) {}
 
   // If null, go on, unless the attempt now has another node. A plain read has an empty plan.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -41,9 +37,8 @@ private:
   bool is_denied() const;
   std::string login_key() const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const ParseContext& parsing_;
-  Attempt& attempt_;
   std::uint64_t verified_on_ = 0; // the connection's serial, for the current batch
 };
 

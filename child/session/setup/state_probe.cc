@@ -1,5 +1,6 @@
 #include "child/session/setup/state_probe.h"
 
+#include "child/pool/leases.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/unknown_code.h"
 #include "common/base/sqlstate.h"
@@ -9,14 +10,36 @@
 
 namespace weir::child {
 
+SetupQueryPtr StateProbe::before_release(Waiter& session) {
+  constexpr Milliseconds kPoll{50};
+  constexpr Milliseconds kContendedPoll{3};
+  SetupQueryPtr query = next_query();
+  if (query != nullptr || !effects_.has_timed_pin() || core_.connections.primary() == nullptr)
+    return query;
+  const Backend& primary = *core_.connections.primary();
+  Leases& leases = client_.services.backends.leases();
+  const bool operator_wants_it = leases.is_evicted(primary) || primary.home->paused;
+  if (operator_wants_it ||
+      (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0))
+    effects_.stop_awaiting_read();
+  if (effects_.has_uncertain_pin() &&
+      (leases.is_wanted(primary) || effects_.should_return_to_standbys())) {
+    effects_.give_way();
+    return next_query();
+  }
+  client_.services.waiters.wait(session);
+  client_.services.waiters.wake_within(leases.is_contended(primary) ? kContendedPoll : kPoll);
+  return nullptr;
+}
+
 SetupQueryPtr StateProbe::next_query() {
   using Kind = SideEffectTracker::Probe::Kind;
   const SideEffectTracker::Probe probe = effects_.next_probe();
   if (probe.kind != Kind::Catalog) lookup_.reset();
   if (probe.kind == Kind::None) return nullptr;
-  Backend& backend = *connections_.primary();
+  Backend& backend = *core_.connections.primary();
   if (probe.kind == Kind::Catalog) return look_up(backend, probe.names);
-  std::vector<std::string> settings = state_.known_parameters();
+  std::vector<std::string> settings = core_.state.known_parameters();
   std::ranges::move(effects_.parameters(), std::back_inserter(settings));
   if (probe.kind == Kind::Everything) {
     const auto& known = client_.services.unknown_code.setting_names(client_.catalog());
@@ -110,14 +133,15 @@ void StateProbe::on_state(Backend& backend, const InternalResult& result) {
     log_failure("cannot query the session's state", result);
     return effects_.on_probe_failed();
   }
-  backend.needs_reset |= !backend.baseline.subtract_from(*findings, state_);
+  backend.needs_reset |= !backend.baseline.subtract_from(*findings, core_.state);
   // What a SECURITY DEFINER function set with its owner's rights cannot be replayed.
   const auto set_by_code = [this](const std::string& name) {
-    return !state_.has_set(name) && !state_.literal(name);
+    return !core_.state.has_set(name) && !core_.state.literal(name);
   };
   if (effects_.pins().has(Pin::Code) && std::ranges::any_of(findings->privileged, set_by_code))
     return effects_.on_privileged_setting();
-  backend.applied = state_.adopt(findings->parameters, parameters_.value("client_encoding"));
+  backend.applied =
+      core_.state.adopt(findings->parameters, core_.parameters.value("client_encoding"));
   statements_.on_probed(backend, findings->prepared);
   effects_.on_findings(*findings);
 }

@@ -2,26 +2,23 @@
 // (rule 4). Replayable settings are recorded, and anything else pins the connection.
 #pragma once
 
-#include "child/session/core/client_context.h"
-#include "child/session/core/connection_set.h"
-#include "child/session/core/parameter_reporter.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/session_state.h"
 #include "lb/catalog/catalog_graph.h"
 
 namespace weir::child {
 
 class StateProbe {
 public:
-  StateProbe(const ClientContext& client, const ConnectionSet& connections,
-             const ParameterReporter& parameters, SessionState& state, SideEffectTracker& effects,
-             ClientStatements& statements)
-      : client_(client), connections_(connections), parameters_(parameters), state_(state),
-        effects_(effects), statements_(statements) {}
+  StateProbe(SessionCore& core, SideEffectTracker& effects, ClientStatements& statements)
+      : core_(core), client_(core.client), effects_(effects), statements_(statements) {}
 
   // Between transactions. Null when the pins are as accurate as they can be.
   SetupQueryPtr next_query();
+  // The same, but an uncertain pin ends when other clients need the connection. While a pin can end
+  // without another statement, the wait queue resumes the session.
+  SetupQueryPtr before_release(Waiter& session);
   // A catalog lookup needs another round.
   bool looks_up() const { return lookup_ != nullptr; }
 
@@ -37,10 +34,8 @@ private:
   void on_state(Backend& backend, const InternalResult& result);
   void log_failure(std::string_view what, const InternalResult& result) const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const ConnectionSet& connections_;
-  const ParameterReporter& parameters_;
-  SessionState& state_;
   SideEffectTracker& effects_;
   ClientStatements& statements_;
   std::unique_ptr<Lookup> lookup_;

@@ -50,7 +50,7 @@ void StatementMeter::set_server(const Backend& backend) {
 void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
   if (client_.identity.is_replication()) return; // START_REPLICATION runs for days
   set_server(backend);
-  const lb::Reason reported = actual_reason(client_, attempt_, node_);
+  const lb::Reason reported = actual_reason(client_, core_.attempt, node_);
   const std::size_t first = calls_.size();
   std::size_t working = 0;
   for (const BatchItem& item : batch.items) {
@@ -61,7 +61,7 @@ void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
     call.reason = reported;
     // That advice applies on standbys too.
     if (client_.services.resolver.has_seen_folding() && item.text_facts() != nullptr)
-      call.obstacle = parsing_.resolve(item.text_facts()).obstacle;
+      call.obstacle = core_.parsing.resolve(item.text_facts()).obstacle;
     working += call.does_work ? 1 : 0;
   }
   prepared_ = {};
@@ -74,7 +74,7 @@ void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
   const config::Config& config = client_.config();
   const bool is_shown = config.track_statements || config.log_min_duration_statement >= 0;
   if (server_ != MeteredServer::Primary || !is_shown) return;
-  reasons_.on_batch(attempt_.target(), reported, working > 1);
+  reasons_.on_batch(core_.attempt.target(), reported, working > 1);
   auto call = calls_.begin() + static_cast<std::ptrdiff_t>(first);
   for (const BatchItem& item : batch.items) {
     if (is_call(item)) explain_primary(*call++, item.text_facts());
@@ -93,7 +93,7 @@ void StatementMeter::explain_primary(Call& call, const FactsPtr& facts) {
     call.reason = reasons_.of_statement(std::nullopt);
     return;
   }
-  const Resolution& text = parsing_.resolve(facts);
+  const Resolution& text = core_.parsing.resolve(facts);
   if (client_.shares_connections() && may_pin(text)) recorder_.add_suspect(facts);
   const bool lacks_standby = !text.own_reason && !client_.has_other_nodes();
   call.reason = lacks_standby ? lb::Reason::NoReader : reasons_.of_statement(text.own_reason);
@@ -103,13 +103,13 @@ void StatementMeter::explain_primary(Call& call, const FactsPtr& facts) {
 // A lookup that has finished meanwhile may show that the statement needs the primary in any case.
 void StatementMeter::complete_reason(Call& call) const {
   if (call.reason != lb::Reason::CatalogPending || call.facts == nullptr) return;
-  const Resolution& text = parsing_.resolve(call.facts);
+  const Resolution& text = core_.parsing.resolve(call.facts);
   call.reason = text.own_reason.value_or(call.reason);
   call.obstacle = text.obstacle;
 }
 
 void StatementMeter::on_scanned(const FactsPtr& facts) {
-  if (running_ == calls_.size() || exchange_.replies().skipping()) return;
+  if (running_ == calls_.size() || core_.exchange.replies().skipping()) return;
   calls_.back().facts = facts;
   const parser::Statement* only = only_statement(facts);
   using enum parser::StatementKind;
@@ -142,7 +142,7 @@ void StatementMeter::on_error(Sent cause) {
     calls_.push_back(std::exchange(prepared_, {}));
   // Otherwise the exchange only prepares, and the next call belongs to a later one.
   const bool ends_call = is_one_of(cause, Sent::Query, Sent::FunctionCall) ||
-                         calls_.size() - running_ > exchange_.replies().executing_count();
+                         calls_.size() - running_ > core_.exchange.replies().executing_count();
   if (ends_call && running_ < calls_.size()) take_reply(calls_[running_], 0, State::Failed);
 }
 
@@ -158,7 +158,7 @@ shmem::StatementCall StatementMeter::measured(const Call& call, std::uint64_t ti
 }
 
 void StatementMeter::on_answered() {
-  const std::size_t outstanding = exchange_.replies().executing_count();
+  const std::size_t outstanding = core_.exchange.replies().executing_count();
   if (calls_.size() - head_ > outstanding) settle(calls_.size() - outstanding);
 }
 

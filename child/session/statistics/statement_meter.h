@@ -10,19 +10,16 @@
 #include <string_view>
 #include <vector>
 
-#include "child/protocol/exchange.h"
-#include "child/routing/attempt.h"
 #include "child/routing/statement_cause.h"
+#include "child/session/core/session_core.h"
 #include "child/session/statistics/statement_recorder.h"
 
 namespace weir::child {
 
 class StatementMeter {
 public:
-  StatementMeter(const ClientContext& client, const ParseContext& parsing, const Attempt& attempt,
-                 const Exchange& exchange, StatementRecorder& recorder)
-      : client_(client), parsing_(parsing), attempt_(attempt), exchange_(exchange),
-        recorder_(recorder) {}
+  StatementMeter(const SessionCore& core, StatementRecorder& recorder)
+      : core_(core), client_(core.client), recorder_(recorder) {}
 
   void on_new_batch() { arrived_at_ = client_.now(); }
   // Call for each batch that the server will run, and again if it is retried.
@@ -77,10 +74,8 @@ private:
   void drop_settled();
   void clear();
 
+  const SessionCore& core_;
   const ClientContext& client_;
-  const ParseContext& parsing_;
-  const Attempt& attempt_;
-  const Exchange& exchange_;
   StatementRecorder& recorder_;
   PrimaryReasons reasons_;
 

@@ -69,7 +69,7 @@ bool ListenState::needs_idle_connection(const RoutePlan& plan) const {
 
 ListenState::Gate ListenState::before_send(const Batch& batch, const RoutePlan& plan,
                                            Attempt& attempt) {
-  if (!exchange_.idle() && needs_idle_connection(plan)) return Gate::AwaitReplies;
+  if (!core_.exchange.idle() && needs_idle_connection(plan)) return Gate::AwaitReplies;
   bool subscribed = true;
   for (const RoutePlan::Entry& entry : plan.entries) {
     for (const lb::NamedEffect& effect : entry.text->effects.named) {
@@ -82,7 +82,7 @@ ListenState::Gate ListenState::before_send(const Batch& batch, const RoutePlan& 
   state_->continues = uncommitted && continues_after_commit(batch);
   // A NOTIFY may have preceded the transaction's first LISTEN.
   state_->notifies |=
-      (uncommitted && !transaction_.idle()) || plan.any_statement(sends_notification);
+      (uncommitted && !core_.transaction.idle()) || plan.any_statement(sends_notification);
   return Gate::Open;
 }
 
@@ -90,8 +90,8 @@ ListenState::Gate ListenState::before_send(const Batch& batch, const RoutePlan& 
 bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
   using Answer = SharedListener::Answer;
   if (active() && state_->channels.listens(channel)) return true;
-  const std::string_view encoding = parameters_.value("client_encoding");
-  const bool utf8 = encoding == "UTF8" && parameters_.value("server_encoding") == "UTF8";
+  const std::string_view encoding = core_.parameters.value("client_encoding");
+  const bool utf8 = encoding == "UTF8" && core_.parameters.value("server_encoding") == "UTF8";
   // Of several hosts, only the session's own has its notifications.
   const bool has_one_writer =
       !client_.is_rerouted() && client_.route().server && client_.route().server->hosts.size() <= 1;
@@ -119,7 +119,7 @@ bool ListenState::catch_up() {
   using enum State::CatchUp;
   if (state_->catch_up == Done) {
     state_->catch_up = No;
-    if (transaction_.idle()) deliver();
+    if (core_.transaction.idle()) deliver();
     return true;
   }
   if (std::exchange(state_->catch_up, Requested) == Requested) return false;
@@ -131,7 +131,7 @@ bool ListenState::catch_up() {
 }
 
 SetupQueryPtr ListenState::show_channels(Backend& backend, const RoutePlan& plan) {
-  if (!transaction_.idle() || !listens() || std::exchange(state_->shown, false) ||
+  if (!core_.transaction.idle() || !listens() || std::exchange(state_->shown, false) ||
       !plan.any_statement(lists_channels))
     return nullptr;
   const auto& names = state_->channels.listened();
@@ -158,7 +158,7 @@ std::string ListenState::for_client(const Backend& backend, Bytes message) const
 
 bool ListenState::claim(const Backend& backend) {
   State::Claim& claim = state_->claim;
-  if (!state_->notifies || !exchange_.idle() || !client_.is_primary(backend)) return true;
+  if (!state_->notifies || !core_.exchange.idle() || !client_.is_primary(backend)) return true;
   if (claim.connection == backend.serial) return claim.settled;
   claim = {backend.serial, backend.pid};
   listener().catch_up(state_->place, state_->guard.wrap([this, serial = backend.serial] {
@@ -175,7 +175,8 @@ bool ListenState::allows_release() {
 }
 
 void ListenState::on_ready(const Backend& backend) {
-  for (const std::string& channel : state_->channels.on_ready(backend.status, exchange_.failed()))
+  for (const std::string& channel :
+       state_->channels.on_ready(backend.status, core_.exchange.failed()))
     listener().give_up(state_->place, channel, *this);
   if (backend.status != 'I') return;
   if (state_->channels.has_left_behind()) state_->ran_on = &backend;
@@ -193,22 +194,23 @@ void ListenState::drop_if_unused() {
 SetupQueryPtr ListenState::unlisten() {
   if (!state_->channels.has_left_behind()) return nullptr;
   const std::string sql = for_each_channel("UNLISTEN", state_->channels.take_left_behind());
-  Backend* backend = connections_.find([this](Backend& one) { return &one == state_->ran_on; });
+  Backend* backend =
+      core_.connections.find([this](Backend& one) { return &one == state_->ran_on; });
   drop_if_unused();
   return backend != nullptr ? setup_sql(*backend, sql) : nullptr;
 }
 
 void ListenState::on_notification(const NotificationPtr& notification) {
   // The reply to the COMMIT of a LISTEN may be outstanding. on_ready() drops what was not wanted.
-  const Backend* own = connections_.active();
+  const Backend* own = core_.connections.active();
   const bool may_listen =
-      !exchange_.idle() &&
+      !core_.exchange.idle() &&
       (state_->continues || (own != nullptr && sender_of(*notification) == own->pid));
   const std::string& channel = notification->channel;
   if (channel.empty() ? !listens() : !state_->channels.listens(channel) && !may_listen) return;
   note_notification(client_);
   constexpr std::size_t kBinaryBytes = 9; // the type, the length and the sender's process ID
-  const bool readable = state_->place.encoding == parameters_.value("client_encoding") ||
+  const bool readable = state_->place.encoding == core_.parameters.value("client_encoding") ||
                         is_ascii(std::string_view(notification->message).substr(kBinaryBytes));
   if (!readable) {
     state_->queue.add(unreadable(*notification));
@@ -225,10 +227,10 @@ void ListenState::on_notification(const NotificationPtr& notification) {
 void ListenState::deliver() {
   constexpr std::size_t kWriteSize = 64U << 10U;
   std::string& out = client_.services.runtime.message_room();
-  while (!state_->queue.empty() && !output_.full()) {
+  while (!state_->queue.empty() && !core_.output.full()) {
     out.clear();
     state_->queue.take(out, kWriteSize);
-    output_.write(out);
+    core_.output.write(out);
     client_.traffic.count(shmem::Traffic::Sent, out.size());
   }
 }
@@ -243,7 +245,7 @@ bool ListenState::delays_ready(bool may_delay) {
   listener().catch_up(state_->place, state_->guard.wrap([this] {
     deliver();
     state_->owes_ready = false;
-    output_.ready('I');
+    core_.output.ready('I');
     on_event_();
   }));
   return true;

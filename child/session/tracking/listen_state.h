@@ -8,15 +8,9 @@
 #include "child/notify/client_channels.h"
 #include "child/notify/notification_queue.h"
 #include "child/notify/shared_listener.h"
-#include "child/protocol/exchange.h"
-#include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
 #include "child/runtime/callback_guard.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/client_writer.h"
-#include "child/session/core/connection_set.h"
-#include "child/session/core/parameter_reporter.h"
-#include "child/state/transaction.h"
+#include "child/session/core/session_core.h"
 
 namespace weir::child {
 
@@ -25,11 +19,8 @@ public:
   enum class Gate : std::uint8_t { Open, AwaitReplies, AwaitListener };
 
   // `on_event` is called when there is something to deliver, or owes_ready() has ended.
-  ListenState(const ClientContext& client, const Transaction& transaction, const Exchange& exchange,
-              const ConnectionSet& connections, const ParameterReporter& parameters,
-              ClientWriter& output, std::function<void()> on_event)
-      : client_(client), transaction_(transaction), exchange_(exchange), connections_(connections),
-        parameters_(parameters), output_(output), on_event_(std::move(on_event)) {}
+  ListenState(SessionCore& core, std::function<void()> on_event)
+      : core_(core), client_(core.client), on_event_(std::move(on_event)) {}
 
   bool active() const { return state_ != nullptr; }
   bool applies() const {
@@ -105,12 +96,8 @@ private:
   void drop_if_unused();
   SharedListener& listener() const { return client_.services.shared_listener; }
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const Transaction& transaction_;
-  const Exchange& exchange_;
-  const ConnectionSet& connections_;
-  const ParameterReporter& parameters_;
-  ClientWriter& output_;
   std::function<void()> on_event_;
   std::unique_ptr<State> state_;
 };

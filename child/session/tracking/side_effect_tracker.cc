@@ -50,7 +50,7 @@ Pin SideEffectTracker::pin(bool unrepeatable_statements) const {
   if (unrepeatable_statements || pins_.has(Pin::Prepared)) return Pin::Prepared;
   if (pins_.has(Pin::Cursor)) return Pin::Cursor;
   if (has_lookups()) return Pin::LookUp;
-  const Backend* primary = connections_.primary();
+  const Backend* primary = core_.connections.primary();
   return primary != nullptr && sequences_.pins(*primary) ? Pin::Sequences : Pin::None;
 }
 
@@ -71,7 +71,7 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
 bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
   const auto hides = [this](const lb::NamedEffect& effect) {
     return effect.change == lb::NamedChange::CreateTemp &&
-           client_.services.resolver.may_have_relation(effect.name, parsing_.id());
+           client_.services.resolver.may_have_relation(effect.name, core_.parsing.id());
   };
   return plan.any([&](auto& one) {
     return one.text->effects.unnamed_temp || std::ranges::any_of(one.text->effects.named, hides);
@@ -103,7 +103,7 @@ void SideEffectTracker::note_cause(const Resolution& text) {
                                      {lb::NameUse::Written, &statement.written_relations},
                                      {lb::NameUse::Read, &statement.relations}}) {
       for (const parser::Name& name : *names) {
-        if (!is_uncertain(client_.services.resolver.verify({use, name}, parsing_.id()).code))
+        if (!is_uncertain(client_.services.resolver.verify({use, name}, core_.parsing.id()).code))
           continue;
         cause_ = describe_use(use, name);
         return;
@@ -114,18 +114,18 @@ void SideEffectTracker::note_cause(const Resolution& text) {
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
                                 const Attempt& attempt, bool scanned) {
-  if (exchange_.at_sync_point()) sequences_.on_exchange_start(backend);
+  if (core_.exchange.at_sync_point()) sequences_.on_exchange_start(backend);
   if (scanned) before_scan_ = checkpoint();
   if (!attempt.resent()) {
-    if (exchange_.at_sync_point()) before_ = checkpoint();
-    if (exchange_.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
+    if (core_.exchange.at_sync_point()) before_ = checkpoint();
+    if (core_.exchange.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
     add_batch(batch, plan);
   }
-  path_may_change_ |= plan.any([open = !transaction_.idle()](const RoutePlan::Entry& one) {
+  path_may_change_ |= plan.any([open = !core_.transaction.idle()](const RoutePlan::Entry& one) {
     return may_change_path(one.text, open) || may_change_path(one.executed, open);
   });
   // pgweir itself may have answered a ROLLBACK TO.
-  path_may_change_ |= transaction_.deferred() && state_.has_savepoints();
+  path_may_change_ |= core_.transaction.deferred() && core_.state.has_savepoints();
   backend.tainted |= plan.any([](auto& one) { return one.text->resolved.outlives_reset; });
   sequences_.on_sent(backend, batch, plan, has_lookups());
 }
@@ -142,7 +142,7 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
       add_code(CodeEffects::unknown_sql());
   }
   if (has_lookups() || is_uncertain(code_)) follow_batch(batch, plan);
-  lookup_in_transaction_ |= names_.has_running() && !transaction_.idle();
+  lookup_in_transaction_ |= names_.has_running() && !core_.transaction.idle();
   if (names_.has_running()) verify_names();
 }
 
@@ -168,10 +168,10 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   if (effects.temp_view) pins_.add_temp_view();
   if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
   // A table without a schema is temporary if the search path starts with pg_temp.
-  const auto path = state_.literal("search_path");
+  const auto path = core_.state.literal("search_path");
   if (effects.changes_catalog &&
       (path ? path->find("pg_temp") != std::string_view::npos
-            : client_.shares_connections() && state_.has_set("search_path"))) {
+            : client_.shares_connections() && core_.state.has_set("search_path"))) {
     pins_.add(Pin::Temporary);
     pins_.lose_temp_names();
   }
@@ -219,19 +219,20 @@ void SideEffectTracker::verify_names() {
       [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
   settings_.drop_harmless_calls();
   lost_unverified_ &= awaits_catalog();
-  if (!has_lookups()) sequences_.on_lookups_done(connections_.primary());
+  if (!has_lookups()) sequences_.on_lookups_done(core_.connections.primary());
 }
 
 bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
   using enum lb::Verification;
-  lb::Verified verdict = client_.services.resolver.verify(use, parsing_.id());
+  lb::Verified verdict = client_.services.resolver.verify(use, core_.parsing.id());
   // The definition of a temporary table was examined when the session created it.
   if (verdict.effect == Unknown && is_one_of(use.use, lb::NameUse::Read, lb::NameUse::Written) &&
       (use.name.schema.empty() || use.name.schema == "pg_temp") &&
       pins_.is_temp_table(use.name.name))
     verdict = {.effect = Harmless, .code = CodeEffects::of(Effect::CallsNextval)};
   // The object was dropped after its use, so its effects stay unknown.
-  if (verdict.absent && transaction_.idle() && exchange_.idle() && !names_.look_up_again(use))
+  if (verdict.absent && core_.transaction.idle() && core_.exchange.idle() &&
+      !names_.look_up_again(use))
     verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
   if (verdict.effect == Unknown) return false;
   if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
@@ -242,7 +243,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
     client_.write_log(log::Level::Debug1, "\"{}\" may have changed the session: {}", use.name.name,
                       verdict.absent ? "it is not in the catalog" : "it runs code");
   // Its transaction is over, and the client may send nothing more.
-  if (finished && transaction_.idle() && verdict.code.has(Effect::RunsDdl)) {
+  if (finished && core_.transaction.idle() && verdict.code.has(Effect::RunsDdl)) {
     changes_.recheck_catalog();
     client_.services.access.invalidate_soon();
     verdict.code.remove(Effect::RunsDdl);
@@ -280,7 +281,7 @@ void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completio
   if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
   if (!statement.all) return;
   if (statement.kind == Unlisten) pins_.remove(Pin::Listen);
-  if (statement.kind == CloseCursor && transaction_.idle() && done.is_last())
+  if (statement.kind == CloseCursor && core_.transaction.idle() && done.is_last())
     pins_.remove(Pin::Cursor, Pin::HoldCursor);
   if (statement.kind == Deallocate) {
     pins_.remove(Pin::Prepared);
@@ -294,7 +295,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
     backend.drawn_by = 0;
     sequences_.reset();
   }
-  if (statement.identifier == "temp" && transaction_.idle() && pins_.knows_temp_names() &&
+  if (statement.identifier == "temp" && core_.transaction.idle() && pins_.knows_temp_names() &&
       done.is_last())
     pins_.remove(Pin::Temporary);
   if (!statement.all) return;
@@ -304,7 +305,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
   names_.clear();
   isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
   for (const Exchange::Running& later : done.running.subspan(1)) {
-    if (later.facts != nullptr) add(parsing_.resolve(later.facts).effects);
+    if (later.facts != nullptr) add(core_.parsing.resolve(later.facts).effects);
   }
 }
 
@@ -319,26 +320,27 @@ void SideEffectTracker::publish() {
 }
 
 void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
-  const bool last = exchange_.replies().exchanges() == 0;
-  const bool nothing_ran = exchange_.idle() && exchange_.failed() && !exchange_.completed_any();
-  if (exchange_.failed()) made_temp_ = false;
+  const bool last = core_.exchange.replies().exchanges() == 0;
+  const bool nothing_ran =
+      core_.exchange.idle() && core_.exchange.failed() && !core_.exchange.completed_any();
+  if (core_.exchange.failed()) made_temp_ = false;
   if (nothing_ran) {
     roll_back(before_);
     names_.drop_running();
-    if (exchange_.failure() == Exchange::Failure::InText)
+    if (core_.exchange.failure() == Exchange::Failure::InText)
       sequences_.on_rejected(backend, awaits_catalog());
     if (!has_lookups()) sequences_.on_lookups_done(&backend);
   }
-  if (transaction_.idle()) {
+  if (core_.transaction.idle()) {
     on_commit();
-    ran_excused_code_ &= !exchange_.idle();
+    ran_excused_code_ &= !core_.exchange.idle();
     if (!pins_.has(Pin::HoldCursor)) pins_.remove(Pin::Cursor);
     changes_.on_transaction_end();
   }
-  if (settings_changed || path_may_change_) parsing_.refresh();
-  if (exchange_.idle()) path_may_change_ = false;
+  if (settings_changed || path_may_change_) core_.parsing.refresh();
+  if (core_.exchange.idle()) path_may_change_ = false;
   if (!last) return;
-  if (!exchange_.idle()) before_ = checkpoint(); // an unfinished batch follows
+  if (!core_.exchange.idle()) before_ = checkpoint(); // an unfinished batch follows
 
   update_isolation();
   if (!names_.finish_running()) on_too_many_names();
@@ -346,13 +348,13 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
 
 void SideEffectTracker::on_settings_changed() {
   update_isolation();
-  parsing_.refresh();
+  core_.parsing.refresh();
 }
 
 // Possible only between transactions, with all effects known.
 void SideEffectTracker::update_isolation() {
-  if (!transaction_.idle() || pins_.has(Pin::Code) || awaits_catalog()) return;
-  isolation_ = isolation_defaults(*client_.login, state_);
+  if (!core_.transaction.idle() || pins_.has(Pin::Code) || awaits_catalog()) return;
+  isolation_ = isolation_defaults(*client_.login, core_.state);
 }
 
 void SideEffectTracker::on_commit() {
@@ -380,7 +382,7 @@ void SideEffectTracker::on_exchange_lost() {
 }
 
 void SideEffectTracker::taint() {
-  Backend* primary = connections_.primary();
+  Backend* primary = core_.connections.primary();
   if (primary == nullptr) return;
   primary->tainted |= code_.has(Effect::OutlivesReset) || names_.has_unknown_function();
   primary->needs_reset |=
@@ -421,7 +423,7 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
 // In session pooling the connection stays in any case. But without pins, reads may use standbys and
 // the session survives the loss of its connection.
 SideEffectTracker::Probe SideEffectTracker::next_probe() {
-  const Backend* primary = connections_.primary();
+  const Backend* primary = core_.connections.primary();
   const bool usable = primary != nullptr && primary->alive() && primary->status == 'I' &&
                       !client_.identity.is_replication();
   // No other client waits for a dedicated connection.
@@ -475,8 +477,8 @@ SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
   if (code_.has(Effect::ChangesSession)) {
     needs_probe_ = true;
     // After a migration's unknown code, the connection is about to be closed.
-    return {connections_.primary()->tainted ? Probe::Kind::Everything
-                                            : Probe::Kind::PinsAndSettings};
+    return {core_.connections.primary()->tainted ? Probe::Kind::Everything
+                                                 : Probe::Kind::PinsAndSettings};
   }
   pins_.remove(Pin::Code);
   if (pinned && (needs_probe_ || code_.has(Effect::MayUnpin))) {
@@ -489,7 +491,7 @@ SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
 }
 
 bool SideEffectTracker::has_uncertain_pin() const {
-  if (!client_.shares_connections() || connections_.empty() || has_lookups() ||
+  if (!client_.shares_connections() || core_.connections.empty() || has_lookups() ||
       sequences_.awaits_read())
     return false;
   return hold_ == Hold::Uncertain || pin(false) == Pin::Sequences;

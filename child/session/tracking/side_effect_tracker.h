@@ -3,12 +3,8 @@
 // statement's failure or a probe of the connection shows that it did not happen.
 #pragma once
 
-#include "child/protocol/exchange.h"
-#include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/connection_set.h"
-#include "child/session/core/parse_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/tracking/catalog_changes.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/sequence_tracker.h"
@@ -16,8 +12,6 @@
 #include "child/session/tracking/unverified_names.h"
 #include "child/state/isolation_defaults.h"
 #include "child/state/session_findings.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
@@ -36,12 +30,8 @@ public:
     std::vector<lb::Missing> names{};
   };
 
-  SideEffectTracker(const ClientContext& client, const SessionState& state,
-                    const Transaction& transaction, const Exchange& exchange,
-                    const ConnectionSet& connections, const ListenState& listen,
-                    ParseContext& parsing)
-      : client_(client), state_(state), transaction_(transaction), exchange_(exchange),
-        connections_(connections), listen_(listen), parsing_(parsing) {}
+  SideEffectTracker(SessionCore& core, const ListenState& listen)
+      : core_(core), client_(core.client), listen_(listen) {}
 
   const PinSet& pins() const { return pins_; }
   // The statements sent last run with the search path for which they were resolved.
@@ -165,22 +155,18 @@ private:
   void stay_pinned(std::string_view why);
   void log_giving_way() const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const SessionState& state_;
-  const Transaction& transaction_;
-  const Exchange& exchange_;
-  const ConnectionSet& connections_;
   const ListenState& listen_;
-  ParseContext& parsing_;
   PinSet pins_;
-  SequenceTracker sequences_{client_, transaction_};
+  SequenceTracker sequences_{client_, core_.transaction};
   parser::CodeEffects code_;     // behind Pin::Code
   bool path_may_change_ = false; // by a statement of an unfinished exchange
-  UnknownSettings settings_{client_, parsing_};
+  UnknownSettings settings_{client_, core_.parsing};
   std::uint16_t diverted_reads_ = 0; // since the last uncertain code
   std::uint16_t read_patience_ = 2;  // doubles with each return, because that costs the connection
   CatalogChanges changes_{client_};
-  UnverifiedNames names_{client_, parsing_};
+  UnverifiedNames names_{client_, core_.parsing};
   Checkpoint before_;      // the exchanges in progress
   Checkpoint before_scan_; // the oversize message
   IsolationDefaults isolation_;

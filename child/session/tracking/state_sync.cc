@@ -50,17 +50,18 @@ bool is_used_after_reset(const Batch& batch, const std::string& parameter) {
 } // namespace
 
 void StateSync::update_image() {
-  image_ = client_.services.backends.images().intern(state_.image());
-  image_version_ = state_.version();
+  image_ = client_.services.backends.images().intern(core_.state.image());
+  image_version_ = core_.state.version();
 }
 
 Replay StateSync::missing(const Backend& backend) {
   if (backend.applied == wanted_version()) return {};
   if (backend.applied != Backend::kAsImage)
-    return state_.difference(backend.applied, before_begin());
-  const StateImagePtr wanted = before_begin() && state_.has_uncommitted()
-                                   ? client_.services.backends.images().intern(state_.image(true))
-                                   : image();
+    return core_.state.difference(backend.applied, before_begin());
+  const StateImagePtr wanted =
+      before_begin() && core_.state.has_uncommitted()
+          ? client_.services.backends.images().intern(core_.state.image(true))
+          : image();
   return difference(backend.image.get(), wanted.get());
 }
 
@@ -68,7 +69,7 @@ Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
   const bool dispensable =
       backend.applied == Backend::kAsImage || backend.applied == 0 || !client_.is_writable(backend);
   if (!dispensable || fallback_ != Fallback::None || client_.identity.is_replication() ||
-      !parameters_.knows_defaults(backend) || prelude_refused_ == state_.version())
+      !core_.parameters.knows_defaults(backend) || prelude_refused_ == core_.state.version())
     return {};
   Replay replay = missing(backend);
   if (replay.discard_all) return {};
@@ -85,7 +86,7 @@ void StateSync::start_prelude(Backend& backend, Replay replay) {
 
 PreludeAnswers::Step StateSync::read_prelude(Backend& backend, Bytes bytes) {
   const PreludeAnswers::Step step = prelude_->answers.read(bytes, backend.parameters);
-  if (step.outcome == PreludeAnswers::Outcome::Refused) prelude_refused_ = state_.version();
+  if (step.outcome == PreludeAnswers::Outcome::Refused) prelude_refused_ = core_.state.version();
   if (step.outcome == PreludeAnswers::Outcome::Done) drop_prelude();
   return step;
 }
@@ -97,7 +98,7 @@ SetupQueryPtr StateSync::replay(Backend& backend, const Batch& batch) {
     if (auto query = replay_missing(backend, batch)) return query;
   }
   backend.applied = wanted_version();
-  if (!parameters_.knows_defaults(backend)) parameters_.report_all(backend);
+  if (!core_.parameters.knows_defaults(backend)) core_.parameters.report_all(backend);
   return nullptr;
 }
 
@@ -108,14 +109,15 @@ SetupQueryPtr StateSync::replay_missing(Backend& backend, const Batch& batch) {
     if (result.error) return on_refused(backend, batch, *result.error);
     backend.applied = wanted_version();
     if (before_begin()) return SetupOutcome::Continue; // the transaction may change them again
-    for (const auto& [name, value] : result.parameters) parameters_.report(backend, name, value);
+    for (const auto& [name, value] : result.parameters)
+      core_.parameters.report(backend, name, value);
     return SetupOutcome::Continue;
   });
 }
 
 SetupOutcome StateSync::on_refused(const Backend& backend, const Batch& batch, Error& error) {
-  const bool unopened = transaction_.node() < 0;
-  if (!client_.is_primary(backend) && (unopened || attempt_.aside())) {
+  const bool unopened = core_.transaction.node() < 0;
+  if (!client_.is_primary(backend) && (unopened || core_.attempt.aside())) {
     client_.write_log(log::Level::Info,
                       "could not restore the session state on node {}; trying another node: {}",
                       backend.node(), error.one_line());
@@ -143,32 +145,32 @@ SetupQueryPtr StateSync::replay_rest(Backend& backend, const Batch& batch) {
   if (fallback_ == Fallback::RestReplayed && backend.applied == rest_version_) return nullptr;
   const OverruledState overruled = overruled_by(statements_of(batch));
   const StateVersion applied = backend.applied == Backend::kAsImage ? 0 : backend.applied;
-  return replay_query(backend, state_.without(overruled, applied, before_begin()),
+  return replay_query(backend, core_.state.without(overruled, applied, before_begin()),
                       [this, &backend, overruled](InternalResult& result) {
                         if (result.error) return SetupOutcome::Refuse;
-                        backend.applied = rest_version_ = state_.version();
+                        backend.applied = rest_version_ = core_.state.version();
                         fallback_ = Fallback::RestReplayed;
-                        state_.leave_out(overruled);
+                        core_.state.leave_out(overruled);
                         return SetupOutcome::Continue;
                       });
 }
 
 bool StateSync::resets_startup(const RoutePlan& plan) const {
   return plan.any_statement(
-      [this](auto& statement) { return state_.takes_back_startup(statement); });
+      [this](auto& statement) { return core_.state.takes_back_startup(statement); });
 }
 
 bool StateSync::resets_startup_midway(const Batch& batch) const {
   bool reset = false;
   return batch.any_executed([&](const parser::Statement& statement) {
     // set_config() returns the new value itself.
-    return std::exchange(reset, state_.takes_back_startup(statement)) ||
+    return std::exchange(reset, core_.state.takes_back_startup(statement)) ||
            (reset && statement.kind == parser::StatementKind::Select);
   });
 }
 
 std::string_view StateSync::startup_lost_midway(const Batch& batch) const {
-  for (const auto& startup : state_.startup_parameters()) {
+  for (const auto& startup : core_.state.startup_parameters()) {
     const std::string& name = startup.first;
     // A prefix, because drivers send only the first half of DateStyle.
     const auto is_default = [&](const auto& reported) {
@@ -185,23 +187,24 @@ std::string_view StateSync::startup_lost_midway(const Batch& batch) const {
 
 SetupQueryPtr StateSync::restore_startup(Backend& backend, std::function<void()> done) {
   std::string messages;
-  SessionState::Parameters lost = state_.owed_startup();
+  SessionState::Parameters lost = core_.state.owed_startup();
   if (std::exchange(backend.owes_baseline, false))
-    std::ranges::move(backend.baseline.in_effect(state_), std::back_inserter(lost));
-  if (state_.before_queries()) { // a SELECT would rule out SET TRANSACTION
+    std::ranges::move(backend.baseline.in_effect(core_.state), std::back_inserter(lost));
+  if (core_.state.before_queries()) { // a SELECT would rule out SET TRANSACTION
     SessionState::Parameters owed = lost;
-    std::erase_if(owed, [this](const auto& parameter) { return state_.has_set(parameter.first); });
-    messages = restore_by_set(owed, state_.owed_local());
+    std::erase_if(owed,
+                  [this](const auto& parameter) { return core_.state.has_set(parameter.first); });
+    messages = restore_by_set(owed, core_.state.owed_local());
   }
-  if (messages.empty()) messages = restore_messages(lost, state_.owed_local());
+  if (messages.empty()) messages = restore_messages(lost, core_.state.owed_local());
   auto query = setup_messages(backend, std::move(messages),
                               [this, &backend, done = std::move(done)](InternalResult& result) {
                                 if (result.error && !result.lost)
                                   client_.write_log(log::Level::Warning,
                                                     "could not restore the startup parameters: {}",
                                                     result.error->one_line());
-                                state_.startup_restored();
-                                if (!result.lost) parameters_.report_all(backend);
+                                core_.state.startup_restored();
+                                if (!result.lost) core_.parameters.report_all(backend);
                                 done();
                                 return SetupOutcome::Release;
                               });

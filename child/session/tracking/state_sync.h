@@ -4,31 +4,25 @@
 #pragma once
 
 #include "child/protocol/prelude.h"
-#include "child/routing/attempt.h"
-#include "child/session/core/client_context.h"
-#include "child/session/core/parameter_reporter.h"
+#include "child/session/core/session_core.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/session_state.h"
-#include "child/state/transaction.h"
 
 namespace weir::child {
 
 class StateSync {
 public:
-  StateSync(const ClientContext& client, const Transaction& transaction, const Attempt& attempt,
-            const SideEffectTracker& effects, SessionState& state, ParameterReporter& parameters)
-      : client_(client), transaction_(transaction), attempt_(attempt), effects_(effects),
-        state_(state), parameters_(parameters) {}
+  StateSync(SessionCore& core, const SideEffectTracker& effects)
+      : core_(core), client_(core.client), effects_(effects) {}
 
   // The session's settings, including uncommitted ones.
   const StateImagePtr& image() {
-    if (image_version_ != state_.version()) update_image();
+    if (image_version_ != core_.state.version()) update_image();
     return image_;
   }
   // Only between transactions.
   bool is_current(const Backend& backend) {
     return backend.applied == Backend::kAsImage ? backend.image == image()
-                                                : state_.caught_up(backend.applied);
+                                                : core_.state.caught_up(backend.applied);
   }
 
   // What a prelude would have to replay. Empty if none is needed or allowed.
@@ -74,21 +68,18 @@ private:
 
   void update_image();
   // Opening the transaction replays its own changes.
-  bool before_begin() const { return !transaction_.idle(); }
+  bool before_begin() const { return !core_.transaction.idle(); }
   StateVersion wanted_version() const {
-    return before_begin() ? state_.block_version() : state_.version();
+    return before_begin() ? core_.state.block_version() : core_.state.version();
   }
   Replay missing(const Backend& backend);
   SetupQueryPtr replay_missing(Backend& backend, const Batch& batch);
   SetupQueryPtr replay_rest(Backend& backend, const Batch& batch);
   SetupOutcome on_refused(const Backend& backend, const Batch& batch, Error& error);
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const Transaction& transaction_;
-  const Attempt& attempt_;
   const SideEffectTracker& effects_;
-  SessionState& state_;
-  ParameterReporter& parameters_;
   StateImagePtr image_;
   StateVersion image_version_ = 0;
   std::unique_ptr<Prelude> prelude_;

@@ -51,7 +51,7 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
     return; // nothing can be written
   if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
-  const bool first = keys_.empty() && exchange_.at_sync_point();
+  const bool first = keys_.empty() && core_.exchange.at_sync_point();
   for (const RoutePlan::Entry& entry : plan.entries) {
     if (entry.executed != nullptr) add_tables(*entry.text);
     add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr,
@@ -64,11 +64,11 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
   if (unknown) add_unknown();
   add_read_work(backend, attempt);
 
-  if (transaction_.idle() || runs_unknown || batch.any_executed(&lb::may_end_transaction))
+  if (core_.transaction.idle() || runs_unknown || batch.any_executed(&lb::may_end_transaction))
     pending_.allow_commit();
   if (keys_.empty() || !pending_.mark(backend, keys_)) return;
   if (first && !unknown && is_one_text(plan))
-    pending_.describe(*plan.entries.front().text, parsing_.id());
+    pending_.describe(*plan.entries.front().text, core_.parsing.id());
 }
 
 void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt) {
@@ -87,7 +87,7 @@ void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {
 
 void WriteTracker::expect_lock_wait(const FactsPtr& facts) {
   if (client_.services.runtime.marks_writes() &&
-      lb::may_request_lock(facts->facts, parsing_.resolve(facts).resolved))
+      lb::may_request_lock(facts->facts, core_.parsing.resolve(facts).resolved))
     pending_.expect(shmem::Cue::Explicit);
 }
 
@@ -125,7 +125,7 @@ void WriteTracker::add_suspects(const Resolution& text) {
   add_tables(text);
   for (const lb::Unverified& use : text.resolved.unverified) {
     if (suspects_.size() >= kMaxSuspects) return;
-    std::pair suspect(use, parsing_.id());
+    std::pair suspect(use, core_.parsing.id());
     if (std::ranges::find(suspects_, suspect) == suspects_.end())
       suspects_.push_back(std::move(suspect));
   }
@@ -184,7 +184,7 @@ void WriteTracker::apply_mode(const Resolution& text, bool executed, const Batch
   // The exchange has not recorded a batch that is about to be sent.
   const bool batch_begins = batch != nullptr && batch->any_executed(&is_begin);
   const bool in_transaction =
-      !transaction_.idle() || exchange_.begins_transaction() || batch_begins;
+      !core_.transaction.idle() || core_.exchange.begins_transaction() || batch_begins;
   keeps_transactions_ |= in_transaction;
 }
 
@@ -193,12 +193,13 @@ void WriteTracker::on_command_tag(std::string_view tag) {
   if (keys_.empty()) return;
   cluster_wide_ |=
       tag.ends_with("ROLE") || tag.ends_with("DATABASE") || tag.ends_with("TABLESPACE");
-  if (transaction_.idle() || exchange_.ended_transaction() || tag.starts_with("COMMIT")) publish();
+  if (core_.transaction.idle() || core_.exchange.ended_transaction() || tag.starts_with("COMMIT"))
+    publish();
 }
 
 void WriteTracker::on_ready(bool transaction_ended) {
   if (transaction_ended) on_transaction_end();
-  if (exchange_.replies().exchanges() == 0 && !exchange_.replies().unsynced())
+  if (core_.exchange.replies().exchanges() == 0 && !core_.exchange.replies().unsynced())
     pending_.on_all_answered(transaction_ended);
 }
 
@@ -208,7 +209,7 @@ void WriteTracker::on_transaction_end() {
                                             std::exchange(read_work_, 0));
   if (idle()) return;
   if (!keys_.empty()) publish();
-  if (exchange_.replies().exchanges() > 0 || exchange_.replies().unsynced()) return;
+  if (core_.exchange.replies().exchanges() > 0 || core_.exchange.replies().unsynced()) return;
   written_.clear();
   keys_.clear();
   has_known_write_ = cluster_wide_ = false;

@@ -1,24 +1,18 @@
 // What a session has written, for causal reads, disable_load_balance_on_write and predict_writes.
 #pragma once
 
-#include "child/protocol/exchange.h"
-#include "child/routing/attempt.h"
 #include "child/routing/route_plan.h"
-#include "child/session/core/client_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/tracking/pending_write.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "child/state/transaction.h"
 #include "lb/written_tables.h"
 
 namespace weir::child {
 
 class WriteTracker {
 public:
-  WriteTracker(const ClientContext& client, const Transaction& transaction,
-               const Exchange& exchange, const SideEffectTracker& effects,
-               const ParseContext& parsing)
-      : client_(client), transaction_(transaction), exchange_(exchange), effects_(effects),
-        parsing_(parsing) {}
+  WriteTracker(const SessionCore& core, const SideEffectTracker& effects)
+      : core_(core), client_(core.client), effects_(effects) {}
 
   // The server must not have the batch yet, or it could commit before its write is marked.
   void before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -87,11 +81,9 @@ private:
   void apply_mode(const Resolution& text, bool executed, const Batch* batch);
   void publish();
 
+  const SessionCore& core_;
   const ClientContext& client_;
-  const Transaction& transaction_;
-  const Exchange& exchange_;
   const SideEffectTracker& effects_;
-  const ParseContext& parsing_;
   PendingWrite pending_{client_};
   // These five are of the current transaction.
   std::uint64_t opening_ = 0;  // see RoutePlan

@@ -88,50 +88,50 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   SocketPair to_client, to_primary;
   ClientContext client{worker().services(), 1};
   Stream stream{client.loop(), std::move(to_client.near), *this};
-  BatchReader reader;
-  ClientWriter output{stream};
-  Attempt attempt;
-  Exchange exchange;
-  SessionState state;
-  StatementNames names;
-  Transaction transaction{state};
-  SessionTimers timers{client, state, transaction, exchange};
-  ParameterReporter parameters{client, output};
-  ParseContext parsing{client, state};
-  SetupRunner runner{client};
-  ConnectionSet connections{client, runner};
-  QueryCancel cancel{client, exchange, connections};
-  ListenState listen{client, transaction, exchange, connections, parameters, output, [] {}};
-  SideEffectTracker effects{client, state, transaction, exchange, connections, listen, parsing};
-  WriteTracker writes{client, transaction, exchange, effects, parsing};
-  CausalReads causal{client, state, writes, connections, attempt};
-  ClientStatements statements{client, state, transaction, exchange, parsing, effects, names};
-  ReadBalancer balancer{client, transaction, attempt, connections, causal};
-  Router router{client, state,   transaction, exchange, names,      parsing, connections,
-                listen, effects, writes,      causal,   statements, attempt, balancer};
-  StatementSetup preparer{client, state, names, effects, statements, transaction, attempt};
-  StateSync sync{client, transaction, attempt, effects, state, parameters};
-  ConnectionSetup setup{client,     state,  connections, effects,  transaction, attempt,
-                        parameters, listen, sync,        preparer, parsing};
-  CacheAccess cache{client, state,   transaction, parameters, parsing, connections,
-                    listen, effects, writes,      causal,     router,  sync};
-  LocalExecutor commands{client, transaction, causal,     balancer,
-                         router, cache,       statements, client.overrides};
-  LocalTransaction local_transaction{client, names,       router,  sync,
-                                     state,  transaction, effects, statements};
-  StatementMapper mapper{client, parsing, effects, exchange, names};
-  CommitResolver commit{client, exchange, transaction, output};
-  StatementRecorder recorder{client, parsing};
-  StatementMeter meter{client, parsing, attempt, exchange, recorder};
-  TypeCheck types{exchange, names, statements};
-  BatchSender sender{client,  state,  attempt,    parsing, transaction, exchange, names, output,
-                     effects, writes, statements, mapper,  sync,        commit,   meter, types};
-  Recovery recovery{client,  exchange, parsing, state,   transaction,
-                    attempt, reader,   output,  effects, commit};
-  ReplyRelay relay{client,      attempt,  reader,     mapper, recovery,   state,
-                   transaction, exchange, names,      output, parameters, listen,
-                   effects,     writes,   statements, commit, meter,      types};
-  StateProbe probe{client, connections, parameters, state, effects, statements};
+  SessionCore core{client, stream};
+  TrackingPart tracking{core, [] {}};
+  PreparedPart prepared_part{core, tracking.effects};
+  RoutingPart routing{core, tracking, prepared_part.statements};
+  SetupPart setup_part{core, tracking, prepared_part};
+  StatementRecorder recorder{client, core.parsing};
+  StatementMeter meter{core, recorder};
+  RecoveryPart recovery_part{core, tracking};
+  RelayPart relay_part{core, tracking, prepared_part, recovery_part, meter};
+  ReadVerdict read_verdict{core, tracking, prepared_part.statements, routing};
+  CacheAccess cache{core, read_verdict, tracking.sync};
+  LocalPart local_part{core, tracking, prepared_part.statements, routing, cache, client.overrides};
+
+  BatchReader& reader = core.reader;
+  ClientWriter& output = core.output;
+  Attempt& attempt = core.attempt;
+  Exchange& exchange = core.exchange;
+  SessionState& state = core.state;
+  StatementNames& names = core.names;
+  Transaction& transaction = core.transaction;
+  ParameterReporter& parameters = core.parameters;
+  ParseContext& parsing = core.parsing;
+  ConnectionSet& connections = core.connections;
+  SessionTimers& timers = core.timers;
+  SetupRunner& runner = core.runner;
+  QueryCancel& cancel = core.cancel;
+  ListenState& listen = tracking.listen;
+  SideEffectTracker& effects = tracking.effects;
+  WriteTracker& writes = tracking.writes;
+  StateSync& sync = tracking.sync;
+  CausalReads& causal = routing.causal;
+  ClientStatements& statements = prepared_part.statements;
+  ReadBalancer& balancer = routing.balancer;
+  Router& router = routing.router;
+  StatementSetup& preparer = prepared_part.setup;
+  ConnectionSetup& setup = setup_part.connection;
+  LocalExecutor& commands = local_part.commands;
+  LocalTransaction& local_transaction = local_part.transaction;
+  StatementMapper& mapper = prepared_part.mapper;
+  CommitResolver& commit = recovery_part.commit;
+  BatchSender& sender = relay_part.sender;
+  Recovery& recovery = recovery_part.failures;
+  ReplyRelay& relay = relay_part.replies;
+  StateProbe& probe = setup_part.probe;
 
   Backend& primary = connections.add(std::make_unique<Backend>(client.services, 0, BackendKey{}));
   Backend& standby = connections.add(std::make_unique<Backend>(client.services, 1, BackendKey{}));

@@ -46,10 +46,11 @@ TEST_F(RouterTest, WhatMovesATransactionOffAStandby) {
 }
 
 TEST_F(RouterTest, ThePlainPathNeedsAReadAndAnUnpinnedSession) {
-  EXPECT_TRUE(router.allows_plain_reads() && parsing.resolve(parsing.parse("SELECT 1")).plain);
+  EXPECT_TRUE(read_verdict.objection(Reader::Plain).empty() &&
+              parsing.resolve(parsing.parse("SELECT 1")).plain);
   EXPECT_FALSE(parsing.resolve(parsing.parse("SELECT nextval('s')")).plain);
   run_sql("LISTEN a", "LISTEN");
-  EXPECT_FALSE(router.allows_plain_reads());
+  EXPECT_FALSE(read_verdict.objection(Reader::Plain).empty());
 }
 
 TEST_F(ReadBalancerTest, AnExclusionLastsForOneBatch) {

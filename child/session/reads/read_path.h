@@ -1,0 +1,104 @@
+// Answers a read without a plan, in the cheapest way that its session and statement allow:
+//
+//   cached   from the query cache
+//   shared   on a connection that serves other sessions' reads at the same time
+//   plain    on the session's own connection, with the reply forwarded in one piece
+//
+// Any other batch, and a read with an unexpected reply, takes the general path.
+#pragma once
+
+#include "child/session/reads/cached_reader.h"
+#include "child/session/reads/shared_reader.h"
+#include "child/session/statistics/statistics_part.h"
+
+namespace weir::child {
+
+class ReadPath {
+public:
+  enum class Start : std::uint8_t {
+    NeedsPlan,
+    Routed,     // the attempt has its target
+    Answered,   // ReadHost::on_read_done() has been called
+    AwaitsFill, // another session fetches the same result
+  };
+
+  ReadPath(SessionCore& core, TrackingPart& tracking, ClientStatements& statements,
+           RoutingPart& routing, ConnectionSetup& setup, StatisticsPart& statistics, ReadHost& host)
+      : core_(core), setup_(setup), verdict_(core, tracking, statements, routing),
+        cache_(core, verdict_, tracking.sync),
+        plain_(core, routing.causal, tracking.effects, tracking.writes, statements, tracking.sync,
+               statistics.meter),
+        shared_(core, setup, routing, tracking.sync, statistics.recorder, statistics.meter, plain_,
+                host),
+        cached_(core, verdict_, cache_, routing.causal, statements, statistics.recorder, host) {}
+
+  const CacheAccess& cache() const { return cache_; }
+  // Between transactions. The verdict on plain reads holds until another kind of batch, or
+  // suspend().
+  void judge_session() {
+    const bool is_pinned = core_.client.shares_connections() && !core_.connections.empty();
+    plain_.allow(!is_pinned && verdict_.objection(Reader::Plain).empty());
+  }
+  void suspend() { plain_.allow(false); }
+
+  Start start(Batch& batch) {
+    if (core_.client.route().client.caches_results && core_.exchange.at_sync_point()) {
+      const CachedReader::Outcome outcome = cached_.serve(batch, core_.timers.query_since());
+      if (outcome == CachedReader::Outcome::Hit) return Start::Answered;
+      if (outcome == CachedReader::Outcome::Wait) return Start::AwaitsFill;
+    }
+    return plain_.route(batch) ? Start::Routed : Start::NeedsPlan;
+  }
+  // The current batch is Routed. The next four require that.
+  bool active() const { return plain_.active(); }
+  // True if it has a place on a shared connection: an existing one, or else the session's `own`.
+  bool share(Backend* own = nullptr) {
+    if (!(own != nullptr ? shared_.open_channel(*own) : shared_.join(verdict_))) return false;
+    cached_.on_sent(shared_.backend());
+    return true;
+  }
+  void on_queued() { shared_.on_waiting(); }
+  // As ConnectionSetup::next_query(). It is not active() afterwards if it needs a plan after all.
+  SetupQueryPtr set_up(Backend& backend, Batch& batch) {
+    if (!plain_.read().can_run_on(backend)) {
+      suspend();
+      return nullptr;
+    }
+    // The batch is then kept for a retry, in case the server has lost the statement.
+    if (plain_.read().form() == PlainRead::Form::Prepared)
+      batch.items.front().naming = Naming::Shared;
+    return setup_.next_settings_query(backend, batch);
+  }
+  void send(Backend& backend, Retention retention) { plain_.send(backend, retention); }
+
+  // The remaining functions are for any batch.
+  void before_send(const Backend& backend) { cached_.on_sent(backend); }
+  // True if the bytes of the active connection were a whole reply, which the client now has.
+  bool take_reply(Backend& backend, Bytes bytes) {
+    if (core_.cancel.in_progress()) suspend();
+    const bool is_whole = plain_.take_reply(backend, bytes);
+    shared_.on_own_reply(backend, bytes.size(), is_whole);
+    return is_whole;
+  }
+  void on_finished(bool answered) { answered ? cached_.on_finished() : cached_.abandon(); }
+  void next_batch() { cached_.next_batch(); }
+  void stop_waiting() {
+    shared_.stop_waiting();
+    cached_.stop_waiting();
+  }
+  void abandon() {
+    shared_.leave();
+    cached_.abandon();
+  }
+
+private:
+  SessionCore& core_;
+  ConnectionSetup& setup_;
+  ReadVerdict verdict_;
+  CacheAccess cache_;
+  PlainReader plain_;
+  SharedReader shared_;
+  CachedReader cached_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,106 @@
+#include "child/session/recovery/node_changes.h"
+
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+const Backend* NodeChanges::busy_on(int node) const {
+  const Backend* backend = core_.connections.at(node);
+  if (backend == nullptr || client_.identity.is_replication())
+    return nullptr; // streaming never ends
+  return backend->status != 'I' || core_.is_in_use(*backend) ? backend : nullptr;
+}
+
+bool NodeChanges::is_pinned_to(int node) const {
+  const Backend* primary = core_.connections.primary();
+  return primary != nullptr && primary->node() == node && !effects_.pins().survives_reconnect();
+}
+
+const Backend* NodeChanges::switchover_blocker() const {
+  if (core_.connections.empty() || !client_.servers->replicates()) return nullptr;
+  const bool has_primary = client_.nodes().primary >= 0;
+  Backend* backend = core_.connections.find([&](Backend& one) {
+    const bool is_source =
+        has_primary ? client_.is_primary(one) : client_.node(one.node()).fenced();
+    return is_source && busy_on(one.node()) != nullptr;
+  });
+  if (backend == nullptr) return nullptr;
+  // Without a primary another member runs the switchover, and it ends all connections but its own.
+  backend->finishes_read = has_primary && only_reads(*backend);
+  return backend->finishes_read ? nullptr : backend;
+}
+
+// Nothing that was sent can write, and the session does not need the connection afterwards. An open
+// transaction does not qualify even if it is READ ONLY, because its next message may begin another.
+bool NodeChanges::only_reads(const Backend& backend) const {
+  const bool ends_by_itself = &backend == core_.connections.active() &&
+                              !core_.connections.is_busy(backend) && core_.transaction.idle() &&
+                              !core_.exchange.replies().unsynced();
+  if (!ends_by_itself || !effects_.pins().survives_reconnect() || writes_.has_known_write())
+    return false;
+  if (!core_.exchange.may_write()) return true;
+  // The first use of a name runs on the primary, and the name may have been looked up since.
+  const auto is_plain = [this](const Exchange::Running& one) {
+    return one.facts != nullptr && core_.parsing.resolve(one.facts).plain.has_value();
+  };
+  return !core_.exchange.completed_any() && std::ranges::all_of(core_.exchange.running(), is_plain);
+}
+
+bool NodeChanges::drop_failed() {
+  const shmem::NodeView& nodes = client_.nodes();
+  if (Backend* primary = nodes.held ? nullptr : core_.connections.at(nodes.primary))
+    primary->finishes_read = false; // the switchover was canceled
+  // A frozen server never closes its connections, and a commit on a former primary would be lost.
+  const auto frozen = [&](Backend& one) {
+    return one.node() < nodes.count && client_.node(one.node()).frozen;
+  };
+  const auto demoted = [&](Backend& one) {
+    // The target of a switchover is writable a moment before the node table calls it the primary.
+    const bool may_be_target =
+        nodes.held && one.node() == core_.transaction.node() && core_.transaction.on_standby();
+    if (one.finishes_read || may_be_target) return false;
+    return nodes.primary >= 0 && !client_.is_primary(one) && one.parameters.standby() == false &&
+           client_.services.cluster.knows_roles();
+  };
+  Backend* lost = core_.connections.find(
+      [&](Backend& one) { return one.alive() && (frozen(one) || demoted(one)); });
+  if (lost == nullptr) return false;
+  const char* why = frozen(*lost) ? "stopped responding" : "is no longer the primary";
+  lost->give_up(
+      make_error(sqlstate::kConnectionFailure, fmt::format("node {} {}", lost->node(), why)));
+  return true;
+}
+
+void NodeChanges::drop_moved(bool keep_primary) {
+  const auto goes = [&](Backend& one) {
+    return is_outdated(one) && !(keep_primary && client_.is_writable(one));
+  };
+  while (Backend* moved = core_.connections.find(goes))
+    moved->give_up(make_error(sqlstate::kConnectionFailure,
+                              fmt::format("the address of node {} has changed", moved->node())));
+}
+
+bool NodeChanges::has_moved_primary() const {
+  const auto is_due = [this](Backend& one) { return is_outdated(one) && client_.is_writable(one); };
+  return core_.connections.find(is_due) != nullptr;
+}
+
+Backend* NodeChanges::promoted_standby() const {
+  const Transaction& transaction = core_.transaction;
+  const bool can_move =
+      transaction.can_move() && transaction.status() == 'T' && !transaction.ties().any();
+  if (!can_move || !core_.exchange.at_sync_point()) return nullptr;
+  Backend* backend = core_.connections.at(transaction.node());
+  return client_.is_primary(*backend) || client_.is_writable(*backend) ? backend : nullptr;
+}
+
+Backend* NodeChanges::unusable_standby() const {
+  if (client_.nodes().primary < 0) return nullptr;
+  return core_.connections.find([this](Backend& one) {
+    const bool is_standby = !client_.is_primary(one) && !client_.is_writable(one);
+    return is_standby && !client_.services.cluster.keeps_connections(one.node()) &&
+           !core_.is_in_use(one);
+  });
+}
+
+} // namespace weir::child

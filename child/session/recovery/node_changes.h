@@ -1,0 +1,43 @@
+// What a drain, a switchover, a failover or a new address means for a session's connections.
+// Dropping a connection reports it to the session as lost.
+#pragma once
+
+#include "child/session/tracking/write_tracker.h"
+
+namespace weir::child {
+
+class NodeChanges {
+public:
+  NodeChanges(const SessionCore& core, const SideEffectTracker& effects, const WriteTracker& writes)
+      : core_(core), client_(core.client), effects_(effects), writes_(writes) {}
+
+  // The connection to the node, if a statement or a transaction is in progress on it.
+  const Backend* busy_on(int node) const;
+  // The session has state on the node that would end with its connection.
+  bool is_pinned_to(int node) const;
+  // The connection that a switchover must wait for, if any. A read that cannot write is marked to
+  // finish on the old primary instead.
+  const Backend* switchover_blocker() const;
+
+  // Drops one connection to a frozen server or a former primary. False if there is none.
+  bool drop_failed();
+  // Drops the unused connections to a node's old address.
+  void drop_moved(bool keep_primary);
+  bool has_moved_primary() const;
+  // The caller closes these. The first has a transaction that would stay read-only.
+  Backend* promoted_standby() const;
+  Backend* unusable_standby() const;
+
+private:
+  bool is_outdated(const Backend& backend) const {
+    return backend.has_moved() && backend.alive() && !core_.is_in_use(backend);
+  }
+  bool only_reads(const Backend& backend) const;
+
+  const SessionCore& core_;
+  const ClientContext& client_;
+  const SideEffectTracker& effects_;
+  const WriteTracker& writes_;
+};
+
+} // namespace weir::child
