@@ -63,7 +63,7 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
   const int primary = backend.servers()->writer();
   if (backend.node() != primary && cluster_.node_accepts(primary)) return std::nullopt;
   if (failure != nullptr && failure->kind != LoginFailure::Kind::NeedPassword) {
-    if (failure->is_refusal()) table_.erase(id(key, secret));
+    if (failure->kind == LoginFailure::Kind::Refused) table_.erase(id(key, secret));
     return std::nullopt;
   }
   const bool trusted = backend.auth_method == auth::AskedMethod::Trust;

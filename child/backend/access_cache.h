@@ -1,6 +1,7 @@
 // Which credentials the servers accept, according to recent logins of any child. A pooled
 // connection proves nothing about the present, so a client is admitted only on a verdict or waiver
-// that is younger than login_cache_ttl and than the last reload or change of roles.
+// that is younger than login_cache_ttl and than the last reload or change of roles, or on
+// find_expired() while the server gives no answer.
 #pragma once
 
 #include "child/backend/backend_login.h"
@@ -26,6 +27,7 @@ public:
   std::optional<AccessVerdict> find(Id id, Monotonic arrival = Monotonic::max()) const;
   // The last verdict within login_cache_grace, unless roles are known to have changed (rule 47).
   std::optional<AccessVerdict> find_expired(Id id) const;
+  bool was_answered(Id id) const { return table_.find(id).has_value(); } // however long ago
   // Records a finished login of `key` on `backend`; `failure` is null if it succeeded. Returns
   // nothing if the login was refused or is no evidence for the primary.
   std::optional<AccessVerdict> record(const BackendKey& key,

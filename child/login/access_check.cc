@@ -39,7 +39,7 @@ void AccessCheck::poll() {
   // The pool waits for a node, and paces the attempts during an outage.
   if (node < 0 || is_down) return ask_pool();
   if (probe_ != nullptr && probe_->state() == LoginProbe::State::Refused) return on_refused();
-  if (pooled_ != nullptr && pool_lives(node)) pooled_.reset(); // it would replace a connection
+  if (pooled_ != nullptr && !unanswered_since_ && pool_lives(node)) pooled_.reset();
   if (pooled_ != nullptr) return;
   if (probe_ == nullptr || probe_->is_spent()) {
     probe_ = services_.probes.join(services_, key_, secret_, node);
@@ -74,14 +74,23 @@ void AccessCheck::on_overdue() {
       services_.backend_rows.has_connection(key_, -1, BackendRows::Among::AllChildren))
     return finish(*last);
   if (!pool_lives(probe_->node())) {
-    const bool fills_pool =
-        started_probe_ && uses_pool && probe_->state() == LoginProbe::State::Running;
+    // A second try with a wrong password would bring the account's lockout closer.
+    const bool is_unchecked = secret_ && secret_->kind() == auth::Secret::Kind::Plain &&
+                              fallback_ == Fallback::None &&
+                              secret_ != services_.credentials.find(key_.user);
+    const bool fills_pool = started_probe_ && uses_pool && !is_unchecked &&
+                            probe_->state() == LoginProbe::State::Running;
     if (probe_->has_ended() || fills_pool) ask_pool();
     return;
   }
   if (!probe_->has_ended()) return;
   const Monotonic now = services_.runtime.loop().now();
   if (!unanswered_since_) unanswered_since_ = now;
+  // pgweir's own idle connections may be what fills the server, and no client could ever log in.
+  constexpr std::chrono::seconds kLastResort{2};
+  const bool stays_full = probe_->failure().kind == LoginFailure::Kind::Saturated &&
+                          now - *unanswered_since_ >= kLastResort;
+  if (stays_full && started_probe_ && services_.access.was_answered(id_)) return ask_pool();
   if (now - *unanswered_since_ >= services_.runtime.login_wait())
     finish(fail(probe_->failure().error));
 }
@@ -101,6 +110,7 @@ void AccessCheck::ask_pool() {
     if (decides) finish(fail(login_needs_primary()));
   };
   pooled_ = std::make_unique<PoolRequest>(services_, key_, secret_, true, done);
+  pooled_->limit_evictions(1);
   pooled_->start();
 }
 

@@ -146,7 +146,6 @@ void LoginProbe::ask_on_pooled_connection() {
     request_.reset();
     if (backend == nullptr) return finish(State::Unanswered);
     borrowed_ = std::move(backend);
-    borrowed_->resume_reading();
     std::string query;
     wire::encode_query(query, privilege_query());
     InternalQuery::start(services_, *borrowed_, std::move(query), 1,
@@ -158,6 +157,7 @@ void LoginProbe::ask_on_pooled_connection() {
                          });
   };
   request_ = std::make_unique<PoolRequest>(services_, key_, secret_, false, ask);
+  request_->limit_evictions(0);
   request_->start();
 }
 

@@ -36,6 +36,7 @@ void PoolRequest::start() {
   request.node = node;
   request.secret = &secret_;
   request.fresh = fresh_;
+  request.evictions = evictions_;
   request.may_wait = true;
   request.deadline = deadline_;
   BackendCache::Acquired acquired = services_.backends.acquire(request, *this);

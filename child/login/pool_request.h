@@ -19,6 +19,8 @@ public:
   PoolRequest(const PoolRequest&) = delete;
   PoolRequest& operator=(const PoolRequest&) = delete;
 
+  // For a login check, before start(): see AcquireRequest::evictions.
+  void limit_evictions(std::uint8_t count) { evictions_ = count; }
   void start();
 
 private:
@@ -31,6 +33,7 @@ private:
   const BackendKey& key_;
   const std::optional<auth::Secret>& secret_;
   const bool fresh_;
+  std::optional<std::uint8_t> evictions_;
   Done done_;
   const std::int64_t timeout_; // seconds; 0: none
   const Monotonic deadline_;

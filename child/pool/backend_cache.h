@@ -131,6 +131,7 @@ private:
   void deliver(Connector::Job job);
   void reject(Connector::Job job, bool requeue);
   void login_failed(Connector::Job job, const LoginFailure& failure);
+  bool seek_slot(Group& group, Waiting& waiting);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);
   bool can_share_instead(const Connector::Job& job, const LoginFailure& failure) const;
   void share_instead(Connector::Job job, const LoginFailure& failure);

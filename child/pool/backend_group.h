@@ -47,6 +47,8 @@ struct AcquireRequest {
   bool has_alternative = false;
   bool lent = false;  // for a transaction: it will be given back
   bool fresh = false; // a new login, not a cached connection (to verify a password)
+  // Set for a login check (rule 47): how many idle connections it may close on a full server.
+  std::optional<std::uint8_t> evictions{};
   // The session holds another connection. PAUSE waits for that one, so it must not hold this up.
   bool holds_another = false;
   // A read that a shared connection has declined. It queues before those that have had no turn.
@@ -116,7 +118,8 @@ struct BackendGroup {
   int ending = 0;                     // closed connections that the server has not ended yet
   // the server had no slot: till then only those who may wait ask again
   Monotonic saturated_until{};
-  // No password works: see can_share_instead(). Until then, clients share the existing connections.
+  // No login works: see can_share_instead() and seek_slot(). Clients share the existing
+  // connections.
   Monotonic reuse_only_until{};
   Monotonic contended_until{}; // see Leases::is_wanted()
   std::optional<RefusalBackoff> refusal;

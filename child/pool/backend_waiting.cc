@@ -300,26 +300,40 @@ void BackendCache::divert_reads(Group& group) {
   }
 }
 
+// After 53300. Another program may take a slot that pgweir frees, so the pool's own connections
+// first get a moment to come free. True if the other children should make room too.
+bool BackendCache::seek_slot(Group& group, Waiting& waiting) {
+  const Monotonic now = services_.runtime.loop().now();
+  std::optional<std::uint8_t>& evictions = waiting.request.evictions;
+  const bool is_patient =
+      evictions || (group.route->shares_connections() && now - waiting.since < kSaturatedPause);
+  const bool takes_any = waiting.key.is_default() && !waiting.request.fresh;
+  group.ask_at = now + kSaturatedRetry;
+  if (is_patient && takes_any &&
+      services_.backend_rows.has_connection(waiting.key, group.key.node,
+                                            BackendRows::Among::AllChildren)) {
+    group.reuse_only_until = group.ask_at;
+    group.ask_at = now + kLedgerRetry; // a sibling then hands one over
+    return false;
+  }
+  if (evictions != 0 && evict_on_server(group.key) && evictions) --*evictions;
+  return !evictions;
+}
+
 void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {
   const int node = group.key.node;
   AcquireFailure told = connector_.failure_for(group.key, failure);
   if (failure.kind == LoginFailure::Kind::Saturated) {
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
-    // Another program may take that slot, so the pool's own connections get a moment to come free.
-    const bool can_share =
-        group.route->shares_connections() && waiting.key.is_default() && !waiting.request.fresh &&
-        services_.backend_rows.has_connection(waiting.key, node, BackendRows::Among::ThisChild);
-    const bool needs_slot =
-        !can_share || services_.runtime.loop().now() - waiting.since >= kSaturatedPause;
-    if (needs_slot) evict_on_server(group.key);
     const bool awaits_slot = waiting.request.may_wait && !waiting.request.has_alternative;
+    const bool waits = awaits_slot && waiting.request.deadline > services_.runtime.loop().now();
     // The slots may be held by idle connections of other pools.
-    if (waiting.request.has_alternative && group.total == 0) services_.cluster.recall_idle(node);
-    if (awaits_slot && waiting.request.deadline > services_.runtime.loop().now()) {
-      if (needs_slot) services_.cluster.recall_idle(node);
+    if (seek_slot(group, waiting) &&
+        (waits || (waiting.request.has_alternative && group.total == 0)))
+      services_.cluster.recall_idle(node);
+    if (waits) {
       group.waiters.push_front(std::move(waiting));
-      group.ask_at = services_.runtime.loop().now() + kSaturatedRetry;
       return serve_waiters(group);
     }
     if (!awaits_slot) told.kind = AcquireFailure::Kind::Full;

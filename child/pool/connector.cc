@@ -238,7 +238,7 @@ std::optional<AcquireFailure> Connector::cached_failure(const PoolKey& pool) con
 
 AcquireFailure Connector::failure_for(const PoolKey& pool, const LoginFailure& failure) const {
   AcquireFailure result{AcquireFailure::Kind::Login, failure};
-  result.give_up = gate(pool).gives_up(now(), services_.runtime.login_wait());
+  result.give_up = gives_up(pool);
   if (result.give_up) result.login.error = login_has_been_failing(failure.error);
   return result;
 }
