@@ -42,14 +42,15 @@ public:
   Connection(const BackendServices& services, WaitQueue& waiters, const Place& place)
       : services_(services), waiters_(waiters), place_(place) {}
 
-  Answer subscribe(const Login& login, std::string_view channel, Subscriber& who) {
-    login_ = login;
+  Answer subscribe(const std::optional<auth::Secret>& secret, std::string_view channel,
+                   Subscriber& who) {
+    secret_ = secret;
     if (subscriptions_.is_heard(channel)) {
       subscriptions_.add(channel, who);
       return Answer::Listens;
     }
     open();
-    if (refused_) {
+    if (refused_ || (connection_ == nullptr && is_paused())) { // PAUSE may wait for this client
       subscriptions_.remove(channel, who);
       return Answer::Never;
     }
@@ -74,6 +75,8 @@ public:
   }
 
   void look_at_nodes() {
+    if (!subscriptions_.empty()) open();
+    was_paused_ |= is_paused();
     if (connection_ == nullptr) return;
     const Backend& backend = connection_->backend();
     // Reconnecting may lose notifications, so an encrypted connection outlives a new certificate.
@@ -93,7 +96,6 @@ public:
 
   void sweep(Monotonic now) {
     look_at_nodes();
-    if (!subscriptions_.empty()) open();
     if (now - wanted_at_ >= kUnused && asked_.empty()) {
       close();
       slot_.reset();
@@ -119,14 +121,11 @@ private:
     const Monotonic now = services_.runtime.loop().now();
     const int primary = place_.servers->writer();
     wanted_at_ = now;
-    if (connection_ != nullptr || now < retry_at_ || primary < 0) return;
-    BackendKey key{place_.database,
-                   login_.user,
-                   {},
-                   {{"client_encoding", place_.encoding}},
-                   place_.servers->replicates()};
+    if (connection_ != nullptr || now < retry_at_ || primary < 0 || is_paused()) return;
+    BackendKey key{place_.database, place_.user, {}, {{"client_encoding", place_.encoding}}};
+    key.on_nodes = place_.user.empty();
     Result<std::optional<auth::Secret>> secret =
-        services_.credentials.for_server(key.target(), login_.secret);
+        services_.credentials.for_server(key.target(), secret_);
     if (key.on_nodes) {
       key.user = services_.credentials.service_user();
       secret = services_.credentials.for_service(key.user);
@@ -134,9 +133,8 @@ private:
         return refuse("sr_check_user is not set or has no usable password");
       if (!slot_ && !take_slot(primary))
         return refuse("the primary has no free connection for a listener; see its max_connections");
-    } else if (services_.control.state().paused(key.database)) {
-      return;
     }
+    was_paused_ = false;
     retry_at_ = now + kRetry;
     reconnect_at_ = services_.control.state().reconnect_at(key.database);
     connection_ = std::make_unique<UnpooledConnection>(
@@ -146,11 +144,13 @@ private:
 
   // Without health checks, only these show that the clients' writes may go to another server now.
   bool is_superseded(const Backend& backend) const {
-    const shmem::PoolerState& state = services_.control.state();
-    const bool by_operator =
-        state.paused(place_.database) || state.reconnect_at(place_.database) > reconnect_at_;
-    return !place_.servers->replicates() &&
-           (by_operator || !place_.servers->still_lists(backend.server));
+    if (place_.servers->replicates() || is_paused()) return false;
+    return was_paused_ || services_.control.state().reconnect_at(place_.database) > reconnect_at_ ||
+           !place_.servers->still_lists(backend.server);
+  }
+
+  bool is_paused() const {
+    return !place_.servers->replicates() && services_.control.state().paused(place_.database);
   }
 
   bool take_slot(int primary) {
@@ -313,7 +313,8 @@ private:
 
   WaitQueue& waiters_;
   const Place place_;
-  Login login_;
+  std::optional<auth::Secret> secret_;
+  bool was_paused_ = false;       // since the connection was opened
   std::int64_t reconnect_at_ = 0; // of the last RECONNECT before the connection was opened
   Subscriptions subscriptions_;
   Monotonic wanted_at_{};
@@ -332,11 +333,12 @@ SharedListener::SharedListener(const BackendServices& services, WaitQueue& waite
     : services_(services), waiters_(waiters) {}
 SharedListener::~SharedListener() = default;
 
-SharedListener::Answer SharedListener::subscribe(const Place& place, const Login& login,
+SharedListener::Answer SharedListener::subscribe(const Place& place,
+                                                 const std::optional<auth::Secret>& secret,
                                                  std::string_view channel, Subscriber& who) {
   auto& connection = connections_[place];
   if (connection == nullptr) connection = std::make_unique<Connection>(services_, waiters_, place);
-  return connection->subscribe(login, channel, who);
+  return connection->subscribe(secret, channel, who);
 }
 
 void SharedListener::give_up(const Place& place, std::string_view channel, Subscriber& who) {

@@ -30,13 +30,9 @@ public:
   struct Place {
     ServerGroupPtr servers;
     std::string database; // as BackendKey has it
+    std::string user; // empty for the check role; otherwise the latest subscriber's secret is used
     std::string encoding;
     std::strong_ordering operator<=>(const Place&) const = default;
-  };
-  // Of the subscriber. A group that has no check role uses its latest subscriber's.
-  struct Login {
-    std::string user;
-    std::optional<auth::Secret> secret;
   };
 
   SharedListener(const BackendServices& services, WaitQueue& waiters);
@@ -45,8 +41,8 @@ public:
   // WHO, which must give up every channel before it goes, wants to hear of CHANNEL, a name of at
   // most 63 bytes as the server has it. To be asked again until the answer is not Soon. Never:
   // nothing was subscribed to.
-  Answer subscribe(const Place& place, const Login& login, std::string_view channel,
-                   Subscriber& who);
+  Answer subscribe(const Place& place, const std::optional<auth::Secret>& secret,
+                   std::string_view channel, Subscriber& who);
   void give_up(const Place& place, std::string_view channel, Subscriber& who);
   // What the server has told by now is passed on.
   void look(const Place& place);

@@ -98,12 +98,12 @@ bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
   if (encoding.empty() || !has_one_writer || !is_certain_channel(channel, utf8)) return true;
   const BackendKey& key = client_.identity.key;
   const std::string& database = client_.servers->replicates() ? client_.catalog() : key.database;
+  const std::string user = client_.servers->replicates() ? "" : key.user;
   if (!active())
     state_ = std::make_unique<State>(
-        State{{client_.servers, database, std::string(encoding)},
+        State{{client_.servers, database, user, std::string(encoding)},
               NotificationQueue(static_cast<std::size_t>(client_.config().shared_listen_buffer))});
-  const Answer answer =
-      listener().subscribe(state_->place, {key.user, client_.secret}, channel, *this);
+  const Answer answer = listener().subscribe(state_->place, client_.secret, channel, *this);
   if (answer != Answer::Never) state_->channels.reserve(channel);
   if (answer == Answer::Listens) return true;
   if (answer == Answer::Soon &&
