@@ -121,7 +121,8 @@ public:
   void leave_to_another();
 
   int node() const { return node_; }
-  // Where its route led when it was opened.
+  // As they were when it was opened.
+  const config::RoutePtr& route() const { return route_; }
   const ServerGroupPtr& servers() const { return servers_; }
   std::string name() const { return servers_->name_of(node_, server); }
   // Nothing new is sent here: the node has another address by now, or see `finishes_read`.
@@ -240,7 +241,8 @@ private:
   const std::uint64_t place_;
   const std::uint32_t tls_version_ = services_.runtime.server_tls_version();
   const BackendKey key_;
-  const ServerGroupPtr servers_ = servers_of(services_, key_);
+  const config::RoutePtr route_ = route_of(services_, key_);
+  const ServerGroupPtr servers_ = services_.groups.of(*route_);
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;
   mutable std::int64_t round_trip_us_ = -1;

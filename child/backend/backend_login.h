@@ -86,7 +86,7 @@ private:
   TlsNegotiation tls_;
   std::optional<auth::BackendAuth> auth_; // after the handshake, which gives the channel binding
   Done done_;
-  const config::RoutePtr route_ = route_of(services_, backend_.key());
+  const config::RoutePtr route_ = backend_.route();
   Timer deadline_;
   Timer next_step_;
   bool connected_ = false;

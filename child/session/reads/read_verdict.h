@@ -23,7 +23,8 @@ public:
            client.config().track_statements;
   }
   bool has_outdated_defaults(const Backend& backend) const {
-    return backend.login_change < core_.client.login->oldest_change;
+    return backend.login_change < core_.client.login->oldest_change ||
+           backend.route()->results_key != core_.client.route().results_key;
   }
 
 private:
