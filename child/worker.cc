@@ -56,6 +56,9 @@ int Worker::run() {
     log::info("io_uring cannot be used, so each read and write takes a system call: {}",
               opened.error().message);
   }
+  next_file_reload_ = context_.reloads->next_attempt();
+  if (next_file_reload_ > 1 && !context_.reloads->outcome_of(next_file_reload_ - 1))
+    --next_file_reload_; // it is still running
   rows_.set_config_generation(config_generation_);
   reload();
   hba_hosts_.refresh();
