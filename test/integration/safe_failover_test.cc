@@ -117,6 +117,7 @@ TEST_F(SafeFailoverTest, patroni_is_noticed_before_an_automatic_promotion) {
                            " application_name='Patroni heartbeat'");
   cluster_.kill_hard(0);
   expect_logged("automatic promotion is off: Patroni");
+  expect_logged(") is down");
   EXPECT_NE(console("PROMOTE NODE 1 FORCE").message.find("patronictl"), std::string::npos);
   EXPECT_FALSE(promoted());
 }
