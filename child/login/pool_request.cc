@@ -63,7 +63,11 @@ void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
         services_.backends.leases().overrides_for(key_.database, key_.user), timeout_));
   }
   const LoginFailure& login = failure.login;
-  if (login.is_outage() && !failure.give_up) return wait_for_node(login.error);
+  // In PgBouncer, the first clients of a pool wait for its server until client_login_timeout.
+  const bool stays = std::exchange(has_waited_, true) &&
+                     services_.runtime.modes().pgbouncer.first_logins_outlast_outage &&
+                     !services_.access.was_answered(services_.access.id(key_, std::nullopt));
+  if (login.is_outage() && (!failure.give_up || stays)) return wait_for_node(login.error);
   std::exchange(done_, nullptr)(nullptr, login);
 }
 

@@ -33,6 +33,7 @@ private:
   const BackendKey& key_;
   const std::optional<auth::Secret>& secret_;
   const bool fresh_;
+  bool has_waited_ = false;
   std::optional<std::uint8_t> evictions_;
   Done done_;
   const std::int64_t timeout_; // seconds; 0: none

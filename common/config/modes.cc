@@ -37,6 +37,7 @@ Modes modes_of(const Config& config) {
                         .limits_stats_users = ini,
                         .counts_only_tracked_statements = ini,
                         .query_timeout_ends_logins = ini,
+                        .first_logins_outlast_outage = ini && config.server_login_wait < 0,
                         .serial_ids = ini,
                         .lists_users_without_clients = ini}};
 }

@@ -20,7 +20,8 @@ struct Compatibility {
   bool limits_stats_users = false; // max_user_client_connections applies on the console
   bool counts_only_tracked_statements = false;
   bool query_timeout_ends_logins = false;
-  bool serial_ids = false; // in SHOW CLIENTS and SHOW SERVERS
+  bool first_logins_outlast_outage = false; // unless server_login_wait is set
+  bool serial_ids = false;                  // in SHOW CLIENTS and SHOW SERVERS
   bool lists_users_without_clients = false;
 };
 
