@@ -30,11 +30,12 @@ AccessCache::Id AccessCache::id(const BackendKey& key,
     if (secret->kind() == auth::Secret::Kind::Md5) text += secret->md5_hash();
     text += secret->client_key();
   }
+  if (auth::same_secret(text, last_text_)) return last_id_;
   const std::string digest = auth::sha256(text);
-  Id result;
-  std::memcpy(&result.bucket, digest.data(), sizeof result.bucket);
-  std::memcpy(&result.tag, digest.data() + sizeof result.bucket, sizeof result.tag);
-  return result;
+  std::memcpy(&last_id_.bucket, digest.data(), sizeof last_id_.bucket);
+  std::memcpy(&last_id_.tag, digest.data() + sizeof last_id_.bucket, sizeof last_id_.tag);
+  last_text_ = std::move(text);
+  return last_id_;
 }
 
 std::optional<AccessVerdict> AccessCache::find(Id id, Monotonic arrival) const {

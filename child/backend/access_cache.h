@@ -48,6 +48,9 @@ private:
   Runtime& runtime_;
   const Cluster& cluster_;
   shmem::LoginVerdicts& table_;
+  // Consecutive logins are often equal, and the hash is a twentieth of their work.
+  mutable std::string last_text_;
+  mutable Id last_id_;
 };
 
 } // namespace weir::child

@@ -65,7 +65,9 @@ void Authenticator::start(std::function<void()> on_prompt) {
     result_.console = ConsoleAccess::Admin;
     return accept();
   }
-  if (!is_console()) route_ = services_.runtime.route(client_.database, client_.key.user)->server;
+  if (const auto route = services_.runtime.route(client_.database, client_.key.user);
+      route->server && !is_console())
+    route_ = {route, &*route->server};
   const security::Settings& settings = services_.runtime.security();
   const TlsSession* tls = stream_.tls();
   auto rule = select_auth_rule(services_.runtime.config(), auth_type(), settings, client_,

@@ -72,7 +72,7 @@ private:
   const ClientIdentity& client_;
   Done done_;
   std::function<void()> on_prompt_;
-  std::optional<config::DatabaseRoute> route_; // empty for the console and an unknown database
+  std::shared_ptr<const config::DatabaseRoute> route_; // null: the console, or an unknown database
   bool uses_scram_ = false;
   std::optional<auth::HbaRule> rule_;
   auth::AskedMethod server_method_ = auth::AskedMethod::Unknown; // without a rule

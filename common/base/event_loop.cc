@@ -53,6 +53,7 @@ void EventLoop::run_deferred() {
     auto doomed = std::move(doomed_);
     doomed_.clear();
     doomed.clear();
+    if (doomed_.empty()) doomed_.swap(doomed); // to keep the room
   }
 }
 
