@@ -15,7 +15,7 @@ from pathlib import Path
 SANITIZED_FILES = {
     "access_test", "authentication_test", "hostile_test", "interleaving_test",
     "lending_test", "libpq_test", "login_test", "protocol_test",
-    "read_pipelining_stress_test", "startup_test",
+    "read_pipelining_stress_test", "startup_test", "struggling_server_test",
 }
 
 # For these it is the sanitized run that is left to ./check --long.
@@ -27,6 +27,21 @@ LONG_SANITIZED_FILES = {
 # This takes up to two minutes when instrumented. The unit tests Deep.* parse
 # such statements under the sanitizers.
 UNSANITIZED_TESTS = {"HostileTest.deep_statements"}
+
+# These files run a second time, as "host.integration.*", with a host= entry
+# in place of the backend nodes.
+BOTH_GROUPS_FILES = {
+    "access_test", "cache_reads_test", "cache_writes_test", "lending_test",
+    "listening_test", "pins_test", "pooling_test", "reload_effects_test",
+    "session_state_test", "struggling_server_test",
+}
+
+# Their tests that need a standby or the check user.
+NODE_TESTS = (
+    "standby", "ListeningRestartTest", "and_the_nodes", "HostOutageTest",
+    "a_node_is_connected", "a_full_pool_at_the_connection_limit",
+    "a_result_outlives_the_limit", "can_be_set_for_a_database",
+)
 
 # These files keep the CPU busy. Their tests take several of
 # ctest's job slots; ./check has three slots for each core.
@@ -89,6 +104,10 @@ def main():
     text = ""
     for test, file in list_tests(args.program):
         properties = properties_of(test, file)
+        if (file in BOTH_GROUPS_FILES
+                and not any(name in test for name in NODE_TESTS)):
+            text += definition(args.program, "host.", test, {
+                **properties, "ENVIRONMENT": "PGWEIR_TEST_HOST_ENTRY=1"})
         if (args.prefix and file in SANITIZED_FILES
                 and test not in UNSANITIZED_TESTS):
             text += definition(args.program, args.prefix, test, {

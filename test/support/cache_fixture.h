@@ -59,7 +59,13 @@ protected:
     return value;
   }
   // What SHOW ROUTE says about the cache, once the statement's names are known.
-  static std::string verdict(Connection& client, const std::string& sql) {
+  std::string verdict(Connection& client, const std::string& sql) const {
+    // Without a check user, only a statement that runs is looked up.
+    Connection runner = connect();
+    if (std::getenv("PGWEIR_TEST_HOST_ENTRY") != nullptr) {
+      runner.exec("BEGIN; " + sql);
+      runner.must("ROLLBACK");
+    }
     std::string facts;
     expect_soon("a lookup for " + sql, [&] {
       facts = client.exec("SHOW ROUTE $q$" + sql + "$q$").rows.at(0).back().value_or("");

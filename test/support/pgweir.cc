@@ -104,6 +104,13 @@ Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
     : cluster_(cluster), folder_(make_folder("w")), port_(reserve_port()),
       settings_(default_settings(cluster, folder_, port_)) {
   for (const auto& [name, value] : changes) set(name, value);
+  if (std::getenv("PGWEIR_TEST_HOST_ENTRY") != nullptr) {
+    for (const auto& [name, value] : with_host_entry(cluster)) set(name, value);
+    if (settings_.contains("admin_users") && !settings_.contains("auth_type")) {
+      set("auth_type", "trust"); // no node can check a login to the console
+      set("pool_passwd", "");
+    }
+  }
   if (const char* text = std::getenv("PGWEIR_TEST_SETTINGS")) {
     std::istringstream in(text);
     for (std::string name, value; std::getline(in, name, '=') && std::getline(in, value, ';');)
@@ -140,6 +147,16 @@ Pgweir::~Pgweir() {
   }
 }
 
+Settings with_host_entry(const Cluster& cluster, Settings settings) {
+  for (int node = 0; node < kNodes; ++node) {
+    for (const char* name : {"backend_hostname", "backend_port", "backend_weight"})
+      settings[name + std::to_string(node)] = "";
+  }
+  settings["sr_check_user"] = settings["health_check_user"] = "";
+  settings[kAnyDatabase] = "host=127.0.0.1 port=" + std::to_string(cluster.port(0));
+  return settings;
+}
+
 void Pgweir::set(const std::string& name, const std::string& value) {
   if (value.empty()) {
     settings_.erase(name);
@@ -151,7 +168,10 @@ void Pgweir::set(const std::string& name, const std::string& value) {
 
 void Pgweir::write_config() const {
   std::string text;
-  for (const auto& [name, value] : settings_) text += name + " = " + value + "\n";
+  std::string sections;
+  for (const auto& [name, value] : settings_)
+    (name.starts_with('[') ? sections : text) += name + " = " + value + "\n";
+  text += sections;
   write_file(config_file() + ".new", text); // a running reload must not read half a file
   fs::rename(config_file() + ".new", config_file());
 }
@@ -195,7 +215,7 @@ void Pgweir::start(const std::vector<std::string>& options) {
     if (port != settings_.end())
       await(node, "node " + std::to_string(node) + " (127.0.0.1:" + port->second + ") is up");
   }
-  await(0, "is the primary");
+  if (!settings_.contains(kAnyDatabase)) await(0, "is the primary");
 }
 
 std::string Pgweir::socket_path() const {

@@ -27,6 +27,11 @@ struct NodeStatement {
 // drops the default.
 using Settings = std::map<std::string, std::string>;
 
+inline constexpr const char* kAnyDatabase = "[databases]\n*";
+// Replaces the nodes and the check user by a host= entry for the primary. With
+// PGWEIR_TEST_HOST_ENTRY set, every Pgweir does that.
+Settings with_host_entry(const Cluster& cluster, Settings settings = {});
+
 // The path of pgweir or of a tool beside it. PGWEIR_TEST_BINARY selects the pgweir binary; the
 // default is the one in the build tree of the test.
 std::string program_under_test(const std::string& name = "pgweir");

@@ -9,7 +9,8 @@
 namespace weir::child {
 
 struct ComponentFixture : SessionFixture, StreamHandler {
-  explicit ComponentFixture(const std::string& settings = {}) : process(configure(settings)) {
+  explicit ComponentFixture(const std::string& settings = {})
+      : process(configure(settings + "\n[databases]\n* = dbname=app\n")) {
     view->count = 2;
     view->primary = 0;
     view->nodes[0].hostname.assign("/nonexistent");
