@@ -32,6 +32,7 @@ enum class ClientState : std::uint8_t {
 
 struct SessionCore {
   SessionCore(const ClientContext& context, Stream& stream) : client(context), output(stream) {}
+  ~SessionCore() = default;
   SessionCore(const SessionCore&) = delete;
   SessionCore& operator=(const SessionCore&) = delete;
 
