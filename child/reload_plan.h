@@ -1,13 +1,16 @@
 // What a new configuration makes outdated in a child, beside the changes of its routes. Pure.
 #pragma once
 
+#include <algorithm>
+
 #include "common/config/diff.h"
 #include "common/config/route.h"
 
 namespace weir::child {
 
 struct ReloadPlan {
-  bool checks_logins = false; // verdicts and the service connections of [databases] entries
+  bool checks_logins = false;  // the old verdicts still count for login_cache_grace
+  bool forgets_logins = false; // verdicts and the service connections of [databases] entries
   bool discards_results = false;
   bool discards_catalog = false;
 };
@@ -16,13 +19,19 @@ struct ReloadPlan {
 // changed on the servers.
 inline ReloadPlan plan_reload(const config::Config& before, const config::Config& after,
                               bool from_files) {
-  const bool entries_differ = before.settings.databases != after.settings.databases ||
-                              config::has_nodes(before) != config::has_nodes(after);
+  const auto has_moved = [&](const auto& entry) {
+    return config::compare(config::make_route(before, entry.first, {}),
+                           config::make_route(after, entry.first, {})) ==
+           config::RouteChange::Server;
+  };
+  const bool entries_have_moved = std::ranges::any_of(before.settings.databases, has_moved) ||
+                                  std::ranges::any_of(after.settings.databases, has_moved);
   const bool tracks_other_writes =
       config::caches_results(before) != config::caches_results(after) ||
       config::differs_in("Load balancing", before, after);
   return {
-      .checks_logins = from_files || entries_differ,
+      .checks_logins = from_files,
+      .forgets_logins = entries_have_moved,
       .discards_results = (from_files && after.memqcache_clear_on_reload) || tracks_other_writes ||
                           config::differs_in("Query cache", before, after),
       .discards_catalog = before.session_safe_function_list != after.session_safe_function_list};

@@ -109,7 +109,8 @@ void Worker::reload() {
   runtime_.configure(std::move(next->config), std::move(next->security));
   credentials_.reload();
   hosts_.config_changed();
-  if (plan.checks_logins || reconnect) {
+  if (plan.checks_logins) access_.expire();
+  if (plan.forgets_logins || reconnect) {
     service_client_.disconnect_entries();
     access_.invalidate();
   }

@@ -40,6 +40,7 @@ public:
   bool is_waived(Id id) const { return find(waiver_of(id)).has_value(); }
 
   void invalidate() { table_.invalidate(monotonic_now()); }
+  void expire() { table_.expire(monotonic_now()); }
   void invalidate_soon() { table_.invalidate_soon(monotonic_now()); }
 
 private:

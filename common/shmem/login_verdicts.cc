@@ -62,6 +62,10 @@ void LoginVerdicts::invalidate(Monotonic now) {
   advance_verdict_time(revoked_through_us_, monotonic_microseconds(now));
 }
 
+void LoginVerdicts::expire(Monotonic now) {
+  advance_verdict_time(invalid_through_us_, monotonic_microseconds(now));
+}
+
 void LoginVerdicts::invalidate_soon(Monotonic now) {
   const std::int64_t now_us = monotonic_microseconds(now);
   std::int64_t last = scheduled_us_;

@@ -35,6 +35,8 @@ public:
     return monotonic_microseconds(verdict.began) <= revoked_through_us_;
   }
   void invalidate(Monotonic now);
+  // The verdicts are no longer current, but not revoked.
+  void expire(Monotonic now);
   // The same for frequent callers: takes effect within a second, and at most once a second.
   void invalidate_soon(Monotonic now);
 

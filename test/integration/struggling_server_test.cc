@@ -50,6 +50,8 @@ TEST_F(StrugglingServerTest, slow_logins_leave_the_pool_serving_until_the_server
   start_warm();
   stall_logins();
   for (int i = 0; i < 10; ++i) ASSERT_EQ(login(as_ann()), kAdmitted);
+  weir->reload();
+  EXPECT_EQ(login(as_ann()), kAdmitted);
   EXPECT_EQ(stalled_logins(), "1");
   EXPECT_TRUE(mentions(login(as_ann("wrong")), kWrongPassword));
   admin.must("ALTER ROLE ann NOLOGIN");
