@@ -46,6 +46,7 @@ void BackendRows::publish_backend(Backend& backend) {
   row.in_use = true;
   row.node = backend.node();
   row.pid = backend.pid;
+  row.tls = backend.tls() != nullptr;
   row.uses = backend.uses;
   row.client_connected = backend.state() == BackendState::Busy;
   if (row.client_connected && !was_busy) row.client_since = epoch_seconds(wall_now());
@@ -82,11 +83,11 @@ bool BackendRows::has_connection(const BackendKey& key, int node, Among among) c
   wanted.database.assign(key.database);
   wanted.user.assign(key.user);
   for (int child = 0; child < context_.mapping->children(); ++child) {
-    if (among == Among::ThisChild && child != context_.slot) continue;
     for (const shmem::BackendSlot& slot : context_.mapping->used_backend_rows(child)) {
       shmem::BackendRow row;
       if (!slot.read(row) || !row.in_use || row.pid == 0 || (node >= 0 && row.node != node))
         continue;
+      if (among == Among::Obtainable && row.tls && child != context_.slot) continue;
       if (row.database.view() == wanted.database.view() && row.user.view() == wanted.user.view())
         return true;
     }

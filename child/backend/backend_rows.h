@@ -25,8 +25,8 @@ public:
   // within some seconds if it stops answering.
   void probe_connections(int node) const;
   // Whether the pool of `key` has a logged-in connection to `node`. It reads every row.
-  enum class Among : std::uint8_t { ThisChild, AllChildren };
-  // Node -1 stands for any.
+  // Node -1 stands for any. Another child's TLS connection is not Obtainable.
+  enum class Among : std::uint8_t { Obtainable, AllChildren };
   bool has_connection(const BackendKey& key, int node, Among among) const;
   // By row; null for a free row.
   std::span<Backend* const> backends() const { return backends_; }

@@ -202,8 +202,11 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
       !check_is_due(services_.runtime.config(), idle->released_at, services_.runtime.loop().now()))
     return {std::move(idle)};
   if (idle == nullptr && !held) {
-    if (auto refused = connector_.cached_failure(wanted.key)) {
-      if (wanted.total > (connector_.has_job(wanted) ? 1 : 0)) refused->give_up = false;
+    auto refused = connector_.cached_failure(wanted.key);
+    if (refused && request.lent && can_reuse(request, *request.key)) {
+      wanted.reuse_only_until = services_.runtime.loop().now() + kSaturatedRetry;
+    } else if (refused) {
+      if (wanted.total > connector_.jobs_of(wanted)) refused->give_up = false;
       note_refusal(wanted, request.secret != nullptr ? *request.secret : std::nullopt, true,
                    refused->login);
       return {nullptr, false, std::move(refused)};

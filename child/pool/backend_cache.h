@@ -97,6 +97,7 @@ public:
 private:
   static constexpr Milliseconds kSaturatedRetry{200};
   static constexpr Milliseconds kLedgerRetry{50};
+  static constexpr Milliseconds kReusePeriod{2000};
 
   using Group = BackendGroup;
   using Waiting = BackendGroup::Waiting;
@@ -134,6 +135,8 @@ private:
   bool seek_slot(Group& group, Waiting& waiting);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);
   bool can_share_instead(const Connector::Job& job, const LoginFailure& failure) const;
+  bool can_reuse(const AcquireRequest& request, const BackendKey& key) const;
+  void requeue_overdue(Group& group);
   void share_instead(Connector::Job job, const LoginFailure& failure);
   void divert_reads(Group& group);
   void tell_waiters(const PoolKey& pool, const LoginFailure& failure);

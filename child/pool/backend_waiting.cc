@@ -14,7 +14,6 @@ namespace {
 // Timers are not exact, and many who wait share one.
 constexpr Milliseconds kShortest{1};
 constexpr std::chrono::seconds kSaturatedPause{1};
-constexpr std::chrono::seconds kRejectedPasswordPause{2};
 
 } // namespace
 
@@ -38,10 +37,7 @@ void BackendCache::refuse_at_once(Waiting& waiting) {
 
 void BackendCache::serve_waiters(Group& group, bool ask) {
   notice_limits();
-  if (!group.idle.empty() && connector_.has_jobs()) {
-    if (auto overdue = connector_.take_overdue_waiter(*group.idle.back()))
-      group.waiters.push_front(std::move(*overdue));
-  }
+  if (connector_.has_jobs() && (ask || !group.idle.empty())) requeue_overdue(group);
   // Who was told to wait asks again when there is news, and not whenever somebody else is served.
   bool may_ask = ask || services_.runtime.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
@@ -151,13 +147,14 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
   // otherwise whoever came first would keep all that a limit allows there.
   const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
   if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
-  const bool reuses_own =
-      group.total > 0 && services_.runtime.loop().now() < group.reuse_only_until;
+  const bool reuses = services_.runtime.loop().now() < group.reuse_only_until;
+  const bool reuses_own = reuses && group.total > connector_.jobs_of(group);
   if (reuses_own || (group.total >= limit() && !make_room(group))) {
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
   }
-  if (!connector_.may_login(group.key)) return Opening::Wait;
+  // A request to the ledger then yields a sibling's connection.
+  if (!reuses && !connector_.may_login(group.key)) return Opening::Wait;
   switch (leases_->ask(group, since, in_line, lease)) {
   case Leases::Answer::Granted: return Opening::Open;
   case Leases::Answer::NoRoom: return Opening::NoRoom;
@@ -264,20 +261,31 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
 // A forced user's password may expire, or server_password_command may fail, while the pool's
 // connections live on.
 bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailure& failure) const {
-  const AcquireRequest& request = job.waiting.request;
-  const BackendKey& key = job.waiting.key;
+  const bool is_excused = failure.kind == LoginFailure::Kind::NoToken ||
+                          (job.backend->home->route->forces_user() && failure.is_wrong_password());
+  return is_excused && job.waiting.waiter != nullptr &&
+         can_reuse(job.waiting.request, job.waiting.key);
+}
+
+// The request can wait for a connection that the pool already has, instead of a new one.
+bool BackendCache::can_reuse(const AcquireRequest& request, const BackendKey& key) const {
   const bool takes_any = !request.fresh && key.is_default();
-  if (job.waiting.waiter == nullptr || !takes_any || !request.may_wait || request.has_alternative)
-    return false;
-  const bool forced = job.backend->home->route->forces_user();
-  const bool no_token = failure.kind == LoginFailure::Kind::NoToken;
-  if (!no_token && !(forced && failure.is_wrong_password())) return false;
-  // Another child cannot hand over a TLS connection.
-  const bool tls =
-      no_token ? services_.runtime.security().server_tls.enabled() : job.backend->tls() != nullptr;
-  return services_.backend_rows.has_connection(key, job.backend->node(),
-                                               tls ? BackendRows::Among::ThisChild
-                                                   : BackendRows::Among::AllChildren);
+  const bool waits = request.may_wait && !request.has_alternative;
+  return takes_any && waits &&
+         services_.backend_rows.has_connection(key, request.node, BackendRows::Among::Obtainable);
+}
+
+// Requests whose logins are slow return to the queue. The logins go on.
+void BackendCache::requeue_overdue(Group& group) {
+  const auto has_other_way = [&](const Waiting& one) {
+    const bool fits_idle =
+        !group.idle.empty() && !one.request.fresh && one.key == group.idle.back()->key();
+    return fits_idle || (group.route->shares_connections() && can_reuse(one.request, one.key));
+  };
+  if (auto overdue = connector_.take_overdue_waiter(group, has_other_way)) {
+    if (group.idle.empty()) group.reuse_only_until = services_.runtime.loop().now() + kReusePeriod;
+    group.waiters.push_front(std::move(*overdue));
+  }
 }
 
 void BackendCache::share_instead(Connector::Job job, const LoginFailure& failure) {
@@ -287,7 +295,7 @@ void BackendCache::share_instead(Connector::Job job, const LoginFailure& failure
                  "existing connections: {}",
                  job.backend->name(), group.key.target.user, group.key.target.database,
                  failure.error.one_line());
-  group.reuse_only_until = services_.runtime.loop().now() + kRejectedPasswordPause;
+  group.reuse_only_until = services_.runtime.loop().now() + kReusePeriod;
   reject(std::move(job), true);
 }
 
@@ -307,11 +315,8 @@ bool BackendCache::seek_slot(Group& group, Waiting& waiting) {
   std::optional<std::uint8_t>& evictions = waiting.request.evictions;
   const bool is_patient =
       evictions || (group.route->shares_connections() && now - waiting.since < kSaturatedPause);
-  const bool takes_any = waiting.key.is_default() && !waiting.request.fresh;
   group.ask_at = now + kSaturatedRetry;
-  if (is_patient && takes_any &&
-      services_.backend_rows.has_connection(waiting.key, group.key.node,
-                                            BackendRows::Among::AllChildren)) {
+  if (is_patient && can_reuse(waiting.request, waiting.key)) {
     group.reuse_only_until = group.ask_at;
     group.ask_at = now + kLedgerRetry; // a sibling then hands one over
     return false;

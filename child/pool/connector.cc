@@ -183,17 +183,18 @@ void Connector::abort(int node, bool logins_only, const Error& reason) {
   }
 }
 
-bool Connector::has_job(const BackendGroup& group) const {
-  return std::ranges::any_of(attempts_,
-                             [&](const Job& job) { return job.backend->home == &group; });
+int Connector::jobs_of(const BackendGroup& group) const {
+  return static_cast<int>(std::ranges::count_if(
+      attempts_, [&](const Job& job) { return job.backend->home == &group; }));
 }
 
-std::optional<Connector::Waiting> Connector::take_overdue_waiter(const Backend& idle) {
+std::optional<Connector::Waiting>
+Connector::take_overdue_waiter(const BackendGroup& group,
+                               const std::function<bool(const Waiting&)>& chosen) {
   for (Attempt& attempt : attempts_) {
+    if (attempt.backend->home != &group || attempt.waiting.waiter == nullptr) continue;
     const bool is_slow = attempt.login != nullptr && !attempt.overdue->armed();
-    const bool fits = attempt.backend->home == idle.home && attempt.waiting.key == idle.key();
-    if (!is_slow || !fits || attempt.waiting.waiter == nullptr || attempt.waiting.request.fresh)
-      continue;
+    if (!is_slow || !chosen(attempt.waiting)) continue;
     Waiting waiting = attempt.waiting;
     attempt.waiting.waiter = nullptr;
     return waiting;

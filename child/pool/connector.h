@@ -51,11 +51,12 @@ public:
   std::size_t withdraw(const BackendWaiter& waiter);
   // Fails the node's jobs now; with `logins_only`, just those that have not logged in yet.
   void abort(int node, bool logins_only, const Error& reason);
-  bool has_job(const BackendGroup& group) const;
+  int jobs_of(const BackendGroup& group) const;
+  bool has_job(const BackendGroup& group) const { return jobs_of(group) > 0; }
   bool has_jobs() const { return !attempts_.empty(); }
-  // A request whose login is slow, and which can use `idle` instead. The login continues without
-  // it.
-  std::optional<Waiting> take_overdue_waiter(const Backend& idle);
+  // The first chosen request whose login is slow. The login continues without it.
+  std::optional<Waiting> take_overdue_waiter(const BackendGroup& group,
+                                             const std::function<bool(const Waiting&)>& chosen);
 
   // These apply to the pool's server: its node, or the hosts of its direct entry.
   bool may_login(const PoolKey& pool) const;

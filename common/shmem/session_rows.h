@@ -75,6 +75,7 @@ struct BackendRow {
   bool in_use = false;
   bool client_connected = false;  // a client has it now
   bool load_balance_node = false; // it is the node for the reads of that client
+  bool tls = false;
   std::int32_t node = -1;
   std::int32_t pid = 0;        // of the server process
   std::int32_t session = -1;   // SessionRow::slot of the client that has it; -1: none, or not told

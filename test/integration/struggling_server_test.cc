@@ -96,6 +96,14 @@ TEST_F(StrugglingServerTest, a_statement_takes_a_free_connection_instead_of_its_
   EXPECT_TRUE(write.answer().ok());
 }
 
+TEST_F(StrugglingServerTest, a_child_without_a_connection_gets_a_siblings) {
+  start({{"num_init_children", "4"}, {"connect_timeout", "60000"}});
+  std::list<Connection> clients; // the first ones are spread over the children
+  for (int i = 0; i < 8; ++i) clients.emplace_back(as_ann());
+  stall_logins();
+  for (Connection& client : clients) ASSERT_TRUE(Pending(client, "NOTIFY visit").answer().ok());
+}
+
 // An ordinary role leaves the reserved slots, so the server still checks passwords.
 TEST_F(StrugglingServerTest, a_full_server_costs_no_pooled_connection) {
   start_warm();
