@@ -196,7 +196,7 @@ void Worker::on_wake() {
   memory_.on_wake();
   const NodeMask recalled = cluster_.take_recalls();
   for (int node = 0; node < cluster_.nodes().count; ++node) {
-    if (recalled[static_cast<std::size_t>(node)]) backends_.drop_node(node);
+    if (recalled[static_cast<std::size_t>(node)]) backends_.evict_on_server({{}, node});
   }
   if (recalled.any()) service_client_.budget().revoke_idle();
   close_recalled();

@@ -44,9 +44,11 @@ public:
   void give_back(std::unique_ptr<Backend> backend);
   // Closes a connection that was handed out.
   void discard(std::unique_ptr<Backend> backend);
-  // Closes what is idle on NODE (it is down, was re-addressed, or has no slot left); a busy one
+  // Closes what is idle on NODE (it is down or was re-addressed); a busy one
   // ends with its session.
   void drop_node(int node);
+  // Closes one idle connection to that server. False if there is none.
+  bool evict_on_server(const PoolKey& pool);
   // NODE takes no new connections: nobody waits for one there.
   void give_up_logins(int node);
   void drop_idle();
@@ -120,7 +122,6 @@ private:
   void close(std::unique_ptr<Backend> backend, std::string_view reason = {});
   bool make_room(Group& group);
   void close_idle(Group& group);
-  bool evict_on_server(const PoolKey& pool);
 
   // (backend_waiting.cc)
   enum class Opening { Open, Wait, NoRoom };

@@ -321,8 +321,10 @@ bool BackendCache::seek_slot(Group& group, Waiting& waiting) {
     group.ask_at = now + kLedgerRetry; // a sibling then hands one over
     return false;
   }
-  if (evictions != 0 && evict_on_server(group.key) && evictions) --*evictions;
-  return !evictions;
+  if (evictions == 0) return false;
+  const bool has_evicted = evict_on_server(group.key);
+  if (has_evicted && evictions) --*evictions;
+  return !has_evicted && !evictions;
 }
 
 void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure) {

@@ -11,7 +11,7 @@
 namespace weir::child {
 namespace {
 
-constexpr std::chrono::seconds kBetweenRecalls{1};
+constexpr Milliseconds kBetweenRecalls{300};
 constexpr int kMovedPrimary = -2; // the last primary has a new address and may be another server
 
 std::uint64_t place_of(std::string_view host, std::string_view address, int port) {

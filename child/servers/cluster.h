@@ -144,8 +144,7 @@ public:
 
   // Requests an early health check.
   void suspect(int node);
-  // The node is out of slots: asks all children to close their idle connections to it, at most once
-  // a second.
+  // The node is out of slots: asks each child to close one idle connection to it. Rate limited.
   void recall_idle(int node);
   // A statement needs the database to be unused: all children close their idle connections to it,
   // for as long as the server waits or until end_recall().
