@@ -112,7 +112,7 @@ void HandOver::receive(Bytes bytes, UniqueFd fd) {
   auto parcel = decode_parcel(bytes);
   // What is refused here its giver closes after a while.
   if (!parcel || !fd.valid() || services_.runtime.draining() ||
-      !services_.cluster.node_accepts(parcel->node))
+      !services_.cluster.keeps_connections(parcel->node))
     return;
   arrived_.push_back({std::move(*parcel), std::move(fd)});
   take_in();
