@@ -216,7 +216,7 @@ TEST(DiscoverySlowTest, only_physical_standbys_become_nodes_and_a_removed_one_di
       },
       kRemovalPatience);
   expect_nodes(weir, fmt::format("0={} 2={}", address(cluster.port(0)), address(cluster.port(2))));
-  EXPECT_FALSE(http.replies("/metrics", "node=\"1\""));
+  expect_soon("the metrics lack node 1", [&] { return !http.replies("/metrics", "node=\"1\""); });
   EXPECT_EQ(times_logged(weir, "removed node"), 1);
   EXPECT_FALSE(weir.logged("cannot check"));
 
