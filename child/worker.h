@@ -94,13 +94,15 @@ private:
   WaitQueue waiters_{runtime_.loop()};
   ReplayQueue replay_queue_{runtime_};
   BackendRows backend_rows_{context_};
+  UsageCounts usage_{*context_.mapping, context_.slot, runtime_.loop()};
   PoolerView control_{*context_.mapping};
   const BackendServices backend_services_{runtime_,          cluster_, credentials_, backend_rows_,
                                           detached_cancels_, groups_,  control_};
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
-  const PoolServices pool_services_{backend_services_, rows_, logins_, access_, siblings_, roles_};
+  const PoolServices pool_services_{backend_services_, rows_,  logins_, access_,
+                                    siblings_,         roles_, usage_};
   BackendCache backends_{pool_services_};
 
   ServiceClient service_client_{backend_services_};
@@ -129,28 +131,20 @@ private:
   SharedListener shared_listener_{backend_services_, waiters_};
   SpacedReports conflict_reports_{std::chrono::minutes(1)};
   SpacedReports stale_read_reports_{std::chrono::minutes(1)};
+  SpacedReports shed_reports_{std::chrono::seconds(1)};
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,
-      waiters_,
-      replay_queue_,
-      client_sampler_,
-      resolver_,
-      catalog_lookup_,
-      recent_tables_,
-      write_marks_,
-      write_predictor_,
-      statement_table_,
-      read_channels_,
-      query_cache_,
-      unknown_code_,
-      sequence_readers_,
-      known_settings_,
-      shared_listener_,
-      conflict_reports_,
-      stale_read_reports_,
-      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
+      login_services_,   waiters_,
+      replay_queue_,     client_sampler_,
+      resolver_,         catalog_lookup_,
+      recent_tables_,    write_marks_,
+      write_predictor_,  statement_table_,
+      read_channels_,    query_cache_,
+      unknown_code_,     sequence_readers_,
+      known_settings_,   shared_listener_,
+      conflict_reports_, stale_read_reports_,
+      shed_reports_,     {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};

@@ -149,6 +149,7 @@ http_allowed_hosts = 'localhost'  # the names in its URLs
 num_init_children = {}             # one for each core
 pool_mode = transaction
 default_pool_size = 20            # server connections per database, user and node
+overload_wait_timeout = 500ms     # refuses the excess of a statement that fills its pool
 {causal_reads}
 auto_promote = {}                # on: promote a standby when the primary fails
 synchronous_mode = {}            # on: commits wait for a standby, so a failover loses none

@@ -14,6 +14,7 @@
 #include "child/protocol/reported_parameters.h"
 #include "child/protocol/result_shape.h"
 #include "child/protocol/server_statements.h"
+#include "child/runtime/usage_counts.h"
 #include "child/state/baseline.h"
 #include "child/state/database_target.h"
 #include "child/state/session_state.h"
@@ -203,6 +204,7 @@ public:
   // changes of logins (login_defaults.h) that it was opened behind, for certain
   std::uint64_t login_change = 0;
   ledger::LeaseId lease = -1; // its place in the account of all connections; -1: it needs none
+  UsageCounts::Hold hold;     // for the statement that acquired it, while a session has it
 
   // What of a session has been applied here, in its versions; 0: a fresh connection, or one made
   // like it. kAsImage: it was given back with a session's state, which IMAGE tells.

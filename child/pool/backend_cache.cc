@@ -7,6 +7,7 @@
 #include "child/pool/baseline_query.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
+#include "child/pool/pool_shares.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
@@ -84,6 +85,7 @@ private:
 BackendCache::BackendCache(const PoolServices& services)
     : services_(services), statements_(secure_random_u32()),
       leases_(std::make_unique<Leases>(services, [this] { serve_later(); })),
+      shares_(std::make_unique<PoolShares>(services, *leases_)),
       hand_over_(std::make_unique<HandOver>(services, *this)),
       connector_(services, std::bind_front(&BackendCache::on_connector_done, this),
                  [this] { serve_later(); }),
@@ -188,23 +190,45 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
   return nullptr;
 }
 
+BackendCache::Waiting BackendCache::waiting_for(const AcquireRequest& request,
+                                                BackendWaiter& waiter, Monotonic now) {
+  Waiting waiting{request, *request.key, &waiter,
+                  request.secret != nullptr ? *request.secret : std::nullopt, now};
+  waiting.request.secret = nullptr;
+  waiting.request.key = nullptr;
+  waiting.request.group = nullptr;
+  return waiting;
+}
+
 BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWaiter& waiter) {
   Group& wanted = request.group != nullptr && *request.group != nullptr
                       ? **request.group
                       : group(*request.key, request.node);
   if (request.group != nullptr) *request.group = &wanted;
   notice_limits();
-  std::unique_ptr<Backend> idle;
+  const Monotonic now = services_.runtime.loop().now();
+  shares_->note_use(wanted, request);
   const bool held = wanted.held && !request.holds_another;
-  if (!request.fresh && request.key->replication.empty() && wanted.waiters.empty() && !held)
+  const bool is_first = wanted.waiters.empty() && !held;
+  // A request that joins the queue is judged when its turn comes.
+  auto hold = is_first ? shares_->admit(wanted, request, now) : UsageCounts::Hold();
+  if (!hold) {
+    if (!request.may_wait) return {nullptr, true};
+    set_waiting(waiting_ + 1);
+    defer(wanted, waiting_for(request, waiter, now));
+    return {nullptr, false, std::nullopt, true};
+  }
+  std::unique_ptr<Backend> idle;
+  if (!request.fresh && request.key->replication.empty() && is_first)
     idle = take_idle(wanted, *request.key, request);
-  if (idle != nullptr &&
-      !check_is_due(services_.runtime.config(), idle->released_at, services_.runtime.loop().now()))
+  if (idle != nullptr && !check_is_due(services_.runtime.config(), idle->released_at, now)) {
+    idle->hold = std::move(*hold);
     return {std::move(idle)};
+  }
   if (idle == nullptr && !held) {
     auto refused = connector_.cached_failure(wanted.key);
     if (refused && request.lent && can_reuse(request, *request.key)) {
-      wanted.reuse_only_until = services_.runtime.loop().now() + kSaturatedRetry;
+      wanted.reuse_only_until = now + kSaturatedRetry;
     } else if (refused) {
       if (wanted.total > connector_.jobs_of(wanted)) refused->give_up = false;
       note_refusal(wanted, request.secret != nullptr ? *request.secret : std::nullopt, true,
@@ -212,34 +236,33 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
       return {nullptr, false, std::move(refused)};
     }
   }
-  Waiting waiting{request, *request.key, &waiter,
-                  request.secret != nullptr ? *request.secret : std::nullopt};
-  waiting.request.secret = nullptr;
-  waiting.request.key = nullptr;
-  waiting.request.group = nullptr;
   const bool saturated =
-      services_.runtime.loop().now() < wanted.saturated_until ||
+      now < wanted.saturated_until ||
       services_.cluster.nodes().nodes[static_cast<std::size_t>(request.node)].saturated;
   const bool awaits_slot = request.may_wait && !request.has_alternative;
   if (idle == nullptr && saturated && !awaits_slot) return {nullptr, true};
-  waiting.since = services_.runtime.loop().now();
-  if (idle != nullptr) {
-    set_waiting(waiting_ + 1);
-    connector_.check({std::move(idle), std::move(waiting)});
-    return {};
-  }
+  Waiting waiting = waiting_for(request, waiter, now);
+  waiting.hold = std::move(*hold);
+  if (idle == nullptr) return open_or_enqueue(wanted, std::move(waiting));
+  set_waiting(waiting_ + 1);
+  connector_.check({std::move(idle), std::move(waiting)});
+  return {};
+}
+
+BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiting) {
   ledger::LeaseId lease = -1;
-  const Opening opening = (wanted.waiters.empty() || wanted.held) && !held
-                              ? may_open(wanted, waiting.request, waiting.since, lease)
-                              : Opening::Wait;
-  if (opening != Opening::Open && !request.may_wait) return {nullptr, true};
+  const bool is_first = group.held ? waiting.request.holds_another : group.waiters.empty();
+  const Opening opening =
+      is_first ? may_open(group, waiting.request, waiting.since, lease) : Opening::Wait;
+  if (opening != Opening::Open && !waiting.request.may_wait) return {nullptr, true};
   ++waiting_;
   if (opening == Opening::Open) {
-    open(wanted, std::move(waiting), lease);
+    open(group, std::move(waiting), lease);
   } else {
     if (opening == Opening::NoRoom) refuse_at_once(waiting);
-    wanted.enqueue(std::move(waiting));
-    arm_deadlines(wanted);
+    waiting.hold.reset();
+    group.enqueue(std::move(waiting));
+    arm_deadlines(group);
   }
   services_.rows.set_waiting(waiting_);
   return {nullptr, false, std::nullopt, opening == Opening::Wait};
@@ -277,11 +300,13 @@ bool BackendCache::may_keep(const Backend& backend) const {
 }
 
 void BackendCache::release(std::unique_ptr<Backend> backend) {
+  backend->hold.reset();
   if (!may_keep(*backend)) return discard(std::move(backend));
   reset(std::move(backend));
 }
 
 void BackendCache::give_back(std::unique_ptr<Backend> backend) {
+  backend->hold.reset();
   backend->needs_reset |= !can_return_to_baseline(*backend);
   if (backend->needs_reset || services_.runtime.config().server_reset_query_always)
     return release(std::move(backend));
@@ -357,7 +382,7 @@ void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
     return discard(std::move(backend));
   if (const Leases::Fate fate = leases_->fate_of(group, *backend); fate.goes)
     return part_with(std::move(backend), fate.call);
-  backend->released_at = services_.runtime.loop().now();
+  backend->released_at = group.share.answered_at = services_.runtime.loop().now();
   leases_->note_idle(*backend);
   backend->set_user(idle_watch_.get());
   backend->resume_reading();
@@ -377,6 +402,7 @@ void BackendCache::close(std::unique_ptr<Backend> backend, std::string_view reas
   log_server_closed(services_.runtime, *backend,
                     reason.empty() ? evident_reason(*backend) : reason);
   --backend->home->total;
+  backend->hold.reset();
   backend->set_user(nullptr);
   backend->close();
   services_.runtime.loop().destroy_later(std::move(backend));

@@ -14,6 +14,7 @@ namespace weir::child {
 class HandOver;
 class InternalQuery;
 class Leases;
+class PoolShares;
 
 class BackendCache {
 public:
@@ -107,6 +108,7 @@ private:
 
   Group& group(const BackendKey& key, int node);
   int limit() const;
+  static Waiting waiting_for(const AcquireRequest& request, BackendWaiter& waiter, Monotonic now);
   std::unique_ptr<Backend> take_idle(Group& group, const BackendKey& key,
                                      const AcquireRequest& request);
   std::vector<std::unique_ptr<Backend>>::iterator best_idle(Group& group, const BackendKey& key,
@@ -127,6 +129,7 @@ private:
   enum class Opening { Open, Wait, NoRoom };
   Opening may_open(Group& group, const AcquireRequest& request, Monotonic since,
                    ledger::LeaseId& lease);
+  Acquired open_or_enqueue(Group& group, Waiting waiting);
   void open(Group& group, Waiting waiting, ledger::LeaseId lease);
   void on_connector_done(Connector::Job job, Connector::Outcome outcome,
                          const LoginFailure& failure);
@@ -144,6 +147,9 @@ private:
   void refuse_at_once(Waiting& waiting);
   // ASK: there is news from the ledger.
   void serve_waiters(Group& group, bool ask = false);
+  void hand_to(Waiting& waiting, std::unique_ptr<Backend> backend);
+  void defer(Group& group, Waiting waiting);
+  void admit_deferred(Group& group);
   void serve_later();
   void serve_all();
   void arm_deadlines(const Group& group);
@@ -169,6 +175,7 @@ private:
   StateImages images_;
   StatementRegistry statements_;
   std::unique_ptr<Leases> leases_;
+  std::unique_ptr<PoolShares> shares_;
   std::unique_ptr<HandOver> hand_over_;
   std::map<PoolKey, std::unique_ptr<Group>> groups_;
   // Entries with a forced user and min_pool_size, whose pools exist without a client.

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <set>
 
 #include "child/backend/backend_login.h"
@@ -15,14 +16,21 @@ struct AcquireFailure {
   enum class Kind {
     // max_pool or the server (53300, see `login`) allows no more, and the request may not wait
     Full,
-    Timeout, // ... and none came free in time
-    Login,   // see `login`
-    NoRoom,  // more connections than pgweir can keep account of
+    Timeout,  // ... and none came free in time
+    Login,    // see `login`
+    NoRoom,   // more connections than pgweir can keep account of
+    Overload, // overload_wait_timeout; see `overload`
   } kind = Kind::Full;
   LoginFailure login;
   // Timeout: which one; None: max_pool, or the server's answer
   ledger::Limit limit = ledger::Limit::None;
   bool give_up = false; // Login: it has failed for server_login_wait, and nobody shall wait
+  // Its fingerprint is also set for the Timeout of a statement that was over its share.
+  struct Overload {
+    std::uint64_t fingerprint = 0;
+    std::int64_t connections = 0;
+    std::int64_t capacity = 0;
+  } overload{};
 };
 
 // One who asked for a backend. Told exactly once, unless it withdraws.
@@ -57,6 +65,9 @@ struct AcquireRequest {
   StateImagePtr image;
   ServerId server = 0;  // preferred, if the node's address leads to several
   Monotonic deadline{}; // of waiting
+  // With has_alternative: the deadline of a read that must not move. See PoolShares::review().
+  Monotonic last_deadline{};
+  std::uint64_t fingerprint = 0; // of the statement; 0 if it is not subject to the pool's shares
 };
 
 // The pools of one target sort next to each other.
@@ -81,8 +92,9 @@ struct BackendGroup {
     BackendKey key;
     BackendWaiter* waiter = nullptr;
     std::optional<auth::Secret> secret;
-    Monotonic since{};    // when it asked
-    bool no_room = false; // the ledger is full: told at once
+    Monotonic since{};        // when it asked
+    bool no_room = false;     // the ledger is full: told at once
+    UsageCounts::Hold hold{}; // set once PoolShares has admitted it
   };
   PoolKey key;
   // A direct entry with a node's host and port shares that node's ceiling (rule 27).
@@ -105,6 +117,20 @@ struct BackendGroup {
     if (next != waiters.end()) waiting.since = next->since;
     waiters.insert(next, std::move(waiting));
   }
+  // The requests of statements that are over their share, by fingerprint and in order of arrival.
+  // They are no demand for the ledger, so other children's statements get the free connections.
+  std::map<std::uint64_t, std::deque<Waiting>> deferred;
+  bool has_requests() const { return !waiters.empty() || !deferred.empty(); }
+  // What PoolShares knows of it.
+  struct {
+    std::uint64_t key = 0;
+    std::int32_t capacity = config::kNoLimit;
+    Monotonic capacity_at{};
+    Monotonic resumed_at{};  // the end of the last PAUSE
+    Monotonic answered_at{}; // a connection was last returned
+    Monotonic checked_at{};  // a health check was last requested
+    Monotonic reported_at{};
+  } share;
   // What Leases knows of it.
   ledger::Limits limits;
   std::uint64_t limits_version = 0;

@@ -66,7 +66,7 @@ bool BackendCache::forget_pair(const DatabaseTarget& target) {
   const auto last = groups_.lower_bound({target, shmem::kMaxNodes});
   const bool in_use = std::any_of(first, last, [](const auto& entry) {
     const Group& group = *entry.second;
-    return group.total > 0 || group.ending > 0 || group.wait >= 0 || !group.waiters.empty();
+    return group.total > 0 || group.ending > 0 || group.wait >= 0 || group.has_requests();
   });
   if (in_use || hand_over_->busy()) return false;
   groups_.erase(first, last);
@@ -101,6 +101,7 @@ void BackendCache::control_changed() {
     const std::int64_t reconnect_at = group->reconnect_at;
     apply_control(*group);
     const bool reconnects = group->reconnect_at != reconnect_at;
+    if (was_held) group->share.resumed_at = services_.runtime.loop().now();
     if (reconnects) ++group->generation;
     if (reconnects || group->paused) close_idle(*group);
     if (reconnects || was_held != group->held) connector_.end_pause(key);

@@ -5,6 +5,7 @@
 #include "child/backend/server_log.h"
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
+#include "child/pool/pool_shares.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
@@ -19,8 +20,11 @@ constexpr std::chrono::seconds kSaturatedPause{1};
 
 void BackendCache::withdraw(BackendWaiter& waiter) {
   waiting_ -= connector_.withdraw(waiter); // the login goes on: the connection will be cached
+  const auto is_own = [&waiter](const Waiting& one) { return one.waiter == &waiter; };
   for (auto& [key, group] : groups_) {
-    const auto entry = std::ranges::find(group->waiters, &waiter, &Waiting::waiter);
+    // admit_deferred() removes a queue that has become empty.
+    for (auto& [statement, queue] : group->deferred) waiting_ -= std::erase_if(queue, is_own);
+    const auto entry = std::ranges::find_if(group->waiters, is_own);
     if (entry == group->waiters.end()) continue;
     group->waiters.erase(entry);
     --waiting_;
@@ -35,30 +39,79 @@ void BackendCache::refuse_at_once(Waiting& waiting) {
   waiting.request.deadline = services_.runtime.loop().now();
 }
 
+void BackendCache::hand_to(Waiting& waiting, std::unique_ptr<Backend> backend) {
+  shares_->note_use(*backend->home, waiting.request,
+                    services_.runtime.loop().now() - waiting.since);
+  backend->hold = std::move(waiting.hold);
+  backend->hold.restart();
+  set_waiting(waiting_ - 1);
+  waiting.waiter->on_backend(std::move(backend));
+}
+
+void BackendCache::defer(Group& group, Waiting waiting) {
+  const std::uint64_t statement = waiting.request.fingerprint;
+  std::deque<Waiting>& queue = group.deferred[statement];
+  const auto later = std::ranges::upper_bound(queue, waiting.since, {}, &Waiting::since);
+  queue.insert(later, std::move(waiting));
+  shares_->publish_deferred(group, statement, queue.front().since);
+  arm_deadlines(group);
+}
+
+// Moves the deferred requests that are within their share now to their place in the queue.
+void BackendCache::admit_deferred(Group& group) {
+  for (auto entry = group.deferred.begin(); entry != group.deferred.end();) {
+    std::deque<Waiting>& queue = entry->second;
+    for (; !queue.empty(); queue.pop_front()) {
+      Waiting& first = queue.front();
+      auto hold =
+          shares_->admit(group, first.request, first.since, PoolShares::Place::FirstDeferred);
+      if (!hold) break;
+      first.hold = std::move(*hold);
+      const auto later = std::ranges::find_if(
+          group.waiters, [&](const Waiting& other) { return other.since > first.since; });
+      group.waiters.insert(later, std::move(first));
+      group.ask_at = {};
+    }
+    shares_->publish_deferred(group, entry->first,
+                              queue.empty() ? Monotonic{} : queue.front().since);
+    entry = queue.empty() ? group.deferred.erase(entry) : std::next(entry);
+  }
+}
+
 void BackendCache::serve_waiters(Group& group, bool ask) {
   notice_limits();
+  if (!group.deferred.empty()) admit_deferred(group);
   if (connector_.has_jobs() && (ask || !group.idle.empty())) requeue_overdue(group);
   // Who was told to wait asks again when there is news, and not whenever somebody else is served.
   bool may_ask = ask || services_.runtime.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
-    if (group.held && !group.waiters[i].request.holds_another) {
+    Waiting& next = group.waiters[i];
+    if (group.held && !next.request.holds_another) {
       ++i;
       continue;
     }
-    // Who wants a new login has a password to be tried: no other's connection will do.
-    auto backend = group.waiters[i].request.fresh
-                       ? nullptr
-                       : take_idle(group, group.waiters[i].key, group.waiters[i].request);
-    if (backend != nullptr) {
+    // A hold that is taken here counts only if the request is served now.
+    auto hold = next.hold || next.no_room ? UsageCounts::Hold()
+                                          : shares_->admit(group, next.request, next.since);
+    const auto take_next = [&] {
       Waiting waiting = std::move(group.waiters[i]);
       group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
+      if (hold && *hold) waiting.hold = std::move(*hold);
+      return waiting;
+    };
+    if (!hold) {
+      defer(group, take_next());
+      continue;
+    }
+    // Who wants a new login has a password to be tried: no other's connection will do.
+    if (auto backend = next.request.fresh ? nullptr : take_idle(group, next.key, next.request)) {
+      Waiting waiting = take_next();
       if (check_is_due(services_.runtime.config(), backend->released_at,
                        services_.runtime.loop().now())) {
         connector_.check({std::move(backend), std::move(waiting)});
-        continue;
+      } else {
+        hand_to(waiting, std::move(backend));
       }
-      set_waiting(waiting_ - 1);
-      waiting.waiter->on_backend(std::move(backend));
       continue;
     }
     ledger::LeaseId lease = -1;
@@ -74,12 +127,10 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
       ++i;
       continue;
     }
-    Waiting waiting = std::move(group.waiters[i]);
-    group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
-    open(group, std::move(waiting), lease);
+    open(group, take_next(), lease);
   }
   leases_->waiters_changed(group);
-  if (!group.waiters.empty()) arm_deadlines(group);
+  if (group.has_requests()) arm_deadlines(group);
 }
 
 void BackendCache::serve_later() {
@@ -95,15 +146,16 @@ void BackendCache::serve_later() {
 void BackendCache::serve_all() {
   if (waiting_ == 0) return;
   for (auto& [key, group] : groups_) {
-    if (!group->waiters.empty() || connector_.has_job(*group)) serve_waiters(*group, true);
+    if (group->has_requests() || connector_.has_job(*group)) serve_waiters(*group, true);
   }
 }
 
 void BackendCache::arm_deadlines(const Group& group) {
   const Monotonic now = services_.runtime.loop().now();
-  const Monotonic retry =
-      group.held ? now + kLedgerRetry : std::min(group.ask_at, now + kLedgerRetry);
-  const Monotonic next = std::max(group.waiters.back().no_room ? now : retry, now + kShortest);
+  Monotonic retry = now + (group.deferred.empty() ? kLedgerRetry : PoolShares::kPollPeriod);
+  if (!group.waiters.empty() && !group.held) retry = std::min(retry, group.ask_at);
+  if (!group.waiters.empty() && group.waiters.back().no_room) retry = now;
+  const Monotonic next = std::max(retry, now + kShortest);
   if (deadline_timer_.armed() && deadline_at_ <= next) return;
   deadline_at_ = next;
   deadline_timer_.arm(next - now);
@@ -117,23 +169,28 @@ void BackendCache::check_deadlines() {
     AcquireFailure failure;
   };
   std::vector<Expired> expired;
-  for (auto& [key, group] : groups_) {
-    for (auto it = group->waiters.begin(); it != group->waiters.end();) {
-      if (it->request.deadline <= now) {
-        expired.push_back(
-            {it->waiter,
-             key.node,
-             {it->no_room ? AcquireFailure::Kind::NoRoom : AcquireFailure::Kind::Timeout,
-              {},
-              group->refused_by}});
-        it = group->waiters.erase(it);
-        --waiting_;
-      } else {
-        ++it;
+  const auto expire = [&](Group& group, std::deque<Waiting>& queue, WaitsFor reason) {
+    using Kind = AcquireFailure::Kind;
+    for (auto it = queue.begin(); it != queue.end();) {
+      std::optional<AcquireFailure> failure = shares_->review(group, *it, reason);
+      if (!failure && it->request.deadline <= now) {
+        failure = {it->no_room ? Kind::NoRoom : Kind::Timeout, {}, group.refused_by};
+        if (reason == WaitsFor::Share) failure->overload.fingerprint = it->request.fingerprint;
       }
+      if (!failure) {
+        ++it;
+        continue;
+      }
+      expired.push_back({it->waiter, group.key.node, std::move(*failure)});
+      it = queue.erase(it);
+      --waiting_;
     }
+  };
+  for (auto& [key, group] : groups_) {
+    expire(*group, group->waiters, WaitsFor::Connection);
+    for (auto& [statement, queue] : group->deferred) expire(*group, queue, WaitsFor::Share);
     leases_->waiters_changed(*group);
-    if (group->waiters.empty()) continue;
+    if (!group->has_requests()) continue;
     serve_waiters(*group); // which arms the timer again
   }
   services_.rows.set_waiting(waiting_);
@@ -223,8 +280,7 @@ void BackendCache::deliver(Connector::Job job) {
     job.backend->set_state(BackendState::Idle);
     return store(group, std::move(job.backend));
   }
-  set_waiting(waiting_ - 1);
-  job.waiting.waiter->on_backend(std::move(job.backend));
+  hand_to(job.waiting, std::move(job.backend));
 }
 
 // Closes the connection. With `requeue`, a request that may wait returns to the head of the queue.

@@ -165,6 +165,7 @@ std::size_t Connector::withdraw(const BackendWaiter& waiter) {
   for (Attempt& attempt : attempts_) {
     if (attempt.waiting.waiter != &waiter) continue;
     attempt.waiting.waiter = nullptr;
+    attempt.waiting.hold.reset();
     ++count;
   }
   return count;
@@ -195,8 +196,10 @@ Connector::take_overdue_waiter(const BackendGroup& group,
     if (attempt.backend->home != &group || attempt.waiting.waiter == nullptr) continue;
     const bool is_slow = attempt.login != nullptr && !attempt.overdue->armed();
     if (!is_slow || !chosen(attempt.waiting)) continue;
-    Waiting waiting = attempt.waiting;
-    attempt.waiting.waiter = nullptr;
+    Waiting& own = attempt.waiting;
+    Waiting waiting{own.request, own.key, std::exchange(own.waiter, nullptr), own.secret,
+                    own.since};
+    waiting.hold = std::move(own.hold);
     return waiting;
   }
   return std::nullopt;

@@ -34,6 +34,10 @@ public:
   // Another connection of GROUP, if all children together have fewer than MIN of that pool. False:
   // they have them, or some limit is in the way.
   bool ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId& lease);
+  // See Ledger::capacity().
+  std::optional<std::int32_t> capacity(BackendGroup& group) {
+    return ledger_.capacity(group.ledger_name(), limits(group));
+  }
   // min_pool_size of GROUP.
   std::int32_t minimum(const BackendGroup& group) const;
   // How many of COUNT connections that have been idle for long may be closed now: all children

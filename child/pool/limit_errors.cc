@@ -77,6 +77,29 @@ Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
                     fmt::format("Raise {}, or query_wait_timeout (now {} s).", remedy, waited));
 }
 
+Error no_share_in_time(std::uint64_t fingerprint, std::int64_t waited) {
+  return make_error(
+      sqlstate::kTooManyConnections,
+      "query_wait_timeout: no server connection became available in time",
+      fmt::format("Statement {:016x} holds its share of the pool, and the rest is kept for other "
+                  "statements (fair_pool_sharing).",
+                  fingerprint),
+      fmt::format(
+          "Make the statement faster, or raise the pool size or query_wait_timeout (now {} s).",
+          waited));
+}
+
+Error statement_overloads_pool(std::uint64_t fingerprint, std::int64_t connections,
+                               std::int64_t capacity, const config::Config& config) {
+  return make_error(
+      sqlstate::kTooManyConnections,
+      fmt::format("overload_wait_timeout: statement {:016x} is filling the pool", fingerprint),
+      fmt::format(
+          "It holds {} of {} server connections. This call waited for {} ms and was not run.",
+          connections, capacity, config.overload_wait_timeout),
+      "Try again later. SHOW ACTIVITY on the admin console lists the running calls.");
+}
+
 Error no_room_in_ledger() {
   return make_error(
       sqlstate::kTooManyConnections, "pgweir cannot track any more server connections",

@@ -15,6 +15,11 @@ namespace weir::child {
 Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
                             const config::Config& config, const config::RuntimeOverrides& set,
                             std::int64_t waited);
+// The same for a statement that was over its share of the pool.
+Error no_share_in_time(std::uint64_t fingerprint, std::int64_t waited);
+// overload_wait_timeout. The statement holds that many of the pool's connections.
+Error statement_overloads_pool(std::uint64_t fingerprint, std::int64_t connections,
+                               std::int64_t capacity, const config::Config& config);
 // More connections, or names of databases and users, than pgweir keeps account of.
 Error no_room_in_ledger();
 // No node has been reachable for server_login_wait.

@@ -18,6 +18,7 @@ struct PoolServices : BackendServices {
   AccessCache& access;
   Siblings& siblings;
   RoleFinder& roles;
+  UsageCounts& usage;
 };
 
 } // namespace weir::child

@@ -125,6 +125,10 @@ public:
   }
   bool was_declined() const { return declined_; }
 
+  // It is refused to protect other statements, which can happen thousands of times a second.
+  void on_shed() { shed_ = true; }
+  bool is_shed() const { return shed_; }
+
   // The end of all waiting, counted from the first call. A limit of 0 means none.
   Monotonic deadline(Monotonic now, std::chrono::seconds limit) {
     if (deadline_ == Monotonic{})
@@ -156,6 +160,7 @@ private:
   bool resent_ = false;
   bool reprepared_ = false;
   bool declined_ = false;
+  bool shed_ = false;
 };
 
 } // namespace weir::child

@@ -3,6 +3,7 @@
 #include "child/console/console_client.h"
 #include "child/login/client_login.h"
 #include "child/pool/leases.h"
+#include "child/protocol/statement_identity.h"
 #include "child/session/routing/admission.h"
 #include "child/session/statistics/message_log.h"
 #include "child/state/overruled_state.h"
@@ -309,10 +310,12 @@ ClientSession::Step ClientSession::acquire() {
 
 ClientSession::Step ClientSession::request_connection(int node) {
   if (client_.is_rerouted() && follow_route()) return Step::Restart;
+  const bool shares = client_.shares_connections();
+  const bool is_statement = shares && !recovery_.commit.pending();
   BackendCache::Acquired got = core_.connections.request(
-      node, core_.wait_deadline(), client_.shares_connections() ? tracking_.sync.image() : nullptr,
-      core_.attempt, *this);
-  if (got.queued && core_.attempt.is_balanced() && client_.shares_connections())
+      node, core_.wait_deadline(), shares ? tracking_.sync.image() : nullptr, core_.attempt,
+      is_statement ? main_digest(core_.reader.batch()).fingerprint : 0, *this);
+  if (got.queued && core_.attempt.is_balanced() && shares)
     client_.services.cluster.on_read_queued();
   if (got.backend != nullptr) {
     hold(std::move(got.backend));

@@ -226,7 +226,7 @@ void ClientSession::on_backend_failed(int node, const AcquireFailure& failure) {
     return;
   }
   set_phase(ClientState::Idle);
-  if (node != client_.nodes().primary) {
+  if (node != client_.nodes().primary && failure.kind != AcquireFailure::Kind::Overload) {
     routing_.balancer.forget(node);
     client_.services.rows.counts(node).count(shmem::Diversion::NoConnection);
   }

@@ -144,6 +144,7 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"auto_promote", "off"},
     {"child_life_time", "0"},
     {"error_compatibility", "pgbouncer"},
+    {"fair_pool_sharing", "off"},
     {"log_file_mode", "0644"},
     {"log_format", "pgbouncer"},
     {"pcp_listen_addresses", ""},

@@ -210,6 +210,10 @@ public:
   // or the ledger is busy.
   std::int64_t wanted_since(int slot, LeaseId lease);
 
+  // How many leases the pool could have in use at once. Of a limit that it shares with other pools,
+  // that is what they leave unused, or its equal share if that is more. Nothing: Busy.
+  std::optional<std::int32_t> capacity(const PoolName& name, const Limits& limits);
+
   // One store each; a new lease is in use.
   void mark_idle(int slot, LeaseId lease, std::int64_t now_ms);
   void mark_in_use(int slot, LeaseId lease, std::int64_t now_ms);

@@ -1,5 +1,6 @@
 // Limits set at run time, what is over them, and what the parent and SHOW do: see ledger.h.
 #include <algorithm>
+#include <bitset>
 
 #include "common/base/check.h"
 #include "common/ledger/books.h"
@@ -226,6 +227,33 @@ std::vector<PoolRow> Ledger::pools() {
                    key.node, entry.leased.load(kRelaxed), entry.waits.load(kRelaxed)});
   }
   return all;
+}
+
+std::optional<std::int32_t> Ledger::capacity(const PoolName& name, const Limits& limits) {
+  Books books(*header_, hook_);
+  const std::optional<std::uint32_t> pool = books.held() ? books.pool(name) : std::nullopt;
+  if (!pool) return std::nullopt;
+  const Limits planned = books.planned(*pool, limits);
+  const auto reachable = [&](Limit limit, std::int32_t slots) {
+    if (slots == kNoLimit) return slots;
+    std::int32_t used = 0;
+    std::bitset<kMaxPools> rivals;
+    for (int child = 0; child < header_->children; ++child) {
+      for (const LeaseRow& row : Region::used_leases(*header_, child)) {
+        const std::uint32_t other = row.pool.load(kRelaxed);
+        const bool is_in_use = row.state.load(std::memory_order_acquire) == LeaseState::Held &&
+                               row.idle.load(kRelaxed) == 0;
+        if (!is_in_use || other == *pool || !share(limit, books.key_of(other), books.key_of(*pool)))
+          continue;
+        ++used;
+        rivals.set(other);
+      }
+    }
+    const std::int32_t equal_share = slots / (static_cast<std::int32_t>(rivals.count()) + 1);
+    return std::max({slots - used, equal_share, std::min(books.counts(*pool).share, slots)});
+  };
+  return std::min({planned.pool_size, planned.tenant, reachable(Limit::Database, planned.database),
+                   reachable(Limit::User, planned.user), reachable(Limit::Node, planned.node)});
 }
 
 std::optional<std::vector<PoolUse>> Ledger::usage(std::int64_t now_ms) {

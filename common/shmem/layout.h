@@ -37,6 +37,7 @@
 #include "common/shmem/session_rows.h"
 #include "common/shmem/statement_counts.h"
 #include "common/shmem/suspicions.h"
+#include "common/shmem/usage_table.h"
 #include "common/shmem/wal_positions.h"
 #include "common/shmem/watchdog_board.h"
 
@@ -76,6 +77,9 @@ struct ServerStatus {
   // Clients that children have disconnected for max_total_client_state_size.
   std::atomic<std::uint64_t> memory_disconnects{0};
   std::atomic<std::uint64_t> lookup_failures{0}; // on the connections of sessions
+  // Statements that were refused by overload_wait_timeout, and by their own limit.
+  std::atomic<std::uint64_t> overload_refusals{0};
+  std::atomic<std::uint64_t> limit_refusals{0};
   FailedLogins failed_logins;
   // When RESET STATEMENTS last ran, in microseconds since the epoch. Older tables count as empty.
   std::atomic<std::int64_t> statements_reset_at{0};
@@ -140,6 +144,7 @@ struct ChildPart {
   ReportHead report;
   DatabaseTable databases;
   ClientCounts clients;
+  UsageTable usage;
 };
 
 using BackendSlot = Published<BackendRow>;

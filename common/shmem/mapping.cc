@@ -213,6 +213,7 @@ Siblings Mapping::siblings(int slot) {
 void Mapping::reset_child(int slot) {
   ChildRow& row = child_row(slot);
   if (row.clients > 0) client_counts(slot).reset(); // otherwise its pages stay untouched
+  usage(slot).clear();
   row.reset();
   child(slot).services.updated_at = 0;
   row.restarts.fetch_add(1, std::memory_order_relaxed);

@@ -72,6 +72,7 @@ public:
   RequestRing& requests(int slot) { return child(slot).requests; }
   DatabaseTable& databases(int slot) { return child(slot).databases; }
   ClientCounts& client_counts(int slot) { return child(slot).clients; }
+  UsageTable& usage(int slot) { return child(slot).usage; }
   ReportDesk report_desk(int slot);
   // The number of the next wish, never 0.
   std::uint64_t next_wish() { return head().wishes.fetch_add(1, std::memory_order_acq_rel) + 1; }

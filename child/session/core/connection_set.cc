@@ -27,7 +27,8 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 } // namespace
 
 BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
-                                              const Attempt& attempt, BackendWaiter& waiter) {
+                                              const Attempt& attempt, std::uint64_t fingerprint,
+                                              BackendWaiter& waiter) {
   const bool primary = node == client_.nodes().primary;
   // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
   // session pooling a connection rarely becomes free.
@@ -35,6 +36,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
   const Milliseconds patience(client_.config().standby_wait_timeout);
   const bool queues =
       !primary && first_choice && empty() && client_.shares_connections() && patience.count() > 0;
+  const Monotonic last_deadline = deadline;
   if (queues)
     deadline =
         client_.now() + std::min<Monotonic::duration>(patience, (deadline - client_.now()) / 2);
@@ -54,7 +56,9 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
        .has_had_turn = attempt.was_declined(),
        .image = std::move(image),
        .server = node == attempt.wanted().read_node ? attempt.wanted().read_server : 0,
-       .deadline = deadline},
+       .deadline = deadline,
+       .last_deadline = last_deadline,
+       .fingerprint = fingerprint},
       waiter);
 }
 
@@ -81,7 +85,9 @@ std::unique_ptr<Backend> ConnectionSet::share(Backend& backend, StateVersion ver
   const bool is_reusable =
       !backend.tainted && !backend.needs_reset && !client_.config().server_reset_query_always;
   if (set_.size() != 1 || !is_idle || !is_reusable) return nullptr;
-  return reduce_to_image(backend, version, image) ? take(backend) : nullptr;
+  if (!reduce_to_image(backend, version, image)) return nullptr;
+  backend.hold.finish();
+  return take(backend);
 }
 
 void ConnectionSet::close(Backend& backend) {
@@ -104,6 +110,7 @@ void ConnectionSet::release_all() {
 bool ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateImagePtr& image) {
   for (std::size_t i = set_.size(); i-- > 0;) {
     Backend& backend = *set_[i];
+    backend.hold.finish();
     if (!is_busy(backend) && (pin == Pin::None || !client_.is_writable(backend)))
       return_to_pool(client_.services.backends, take(backend), version, image);
   }

@@ -44,6 +44,7 @@ struct SessionServices : LoginServices {
   SharedListener& shared_listener;
   SpacedReports& conflict_reports;   // of reads that recovery has canceled
   SpacedReports& stale_read_reports; // of reads after causal_reads_outage_timeout
+  SpacedReports& shed_reports;       // see Attempt::is_shed()
   ConsoleServices console;
 };
 

@@ -294,6 +294,13 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   using Login = LoginFailure::Kind;
   const bool primary = node == client_.nodes().primary;
   if (failure.kind == Kind::NoRoom) return {Action::Refuse, no_room_in_ledger()};
+  const auto [fingerprint, connections, capacity] = failure.overload;
+  if (failure.kind == Kind::Overload) {
+    core_.attempt.on_shed();
+    ++client_.services.runtime.context().mapping->status().overload_refusals;
+    return {Action::Refuse,
+            statement_overloads_pool(fingerprint, connections, capacity, client_.config())};
+  }
   if (failure.kind == Kind::Timeout && client_.now() < deadline) {
     // A read has waited its short time for a standby, which may have been promoted meanwhile.
     if (primary) return core_.attempt.choose_again(), Verdict{Action::Continue};
@@ -301,6 +308,9 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
     core_.attempt.override_reason(lb::Reason::StandbyBusy);
     return {Action::Continue};
   }
+  if (failure.kind == Kind::Timeout && fingerprint != 0)
+    return {Action::Refuse,
+            no_share_in_time(fingerprint, client_.login->limits.query_wait.count())};
   if (failure.kind == Kind::Timeout || (primary && failure.kind == Kind::Full)) {
     const ledger::PoolName pool{client_.identity.key.database, client_.identity.key.user, node};
     return {Action::Refuse, no_connection_in_time(failure.limit, pool, client_.config(),
@@ -321,6 +331,14 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   return {waits ? Action::AwaitPrimary : Action::Refuse, failure.login.error};
 }
 
+void Recovery::log_refusal(const Error& error) const {
+  const std::optional<std::uint64_t> count =
+      core_.attempt.is_shed() ? client_.services.shed_reports.happened(client_.now()) : 1;
+  if (!count) return;
+  client_.write_log(log::Level::Error, "{}{}", error.one_line(),
+                    *count > 1 ? fmt::format(" ({} refusals since the last message)", *count) : "");
+}
+
 Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
   const Batch& batch = core_.reader.batch();
   error.severity = Severity::Error;
@@ -339,8 +357,10 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
   } else if (!core_.transaction.idle() || batch.leaves_block_open()) {
     core_.transaction.on_local_ready('E', true); // otherwise the next statements would autocommit
   }
-  client_.write_log(log::Level::Error, "{}", error.one_line());
+  log_refusal(error);
+  // PgBouncer has no error for a statement that is shed, so that keeps its SQLSTATE.
   const bool no_connection =
+      !core_.attempt.is_shed() &&
       is_one_of(error.sqlstate, sqlstate::kTooManyConnections, sqlstate::kCannotConnectNow);
   core_.output.error(
       no_connection && client_.services.runtime.pgbouncer_errors() ? as_pgbouncer(error) : error);

@@ -69,6 +69,7 @@ public:
 private:
   Verdict on_lost_idle(const Backend& backend, const Error& error);
   Verdict on_lost_exchange(const Backend& backend, const Error& error);
+  void log_refusal(const Error& error) const;
   Verdict disconnect(const Backend& backend, const Error& error) const;
   Verdict answer_lost_read(const Backend& backend, const Error& error);
   Verdict answer_lost_exchanges(const Backend& backend, const Error& error);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/protocol/statement_identity.h"
 #include "child/read/read_shape.h"
 #include "child/session/statistics/statement_log.h"
 
@@ -14,22 +15,6 @@ using MeteredServer = shmem::StatementCall::Server;
 std::uint64_t microseconds_between(Monotonic from, Monotonic to) {
   const auto time = std::chrono::duration_cast<std::chrono::microseconds>(to - from).count();
   return time > 0 ? static_cast<std::uint64_t>(time) : 0;
-}
-
-bool is_call(const BatchItem& item) {
-  return item.executes() || item.what == Sent::FunctionCall;
-}
-
-// Bound values do not make another statement.
-const FactsPtr& metered_facts(const BatchItem& item) {
-  return item.statement != nullptr ? item.statement->facts : item.facts;
-}
-
-bool does_work(const FactsPtr& facts) {
-  using enum parser::StatementKind;
-  const parser::Statement* only = only_statement(facts);
-  return only == nullptr ||
-         !is_one_of(only->kind, Begin, Savepoint, Release, Set, SetTransaction, Empty);
 }
 
 } // namespace

@@ -3,27 +3,12 @@
 #include <algorithm>
 #include <functional>
 
+#include "child/protocol/statement_identity.h"
 #include "child/routing/statement_cause.h"
+#include "common/base/hash.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
-namespace {
-
-const parser::Digest& digest_of(const FactsPtr& facts) {
-  static const parser::Digest unknown = parser::describe_as("statement that was not analyzed");
-  if (facts == nullptr) return unknown;
-  const parser::Digest& digest = (facts->pattern != nullptr ? facts->pattern : facts)->digest;
-  return digest.fingerprint != 0 ? digest : unknown;
-}
-
-// Every bit of the result depends on every bit of the input (SplitMix64).
-std::uint64_t mix_bits(std::uint64_t value) {
-  value = (value ^ (value >> 30U)) * 0xbf58476d1ce4e5b9ULL;
-  value = (value ^ (value >> 27U)) * 0x94d049bb133111ebULL;
-  return value ^ (value >> 31U);
-}
-
-} // namespace
 
 std::uint64_t StatementRecorder::key_of(const FactsPtr& facts) {
   const shmem::ServerStatus& status = client_.services.runtime.context().mapping->status();

@@ -107,7 +107,8 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   DetachedCancels cancels{backend_services, [] {}};
   ServiceClient service_client{backend_services};
   RoleFinder roles{backend_services, service_client};
-  const PoolServices services{backend_services, rows, logins, access, siblings, roles};
+  UsageCounts usage{*runtime.context().mapping, 0, runtime.loop()};
+  const PoolServices services{backend_services, rows, logins, access, siblings, roles, usage};
 
   const BackendKey key{"db", "ann", {}, {}};
   std::shared_ptr<config::Route> route =

@@ -1,0 +1,188 @@
+#include "child/pool/pool_shares.h"
+
+#include <algorithm>
+#include <functional>
+
+#include "common/base/log.h"
+
+namespace weir::child {
+namespace {
+
+using Among = UsageCounts::Among;
+
+// Each call keeps a part of the pool free for other statements a little longer. So one stray
+// statement delays a batch job only briefly, while a steady application is protected.
+constexpr Milliseconds kCreditPerCall{500};
+constexpr Milliseconds kLongestCredit{1500};
+// A call that had to wait shows that the reserve was missing, and earns that time too.
+constexpr Milliseconds kLongestWaitCredit{10'000};
+// The children take turns by the age of their deferred calls, but not for less than this.
+constexpr Milliseconds kTurnTolerance{100};
+// A statement is reported as filling its pool when its calls wait this long.
+constexpr Milliseconds kReportAfter{500};
+constexpr Milliseconds kRefreshPeriod{250};
+
+} // namespace
+
+std::uint64_t PoolShares::pool_key(BackendGroup& group) const {
+  if (group.share.key == 0) {
+    const std::hash<std::string> hash;
+    const std::uint64_t database = usage_.key_of(0, hash(group.key.target.database));
+    group.share.key = usage_.key_of(usage_.key_of(database, hash(group.key.target.user)),
+                                    static_cast<std::uint64_t>(group.key.node));
+  }
+  return group.share.key;
+}
+
+void PoolShares::note_use(BackendGroup& group, const AcquireRequest& request,
+                          Monotonic::duration waited) {
+  if (request.fingerprint == 0) return;
+  const auto extra = std::min<Monotonic::duration>(waited, kLongestWaitCredit);
+  usage_.note_user(pool_key(group), request.fingerprint, kCreditPerCall + extra,
+                   kLongestCredit + extra);
+}
+
+std::int32_t PoolShares::capacity(BackendGroup& group) {
+  if (now() - group.share.capacity_at < kRefreshPeriod) return group.share.capacity;
+  if (const std::optional<std::int32_t> reachable = leases_.capacity(group)) {
+    group.share.capacity = *reachable;
+    group.share.capacity_at = now();
+  }
+  return std::min(group.share.capacity, group.limits.pool_size);
+}
+
+// For one child, the capacity is max_pool.
+PoolUsage PoolShares::usage_of(BackendGroup& group, std::uint64_t statement, Among among) {
+  const UsageCounts::Sum pool = usage_.sum(pool_key(group), among);
+  return {.capacity =
+              among == Among::AllChildren ? capacity(group) : services_.runtime.config().max_pool,
+          .busy = pool.count,
+          .slow = pool.slow_count,
+          .own = usage_.sum(statement, among).count};
+}
+
+std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
+                                                   const AcquireRequest& request, Monotonic since,
+                                                   Place place) {
+  if (request.fingerprint == 0) return UsageCounts::Hold();
+  const config::Config& config = services_.runtime.config();
+  // A session that holds a connection must not wait for other sessions (rule 12).
+  const bool is_exempt = !config.fair_pool_sharing || request.holds_another;
+  if (!is_exempt && place == Place::NotDeferred && group.deferred.contains(request.fingerprint))
+    return std::nullopt;
+  const std::uint64_t statement = statement_key(group, request.fingerprint);
+  UsageCounts::Hold hold = usage_.hold(statement, pool_key(group));
+  // On a node that is failing, the request must reach the queue to learn that.
+  if (is_exempt || !hold || UsageCounts::is_quick(hold) ||
+      !services_.cluster.node_accepts(group.key.node))
+    return hold;
+  if (!usage_.has_other_users(pool_key(group), request.fingerprint)) return hold;
+  if (usage_.is_deferred_elsewhere(statement, since - kTurnTolerance)) return std::nullopt;
+  if (usage_.sum(statement).count == 1) return hold; // spares the ledger a question
+  const bool fits =
+      is_within_share(usage_of(group, statement, Among::AllChildren)) &&
+      (config.max_pool <= 0 || is_within_share(usage_of(group, statement, Among::ThisChild)));
+  return fits ? std::optional(std::move(hold)) : std::nullopt;
+}
+
+void PoolShares::publish_deferred(BackendGroup& group, std::uint64_t fingerprint,
+                                  Monotonic first_since) {
+  const std::uint64_t statement = statement_key(group, fingerprint);
+  // A call that max_pool holds back could not use the turn that another child leaves to it.
+  if (first_since != Monotonic{} && services_.runtime.config().max_pool > 0) {
+    PoolUsage with_call = usage_of(group, statement, Among::ThisChild);
+    ++with_call.own;
+    ++with_call.busy;
+    ++with_call.slow;
+    if (!is_within_share(with_call)) first_since = {};
+  }
+  usage_.set_deferred(statement, first_since);
+}
+
+std::optional<PoolUsage> PoolShares::find_domination(BackendGroup& group, std::uint64_t statement,
+                                                     WaitsFor reason) {
+  Finding& last = last_finding_;
+  if (last.statement == statement && last.reason == reason && last.at == now())
+    return last.domination;
+  PoolUsage usage = usage_of(group, statement, Among::AllChildren);
+  if (!dominates(usage, reason) && services_.runtime.config().max_pool > 0)
+    usage = usage_of(group, statement, Among::ThisChild);
+  last = {statement, reason, now(), dominates(usage, reason) ? std::optional(usage) : std::nullopt};
+  return last.domination;
+}
+
+// Otherwise the request waits for PAUSE, a drain, a change of the primary or a server's slot.
+bool PoolShares::is_serving(const BackendGroup& group) const {
+  const int node = group.key.node;
+  if (group.held || now() < group.saturated_until || !services_.cluster.node_accepts(node))
+    return false;
+  const shmem::NodeView& nodes = services_.cluster.nodes();
+  const bool is_held = nodes.held && node == nodes.primary;
+  return node == shmem::kDirectNode || (!is_held && !nodes.at(node).drain.active());
+}
+
+// A server that has lost power looks like a slow statement until a health check notices.
+bool PoolShares::has_answered_since(BackendGroup& group, Monotonic since) {
+  const int node = group.key.node;
+  if (node == shmem::kDirectNode || group.share.answered_at > since) return true;
+  const process::RoleContext& context = services_.runtime.context();
+  shmem::Observation seen;
+  const bool can_check =
+      context.mapping->observations().read(node, seen) && seen.answer == shmem::Answer::Ok;
+  if (!can_check || seen.asked_at_ms >= monotonic_milliseconds(since)) return true;
+  if (now() - group.share.checked_at >= kRefreshPeriod) {
+    group.share.checked_at = now();
+    context.mapping->looks().add(node);
+    context.wakes->at(process::RoleContext::kHealthWake).notify();
+  }
+  return false;
+}
+
+std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
+                                                 BackendGroup::Waiting& waiting, WaitsFor reason) {
+  AcquireRequest& request = waiting.request;
+  const config::Config& config = services_.runtime.config();
+  const Milliseconds timeout(config.overload_wait_timeout);
+  const Monotonic since = std::max(waiting.since, group.share.resumed_at);
+  const bool is_overdue = timeout.count() > 0 && now() - since >= timeout;
+  const bool would_move = request.has_alternative && request.deadline <= now();
+  const bool needs_review = is_overdue || would_move || now() - since >= kReportAfter;
+  // A request with a hold has been admitted, and is about to get its connection.
+  const bool is_excess = !waiting.hold && !waiting.no_room && !request.holds_another;
+  if (!needs_review || request.fingerprint == 0 || !is_serving(group)) return std::nullopt;
+
+  const std::uint64_t statement = statement_key(group, request.fingerprint);
+  const std::optional<PoolUsage> domination = find_domination(group, statement, reason);
+  if (would_move && config.fair_pool_sharing && (domination || reason == WaitsFor::Share))
+    request.deadline = std::min(request.last_deadline, now() + kRefreshPeriod);
+  if (!domination || !is_excess) return std::nullopt;
+  report(group, request.fingerprint, *domination);
+  const bool is_refused =
+      is_overdue &&
+      is_overload(timeout, usage_.usual_hold(statement), usage_.note_overdue(statement)) &&
+      has_answered_since(group, since);
+  if (!is_refused) return std::nullopt;
+  return AcquireFailure{.kind = AcquireFailure::Kind::Overload,
+                        .login = {},
+                        .overload = {request.fingerprint, domination->own, domination->capacity}};
+}
+
+void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage) {
+  if (now() - group.share.reported_at < kRefreshPeriod) return;
+  group.share.reported_at = now();
+  shmem::PoolFiller filler;
+  filler.seen_at_ms = monotonic_milliseconds(now());
+  filler.fingerprint = fingerprint;
+  filler.connections = static_cast<std::int32_t>(usage.own);
+  filler.capacity = static_cast<std::int32_t>(usage.capacity);
+  filler.database.assign(group.key.target.database);
+  filler.user.assign(group.key.target.user);
+  usage_.publish(pool_key(group), filler);
+  if (!warnings_.happened(now())) return;
+  log::warning("statement {:016x} holds {} of the {} server connections of user \"{}\" to database "
+               "\"{}\", and more of its calls are waiting; see SHOW ACTIVITY",
+               fingerprint, usage.own, usage.capacity, group.key.target.user,
+               group.key.target.database);
+}
+
+} // namespace weir::child

@@ -1,0 +1,66 @@
+// Applies share_rules.h to the pools of this child, with the counts of all children.
+// BackendCache keeps the queues; a request that is over its share is "deferred" there.
+#pragma once
+
+#include <optional>
+
+#include "child/pool/backend_group.h"
+#include "child/pool/leases.h"
+#include "child/pool/share_rules.h"
+#include "common/base/spaced_reports.h"
+
+namespace weir::child {
+
+class PoolShares {
+public:
+  // How often deferred requests must be offered to admit().
+  static constexpr Milliseconds kPollPeriod{10};
+
+  PoolShares(const PoolServices& services, Leases& leases)
+      : services_(services), usage_(services.usage), leases_(leases) {}
+
+  // Call when a request arrives, and again when it leaves the queue after a wait.
+  void note_use(BackendGroup& group, const AcquireRequest& request,
+                Monotonic::duration waited = {});
+
+  enum class Place : std::uint8_t { NotDeferred, FirstDeferred };
+  // Nothing if the request must be deferred. `since` is its arrival.
+  std::optional<UsageCounts::Hold> admit(BackendGroup& group, const AcquireRequest& request,
+                                         Monotonic since, Place place = Place::NotDeferred);
+  // Call after each change of the statement's deferred requests, and at each poll.
+  void publish_deferred(BackendGroup& group, std::uint64_t fingerprint, Monotonic first_since);
+
+  // Applies overload_wait_timeout, and reports a statement that fills the pool. It extends the
+  // deadline of such a read, which would otherwise move to the primary.
+  std::optional<AcquireFailure> review(BackendGroup& group, BackendGroup::Waiting& waiting,
+                                       WaitsFor reason);
+
+private:
+  std::uint64_t pool_key(BackendGroup& group) const;
+  std::uint64_t statement_key(BackendGroup& group, std::uint64_t fingerprint) const {
+    return usage_.key_of(pool_key(group), fingerprint);
+  }
+  Monotonic now() const { return services_.runtime.loop().now(); }
+  std::int32_t capacity(BackendGroup& group);
+  PoolUsage usage_of(BackendGroup& group, std::uint64_t statement, UsageCounts::Among among);
+  std::optional<PoolUsage> find_domination(BackendGroup& group, std::uint64_t statement,
+                                           WaitsFor reason);
+  bool is_serving(const BackendGroup& group) const;
+  bool has_answered_since(BackendGroup& group, Monotonic since);
+  void report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage);
+
+  const PoolServices& services_;
+  UsageCounts& usage_;
+  Leases& leases_;
+  // A queue has many calls of one statement, and they are reviewed in the same turn.
+  struct Finding {
+    std::uint64_t statement = 0;
+    WaitsFor reason = WaitsFor::Connection;
+    Monotonic at{};
+    std::optional<PoolUsage> domination;
+  };
+  Finding last_finding_;
+  SpacedReports warnings_{std::chrono::minutes(1)};
+};
+
+} // namespace weir::child

@@ -1,0 +1,227 @@
+#include "child/runtime/usage_counts.h"
+
+#include <algorithm>
+
+#include "common/base/hash.h"
+#include "common/base/log.h"
+
+namespace weir::child {
+namespace {
+
+using shmem::UsageRow;
+using shmem::UsageTable;
+
+constexpr auto kUnordered = std::memory_order_relaxed;
+
+constexpr std::int64_t in_microseconds(Monotonic::duration time) {
+  return std::chrono::duration_cast<std::chrono::microseconds>(time).count();
+}
+constexpr std::int64_t kQuickHoldUs = in_microseconds(UsageCounts::kQuickHold);
+constexpr std::int64_t kLongestPauseUs = 1'000'000; // after that, a statement is judged afresh
+
+// Only the owner writes, so no locked instruction is needed.
+void add_to(std::atomic<std::int32_t>& count, std::int32_t change) {
+  count.store(count.load(kUnordered) + change, kUnordered);
+}
+
+} // namespace
+
+UsageCounts::Hold& UsageCounts::Hold::operator=(Hold&& other) noexcept {
+  if (this == &other) return *this;
+  reset();
+  owner_ = std::exchange(other.owner_, nullptr);
+  since_us_ = other.since_us_;
+  statement_ = other.statement_;
+  pool_ = other.pool_;
+  is_slow_ = other.is_slow_;
+  return *this;
+}
+
+void UsageCounts::Hold::restart() {
+  if (owner_ == nullptr || statement_ == UsageTable::kNoRow) return;
+  const std::int64_t now = owner_->now_us();
+  owner_->timings_[statement_].start_sum_us += now - std::exchange(since_us_, now);
+}
+
+void UsageCounts::Hold::finish() {
+  if (owner_ == nullptr || statement_ == UsageTable::kNoRow) return;
+  Timing& timing = owner_->timings_[statement_];
+  const std::int64_t now = owner_->now_us();
+  const std::int32_t count = owner_->table_.rows[statement_].count.load(kUnordered);
+  // The allowance decays slowly, because one turn of the loop ends many calls before it starts any.
+  const std::int32_t earlier = now - timing.finished_at_us < kQuickHoldUs ? timing.allowance : 0;
+  timing.finished_at_us = now;
+  timing.last_hold_us = now - since_us_;
+  timing.allowance = timing.last_hold_us < kQuickHoldUs ? std::max(2 * count, earlier - 1) : 0;
+  leave_statement();
+}
+
+void UsageCounts::Hold::leave_statement() {
+  if (statement_ == UsageTable::kNoRow) return;
+  owner_->timings_[statement_].start_sum_us -= since_us_;
+  add_to(owner_->table_.rows[std::exchange(statement_, UsageTable::kNoRow)].count, -1);
+  if (is_slow_ && pool_ != UsageTable::kNoRow) add_to(owner_->table_.rows[pool_].slow_count, -1);
+}
+
+void UsageCounts::Hold::release() {
+  leave_statement();
+  if (pool_ != UsageTable::kNoRow) add_to(owner_->table_.rows[pool_].count, -1);
+  owner_ = nullptr;
+}
+
+UsageCounts::UsageCounts(shmem::Mapping& mapping, int slot, EventLoop& loop)
+    : mapping_(mapping), slot_(slot), loop_(loop), table_(mapping.usage(slot)),
+      timings_(UsageTable::kRows) {}
+
+std::uint64_t UsageCounts::key_of(std::uint64_t scope, std::uint64_t name) const {
+  return mix_bits((scope != 0 ? scope : mapping_.status().instance_id.load(kUnordered)) ^ name) |
+         1U;
+}
+
+// A new key replaces the least recently used one that nothing refers to.
+std::size_t UsageCounts::row_for(std::uint64_t key) {
+  std::size_t row = table_.find(key);
+  if (row == UsageTable::kNoRow) {
+    const std::size_t first = UsageTable::first_of_set(key);
+    for (std::size_t one = first; one < first + UsageTable::kWays; ++one) {
+      const bool is_needed = table_.keys[one].load(kUnordered) != 0 &&
+                             (table_.rows[one].count.load(kUnordered) > 0 ||
+                              table_.rows[one].deferred_since_us.load(kUnordered) != 0);
+      if (is_needed) continue;
+      if (row == UsageTable::kNoRow || timings_[one].used_at_us < timings_[row].used_at_us)
+        row = one;
+    }
+    if (row == UsageTable::kNoRow) {
+      if (!std::exchange(warned_of_full_table_, true))
+        log::warning("too many different statements are running in this child process to count "
+                     "the connections of each; the others are served in order of arrival");
+      return row;
+    }
+    table_.assign(row, key);
+    timings_[row] = {};
+  }
+  timings_[row].used_at_us = now_us();
+  return row;
+}
+
+std::int64_t UsageCounts::mean_age_us(std::size_t row) const {
+  const std::int32_t count = table_.rows[row].count.load(kUnordered);
+  return count > 0 ? now_us() - timings_[row].start_sum_us / count : 0;
+}
+
+UsageCounts::Hold UsageCounts::hold(std::uint64_t statement, std::uint64_t pool) {
+  Hold hold;
+  const std::size_t row = row_for(statement);
+  if (row == UsageTable::kNoRow) return hold;
+  Timing& timing = timings_[row];
+  const std::int64_t now = now_us();
+  const std::int32_t count = table_.rows[row].count.load(kUnordered);
+  // One connection for each child is a small risk, and spares rare statements the check.
+  const std::int64_t memory_us = count == 0 ? kLongestPauseUs : kQuickHoldUs;
+  const bool has_just_finished = now - timing.finished_at_us < memory_us;
+  // The calls with some parameter values may be slow, while others keep finishing.
+  const bool has_old_calls = count * now - timing.start_sum_us > count * kQuickHoldUs;
+  hold.owner_ = this;
+  hold.since_us_ = now;
+  hold.statement_ = row;
+  hold.is_slow_ = !has_just_finished || has_old_calls || count >= timing.allowance;
+  timing.start_sum_us += now;
+  add_to(table_.rows[row].count, 1);
+  if (pool != 0) hold.pool_ = row_for(pool);
+  if (hold.pool_ == UsageTable::kNoRow) return hold;
+  add_to(table_.rows[hold.pool_].count, 1);
+  if (hold.is_slow_) add_to(table_.rows[hold.pool_].slow_count, 1);
+  return hold;
+}
+
+template <typename Visit> void UsageCounts::each_row(std::uint64_t key, Visit visit) const {
+  for (int slot = 0; slot < mapping_.children(); ++slot) {
+    const bool is_vacant = mapping_.child_row(slot).pid.load(kUnordered) == 0 && slot != slot_;
+    if (is_vacant) continue;
+    const UsageTable& table = mapping_.usage(slot);
+    if (const std::size_t row = table.find(key); row != UsageTable::kNoRow)
+      visit(slot, table.rows[row]);
+  }
+}
+
+UsageCounts::Sum UsageCounts::sum(std::uint64_t key, Among among) const {
+  // Of two children that each take a hold and then add up, at least one sees the other's.
+  std::atomic_thread_fence(std::memory_order_seq_cst);
+  Sum total;
+  each_row(key, [&](int slot, const UsageRow& row) {
+    if (among == Among::ThisChild && slot != slot_) return;
+    total.count += row.count.load(kUnordered);
+    total.slow_count += row.slow_count.load(kUnordered);
+  });
+  return total;
+}
+
+Monotonic::duration UsageCounts::usual_hold(std::uint64_t statement) const {
+  const std::size_t row = table_.find(statement);
+  const std::int64_t time =
+      row != UsageTable::kNoRow ? std::max(mean_age_us(row), timings_[row].last_hold_us) : 0;
+  return time > 0 ? std::chrono::microseconds(time) : Monotonic::duration::max();
+}
+
+void UsageCounts::note_user(std::uint64_t pool, std::uint64_t fingerprint,
+                            Monotonic::duration credit, Monotonic::duration limit) {
+  const std::size_t row = row_for(pool);
+  if (row == UsageTable::kNoRow) return;
+  auto& [first, second] = table_.rows[row].users;
+  // A new statement continues the entry that ends sooner, so that many rare statements add up.
+  const bool uses_first = first.fingerprint.load(kUnordered) == fingerprint ||
+                          (second.fingerprint.load(kUnordered) != fingerprint &&
+                           first.until_us.load(kUnordered) <= second.until_us.load(kUnordered));
+  UsageRow::User& user = uses_first ? first : second;
+  const std::int64_t now = now_us();
+  const std::int64_t until = std::max(user.until_us.load(kUnordered), now);
+  const std::int64_t extended =
+      std::min(until + in_microseconds(credit), now + in_microseconds(limit));
+  user.fingerprint.store(fingerprint, kUnordered);
+  user.until_us.store(std::max(until, extended), kUnordered);
+}
+
+bool UsageCounts::has_other_users(std::uint64_t pool, std::uint64_t fingerprint) const {
+  bool found = false;
+  each_row(pool, [&](int, const UsageRow& row) {
+    for (const UsageRow::User& user : row.users) {
+      found |= user.fingerprint.load(kUnordered) != fingerprint &&
+               user.until_us.load(kUnordered) > now_us();
+    }
+  });
+  return found;
+}
+
+void UsageCounts::set_deferred(std::uint64_t statement, Monotonic since) {
+  const std::size_t row = since != Monotonic{} ? row_for(statement) : table_.find(statement);
+  if (row == UsageTable::kNoRow) return;
+  table_.rows[row].polled_at_us.store(now_us(), kUnordered);
+  table_.rows[row].deferred_since_us.store(monotonic_microseconds(since), kUnordered);
+}
+
+bool UsageCounts::is_deferred_elsewhere(std::uint64_t statement, Monotonic before) const {
+  bool found = false;
+  each_row(statement, [&](int slot, const UsageRow& row) {
+    const std::int64_t since = row.deferred_since_us.load(kUnordered);
+    const bool is_stopped =
+        now_us() - row.polled_at_us.load(kUnordered) > in_microseconds(kPollPatience);
+    found |= slot != slot_ && !is_stopped && since != 0 && since < monotonic_microseconds(before);
+  });
+  return found;
+}
+
+Monotonic::duration UsageCounts::note_overdue(std::uint64_t statement) {
+  const std::size_t row = row_for(statement);
+  if (row == UsageTable::kNoRow) return {};
+  Timing& timing = timings_[row];
+  const std::int64_t now = now_us();
+  if (now - std::exchange(timing.overdue_at_us, now) > kLongestPauseUs)
+    timing.overdue_since_us = now;
+  return std::chrono::microseconds(now - timing.overdue_since_us);
+}
+
+void UsageCounts::publish(std::uint64_t pool, const shmem::PoolFiller& filler) {
+  table_.fillers[(pool >> 1U) % table_.fillers.size()].publish(filler);
+}
+
+} // namespace weir::child
