@@ -129,13 +129,21 @@ TEST_P(OffloadTest, a_temporary_table_costs_one_probe_and_no_catalog_lookup) {
   Pgweir weir(cluster_, with({{"num_init_children", "1"}}));
   Connection client(weir.conninfo());
   log_all_statements();
-  const std::size_t start = cluster_.log(0).size();
-  constexpr int kRounds = 40;
-  for (int i = 0; i < kRounds; ++i) {
+  const auto run_round = [&] {
     for (const char* sql : {"CREATE TEMP TABLE t (x int)", "INSERT INTO t VALUES (1)",
                             "SELECT * FROM t", "DROP TABLE t"})
       client.must(sql);
-  }
+  };
+  run_round();
+  // Until the background lookup has answered, the table may hide a permanent one.
+  expect_soon("a round keeps the plans", [&] {
+    const std::size_t before = cluster_.log(0).size();
+    run_round();
+    return logged_since(before, "DISCARD PLANS") == 0;
+  });
+  const std::size_t start = cluster_.log(0).size();
+  constexpr int kRounds = 40;
+  for (int i = 0; i < kRounds; ++i) run_round();
   EXPECT_TRUE(weir.reaches_standby(client, kRead));
   EXPECT_LE(logged_since(start, "what is left of the session"), kRounds + 5);
   EXPECT_LT(logged_since(start, "EXECUTE weir_objects"), kRounds / 2);
