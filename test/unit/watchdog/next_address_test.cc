@@ -73,7 +73,8 @@ TEST_F(NextAddressTest, TheRequestAfterASilentConnectGoesToTheNextAddress) {
 }
 
 TEST_F(NextAddressTest, AMemberIsGoneOnlyIfAllItsAddressesRefuse) {
-  StoreProbe probe(loop_, {{"etcd.test", kPort}}, Milliseconds(20));
+  // Two addresses take two turns of the loop, which must fit between two looks.
+  StoreProbe probe(loop_, {{"etcd.test", kPort}});
   const auto member = [&] {
     probe.look();
     return probe.members().front();
