@@ -43,6 +43,13 @@ protected:
   ~BackendWaiter() = default;
 };
 
+// The statement for which a connection is acquired.
+struct PoolStatement {
+  std::uint64_t fingerprint = 0; // 0 if the request is not subject to the pool's shares
+  // A BEGIN or SET precedes statements of every kind, so it is never refused as an overload.
+  bool does_work = false;
+};
+
 struct AcquireRequest {
   const BackendKey* key = nullptr;
   // where the cache may keep what it has found for this database, user and node
@@ -67,7 +74,7 @@ struct AcquireRequest {
   Monotonic deadline{}; // of waiting
   // With has_alternative: the deadline of a read that must not move. See PoolShares::review().
   Monotonic last_deadline{};
-  std::uint64_t fingerprint = 0; // of the statement; 0 if it is not subject to the pool's shares
+  PoolStatement statement{};
 };
 
 // The pools of one target sort next to each other.

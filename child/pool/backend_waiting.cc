@@ -49,7 +49,7 @@ void BackendCache::hand_to(Waiting& waiting, std::unique_ptr<Backend> backend) {
 }
 
 void BackendCache::defer(Group& group, Waiting waiting) {
-  const std::uint64_t statement = waiting.request.fingerprint;
+  const std::uint64_t statement = waiting.request.statement.fingerprint;
   std::deque<Waiting>& queue = group.deferred[statement];
   const auto later = std::ranges::upper_bound(queue, waiting.since, {}, &Waiting::since);
   queue.insert(later, std::move(waiting));
@@ -175,7 +175,8 @@ void BackendCache::check_deadlines() {
       std::optional<AcquireFailure> failure = shares_->review(group, *it, reason);
       if (!failure && it->request.deadline <= now) {
         failure = {it->no_room ? Kind::NoRoom : Kind::Timeout, {}, group.refused_by};
-        if (reason == WaitsFor::Share) failure->overload.fingerprint = it->request.fingerprint;
+        if (reason == WaitsFor::Share)
+          failure->overload.fingerprint = it->request.statement.fingerprint;
       }
       if (!failure) {
         ++it;

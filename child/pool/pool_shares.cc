@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 
 #include "common/base/log.h"
 
@@ -36,9 +37,9 @@ std::uint64_t PoolShares::pool_key(BackendGroup& group) const {
 
 void PoolShares::note_use(BackendGroup& group, const AcquireRequest& request,
                           Monotonic::duration waited) {
-  if (request.fingerprint == 0) return;
+  if (request.statement.fingerprint == 0) return;
   const auto extra = std::min<Monotonic::duration>(waited, kLongestWaitCredit);
-  usage_.note_user(pool_key(group), request.fingerprint, kCreditPerCall + extra,
+  usage_.note_user(pool_key(group), request.statement.fingerprint, kCreditPerCall + extra,
                    kLongestCredit + extra);
 }
 
@@ -64,19 +65,20 @@ PoolUsage PoolShares::usage_of(BackendGroup& group, std::uint64_t statement, Amo
 std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
                                                    const AcquireRequest& request, Monotonic since,
                                                    Place place) {
-  if (request.fingerprint == 0) return UsageCounts::Hold();
+  if (request.statement.fingerprint == 0) return UsageCounts::Hold();
   const config::Config& config = services_.runtime.config();
   // A session that holds a connection must not wait for other sessions (rule 12).
   const bool is_exempt = !config.fair_pool_sharing || request.holds_another;
-  if (!is_exempt && place == Place::NotDeferred && group.deferred.contains(request.fingerprint))
+  if (!is_exempt && place == Place::NotDeferred &&
+      group.deferred.contains(request.statement.fingerprint))
     return std::nullopt;
-  const std::uint64_t statement = statement_key(group, request.fingerprint);
+  const std::uint64_t statement = statement_key(group, request.statement.fingerprint);
   UsageCounts::Hold hold = usage_.hold(statement, pool_key(group));
   // On a node that is failing, the request must reach the queue to learn that.
   if (is_exempt || !hold || UsageCounts::is_quick(hold) ||
       !services_.cluster.node_accepts(group.key.node))
     return hold;
-  if (!usage_.has_other_users(pool_key(group), request.fingerprint)) return hold;
+  if (!usage_.has_other_users(pool_key(group), request.statement.fingerprint)) return hold;
   if (usage_.is_deferred_elsewhere(statement, since - kTurnTolerance)) return std::nullopt;
   if (usage_.sum(statement).count == 1) return hold; // spares the ledger a question
   const bool fits =
@@ -149,27 +151,47 @@ std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
   const bool needs_review = is_overdue || would_move || now() - since >= kReportAfter;
   // A request with a hold has been admitted, and is about to get its connection.
   const bool is_excess = !waiting.hold && !waiting.no_room && !request.holds_another;
-  if (!needs_review || request.fingerprint == 0 || !is_serving(group)) return std::nullopt;
+  if (!needs_review || request.statement.fingerprint == 0 || !is_serving(group))
+    return std::nullopt;
 
-  const std::uint64_t statement = statement_key(group, request.fingerprint);
+  const std::uint64_t statement = statement_key(group, request.statement.fingerprint);
   const std::optional<PoolUsage> domination = find_domination(group, statement, reason);
   if (would_move && config.fair_pool_sharing && (domination || reason == WaitsFor::Share))
     request.deadline = std::min(request.last_deadline, now() + kRefreshPeriod);
   if (!domination || !is_excess) return std::nullopt;
-  report(group, request.fingerprint, *domination);
+  report(group, request.statement, *domination);
   const bool is_refused =
-      is_overdue &&
+      is_overdue && request.statement.does_work &&
       is_overload(timeout, usage_.usual_hold(statement), usage_.note_overdue(statement)) &&
       has_answered_since(group, since);
   if (!is_refused) return std::nullopt;
-  return AcquireFailure{.kind = AcquireFailure::Kind::Overload,
-                        .login = {},
-                        .overload = {request.fingerprint, domination->own, domination->capacity}};
+  return AcquireFailure{
+      .kind = AcquireFailure::Kind::Overload,
+      .login = {},
+      .overload = {request.statement.fingerprint, domination->own, domination->capacity}};
 }
 
-void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage) {
+// Transactions count as their first statement, but the operator needs the one that is slow.
+// Nothing if this child cannot tell.
+std::optional<std::uint64_t> PoolShares::find_culprit(const BackendGroup& group,
+                                                      const PoolStatement& waiting) const {
+  std::map<std::uint64_t, int> counts; // 0: outside a transaction, or between its statements
+  for (const Backend* backend : services_.backend_rows.backends()) {
+    if (backend != nullptr && backend->home == &group && backend->hold) ++counts[backend->running];
+  }
+  if (counts.empty()) return std::nullopt;
+  const std::uint64_t commonest =
+      std::ranges::max_element(counts, {}, [](const auto& one) { return one.second; })->first;
+  if (commonest != 0) return commonest;
+  return waiting.does_work ? std::optional(waiting.fingerprint) : std::nullopt;
+}
+
+void PoolShares::report(BackendGroup& group, const PoolStatement& waiting, const PoolUsage& usage) {
   if (now() - group.share.reported_at < kRefreshPeriod) return;
   group.share.reported_at = now();
+  const std::optional<std::uint64_t> culprit = find_culprit(group, waiting);
+  if (!culprit) return;
+  const std::uint64_t fingerprint = *culprit;
   shmem::PoolFiller filler;
   filler.seen_at_ms = monotonic_milliseconds(now());
   filler.fingerprint = fingerprint;

@@ -47,7 +47,9 @@ private:
                                            WaitsFor reason);
   bool is_serving(const BackendGroup& group) const;
   bool has_answered_since(BackendGroup& group, Monotonic since);
-  void report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage);
+  std::optional<std::uint64_t> find_culprit(const BackendGroup& group,
+                                            const PoolStatement& waiting) const;
+  void report(BackendGroup& group, const PoolStatement& waiting, const PoolUsage& usage);
 
   const PoolServices& services_;
   UsageCounts& usage_;

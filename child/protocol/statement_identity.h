@@ -33,15 +33,16 @@ inline bool does_work(const FactsPtr& facts) {
 }
 
 // The first statement that does work, or else the first. A Parse counts, because it takes locks.
-inline const parser::Digest& main_digest(const Batch& batch) {
+inline const FactsPtr& main_facts(const Batch& batch) {
+  static const FactsPtr unknown;
   const FactsPtr* first = nullptr;
   for (const BatchItem& item : batch.items) {
     const FactsPtr& facts = metered_facts(item);
     if (facts == nullptr) continue;
-    if (does_work(facts)) return digest_of(facts);
+    if (does_work(facts)) return facts;
     if (first == nullptr) first = &facts;
   }
-  return first != nullptr ? digest_of(*first) : digest_of({});
+  return first != nullptr ? *first : unknown;
 }
 
 } // namespace weir::child

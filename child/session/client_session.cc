@@ -311,10 +311,14 @@ ClientSession::Step ClientSession::acquire() {
 ClientSession::Step ClientSession::request_connection(int node) {
   if (client_.is_rerouted() && follow_route()) return Step::Restart;
   const bool shares = client_.shares_connections();
-  const bool is_statement = shares && !recovery_.commit.pending();
-  BackendCache::Acquired got = core_.connections.request(
-      node, core_.wait_deadline(), shares ? tracking_.sync.image() : nullptr, core_.attempt,
-      is_statement ? main_digest(core_.reader.batch()).fingerprint : 0, *this);
+  PoolStatement statement;
+  if (shares && !recovery_.commit.pending()) {
+    const FactsPtr& facts = main_facts(core_.reader.batch());
+    statement = {digest_of(facts).fingerprint, does_work(facts)};
+  }
+  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
+                                                         shares ? tracking_.sync.image() : nullptr,
+                                                         core_.attempt, statement, *this);
   if (got.queued && core_.attempt.is_balanced() && shares)
     client_.services.cluster.on_read_queued();
   if (got.backend != nullptr) {
@@ -390,6 +394,7 @@ ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const Ro
     reads_.send(backend, relay_.sender.retention(backend, batch));
   } else {
     routing_.balancer.on_sent(core_.attempt.is_read() && core_.exchange.idle());
+    if (!core_.transaction.idle()) backend.running = digest_of(main_facts(batch)).fingerprint;
     if (core_.attempt.resent()) recovery_.failures.on_resent(backend);
     if (signal_ != nullptr && signal_->stage() == ClientSignal::Stage::Delivered)
       relay_.replies.confirm_signal(signal_->request().login_id);
@@ -481,6 +486,7 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
 }
 
 void ClientSession::on_ready(Backend& backend) {
+  backend.running = 0;
   if (core_.exchange.discarding()) {
     recovery_.failures.prepare_retry(backend.node(), core_.exchange.rerun());
     return finish(Outcome::Retry);

@@ -27,7 +27,7 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 } // namespace
 
 BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
-                                              const Attempt& attempt, std::uint64_t fingerprint,
+                                              const Attempt& attempt, PoolStatement statement,
                                               BackendWaiter& waiter) {
   const bool primary = node == client_.nodes().primary;
   // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
@@ -58,7 +58,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
        .server = node == attempt.wanted().read_node ? attempt.wanted().read_server : 0,
        .deadline = deadline,
        .last_deadline = last_deadline,
-       .fingerprint = fingerprint},
+       .statement = statement},
       waiter);
 }
 

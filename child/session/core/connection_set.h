@@ -36,7 +36,7 @@ public:
   // Only a request for the primary queues (rule 12). If the result is empty, `waiter` is called,
   // possibly before this returns. Follow with add(), request_failed() or withdraw().
   BackendCache::Acquired request(int node, Monotonic deadline, StateImagePtr image,
-                                 const Attempt& attempt, std::uint64_t fingerprint,
+                                 const Attempt& attempt, PoolStatement statement,
                                  BackendWaiter& waiter);
   bool acquiring() const { return waiter_ != nullptr; }
   void withdraw();
