@@ -122,12 +122,17 @@ public:
     for (auto& [key, pool] : pools_) into_.pools.push_back(std::move(pool));
   }
 
-  void list_clients() {
+  void list_clients(std::uint32_t wanted) {
+    const bool lists_all = wants(wanted, admin::Asked::Clients);
     for (const auto& session : table_.sessions()) {
       if (session == nullptr || session->state() == ClientState::Startup ||
           session->state() == ClientState::Closing)
         continue;
+      admin::Activity activity;
+      if (wants(wanted, admin::Asked::Activity)) activity = session->activity();
+      if (activity.state.empty() && !lists_all) continue;
       admin::SocketFacts facts = session->facts();
+      facts.activity = std::move(activity);
       facts.self = client_number(services_, session->slot());
       facts.child = getpid();
       if (const Backend* backend = session->linked()) {
@@ -139,6 +144,7 @@ public:
       name_client(session->identity().peer, session->identity().peer_port, facts);
       into_.clients.push_back(std::move(facts));
     }
+    if (!lists_all) return;
     table_.sleepers().for_each(
         [this](int slot, const Sleepers::Asleep& asleep) { list_asleep(slot, asleep); });
   }
@@ -273,7 +279,8 @@ void take_census(const LoginServices& services, const SessionTable& table, std::
                  admin::Census& into) {
   Taker taker(services, table, into);
   if (wants(wanted, admin::Asked::Pools)) taker.count_pools();
-  if (wants(wanted, admin::Asked::Clients)) taker.list_clients();
+  if (wants(wanted, admin::Asked::Clients) || wants(wanted, admin::Asked::Activity))
+    taker.list_clients(wanted);
   if (wants(wanted, admin::Asked::Servers)) taker.list_servers();
   if (!wants(wanted, admin::Asked::Network)) return;
   for (const HostResolver::Cached& name : services.groups.hosts().names())

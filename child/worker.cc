@@ -43,6 +43,7 @@ Worker::Worker(process::RoleContext& context)
   });
   recall_timer_.set(loop(), [this] { close_recalled(); });
   backends_.leases().limits_changed();
+  update_statement_limits();
 }
 
 Worker::~Worker() {
@@ -122,6 +123,7 @@ void Worker::reload() {
   backends_.config_changed(reconnect);
   on_idle();
   sessions_.for_each([](ClientSession& session) { session.config_changed(); });
+  update_statement_limits();
   times_.expect(loop().now());
   refresh_nodes();
   hba_hosts_.config_changed();
@@ -149,6 +151,8 @@ void Worker::apply_control() {
   shared_listener_.nodes_changed();
   service_client_.on_wake();
   if (kills->any()) disconnect(*kills);
+  update_statement_limits();
+  for (const shmem::PoolerState::Cancel& cancel : kills->cancels) cancel_statements(cancel);
   if (state.shutdown != shmem::PoolerAction::None) listener_.stop_tcp();
   if (state.shutdown == shmem::PoolerAction::WaitForServers) {
     sessions_.for_each([](ClientSession& session) {
@@ -171,6 +175,19 @@ void Worker::disconnect(const Kills& kills) {
         (kills.all || kills.databases.contains(client.database)))
       session.kill("database removed");
   });
+}
+
+void Worker::cancel_statements(const shmem::PoolerState::Cancel& cancel) {
+  sessions_.for_each([&cancel](ClientSession& session) {
+    const bool is_meant = cancel.fingerprint != 0 ? session.has_statement(cancel.fingerprint)
+                                                  : session.identity().serial == cancel.client;
+    if (is_meant) session.cancel_for_administrator();
+  });
+}
+
+void Worker::update_statement_limits() {
+  if (statement_limits_.update(runtime_.config(), control_.state()))
+    sessions_.for_each([](ClientSession& session) { session.limits_changed(); });
 }
 
 void Worker::report(std::uint32_t wanted, admin::Census& into) {

@@ -69,6 +69,8 @@ private:
   void reload();
   void apply_control();
   void disconnect(const Kills& kills);
+  void cancel_statements(const shmem::PoolerState::Cancel& cancel);
+  void update_statement_limits();
   void report(std::uint32_t wanted, admin::Census& into);
   void on_wake();
   void on_session_removed();
@@ -95,6 +97,7 @@ private:
   ReplayQueue replay_queue_{runtime_};
   BackendRows backend_rows_{context_};
   UsageCounts usage_{*context_.mapping, context_.slot, runtime_.loop()};
+  StatementLimits statement_limits_{usage_};
   PoolerView control_{*context_.mapping};
   const BackendServices backend_services_{runtime_,          cluster_, credentials_, backend_rows_,
                                           detached_cancels_, groups_,  control_};
@@ -135,16 +138,27 @@ private:
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
-      login_services_,   waiters_,
-      replay_queue_,     client_sampler_,
-      resolver_,         catalog_lookup_,
-      recent_tables_,    write_marks_,
-      write_predictor_,  statement_table_,
-      read_channels_,    query_cache_,
-      unknown_code_,     sequence_readers_,
-      known_settings_,   shared_listener_,
-      conflict_reports_, stale_read_reports_,
-      shed_reports_,     {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
+      login_services_,
+      waiters_,
+      replay_queue_,
+      client_sampler_,
+      resolver_,
+      catalog_lookup_,
+      recent_tables_,
+      write_marks_,
+      write_predictor_,
+      statement_table_,
+      statement_limits_,
+      read_channels_,
+      query_cache_,
+      unknown_code_,
+      sequence_readers_,
+      known_settings_,
+      shared_listener_,
+      conflict_reports_,
+      stale_read_reports_,
+      shed_reports_,
+      {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
   TimeSweep times_{runtime_, sessions_};

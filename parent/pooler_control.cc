@@ -21,8 +21,20 @@ constexpr std::string_view kPoolerCommands[] = {"",
                                                 "SHUTDOWN WAIT_FOR_CLIENTS",
                                                 "SHUTDOWN WAIT_FOR_SERVERS",
                                                 "RELOAD",
-                                                "SET"};
-static_assert(std::size(kPoolerCommands) == static_cast<std::size_t>(shmem::PoolerAction::Set) + 1);
+                                                "SET",
+                                                "LIMIT STATEMENT",
+                                                "CANCEL CLIENT",
+                                                "CANCEL STATEMENT"};
+static_assert(std::size(kPoolerCommands) ==
+              static_cast<std::size_t>(shmem::PoolerAction::CancelStatement) + 1);
+
+void log_limit(const shmem::StatementOverride& limit, std::string_view asked_by) {
+  std::string value = std::to_string(limit.calls);
+  if (limit.calls == shmem::StatementOverride::kNone) value = "NONE";
+  if (limit.calls == shmem::StatementOverride::kDefault) value = "DEFAULT";
+  log::print(log::Level::Log, {}, "limit of statement {:016x} set to {} by {}", limit.fingerprint,
+             value, asked_by);
+}
 
 } // namespace
 
@@ -32,6 +44,7 @@ Status PoolerControl::apply(const shmem::PoolerRequest& request, std::string_vie
   if (!shutting_down()) shutdown_at_ = now;
   WEIR_TRY(admin::apply_request(*state_, request, *context_.config, monotonic_microseconds(now)));
   const std::string_view name = request.name.view();
+  if (request.action == shmem::PoolerAction::LimitStatement) log_limit(request.statement, asked_by);
   log::info("{}{} command issued by {}", kPoolerCommands[static_cast<std::size_t>(request.action)],
             name.empty() ? "" : fmt::format(" '{}'", name), asked_by);
   context_.mapping->pooler().publish(*state_);

@@ -185,7 +185,7 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     mapping.budget().read(*board);
     view.budget = board;
   }
-  if (shows_statements(command_.show)) {
+  if (shows_statements(command_.show) || command_.show == admin::ConsoleShow::StatementLimits) {
     view.statements = admin::read_statement_report(
         mapping, route_reasons(), static_cast<std::size_t>(view.config->track_statements_max));
   }

@@ -1,5 +1,7 @@
 #include "child/console/pooler_command.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "child/console/node_asker.h"
@@ -41,7 +43,13 @@ void PoolerCommand::run(const admin::ConsoleCommand& command, Done done) {
   command_ = command;
   canceled_ = false;
   done_ = std::move(done);
-  if (command.pooler != PoolerAction::KillClient) return ask_parent();
+  notice_.clear();
+  if (command.pooler == PoolerAction::CancelStatement) {
+    return services_.survey.ask(static_cast<std::uint32_t>(admin::Asked::Activity), this,
+                                [this](const admin::Census& census) { count_calls(census); });
+  }
+  if (command.pooler != PoolerAction::KillClient && command.pooler != PoolerAction::CancelClient)
+    return ask_parent();
   services_.survey.ask(static_cast<std::uint32_t>(admin::Asked::Clients), this,
                        [this](const admin::Census& census) { find_client(census); });
 }
@@ -57,12 +65,21 @@ void PoolerCommand::find_client(const admin::Census& census) {
       std::ranges::find(census.clients, command_.client_id, &admin::SocketFacts::id)->serial);
 }
 
+void PoolerCommand::count_calls(const admin::Census& census) {
+  const auto count = std::ranges::count_if(census.clients, [this](const admin::SocketFacts& one) {
+    return one.activity.fingerprint == command_.statement.fingerprint;
+  });
+  notice_ = fmt::format("found {} running or waiting call{}", count, count == 1 ? "" : "s");
+  ask_parent();
+}
+
 void PoolerCommand::ask_parent(std::uint64_t client) {
   shmem::NodeRequest request = pooler_request(
       command_.pooler,
       command_.pooler == PoolerAction::Set ? command_.parameter : command_.database, asked_by_);
   request.pooler.value.assign(command_.value);
   request.pooler.client = client;
+  request.pooler.statement = command_.statement;
   if (!services_.node_asker.ask(request, this,
                                 [this](const auto& outcome) { on_outcome(outcome); }))
     finish(fail(make_error(sqlstate::kLockNotAvailable, "too many console commands are running", {},
@@ -72,7 +89,7 @@ void PoolerCommand::ask_parent(std::uint64_t client) {
 void PoolerCommand::on_outcome(const shmem::NodeOutcome& outcome) {
   std::string reason(outcome.reason.view());
   if (!outcome.accepted) return finish(fail(parent_refusal(command_.pooler, std::move(reason))));
-  notice_ = std::move(reason);
+  if (!reason.empty()) notice_ = std::move(reason);
   waiting_ = true;
   if (command_.pooler == PoolerAction::Suspend ||
       (command_.pooler == PoolerAction::Resume && command_.database.empty()))

@@ -26,6 +26,7 @@ public:
 
 private:
   void find_client(const admin::Census& census);
+  void count_calls(const admin::Census& census);
   void ask_parent(std::uint64_t client = 0);
   void on_outcome(const shmem::NodeOutcome& outcome);
   void poll();

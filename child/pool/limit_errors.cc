@@ -100,6 +100,15 @@ Error statement_overloads_pool(std::uint64_t fingerprint, std::int64_t connectio
       "Try again later. SHOW ACTIVITY on the admin console lists the running calls.");
 }
 
+Error statement_is_limited(std::uint64_t fingerprint, std::int32_t limit) {
+  return make_error(
+      sqlstate::kTooManyConnections,
+      limit == 0 ? fmt::format("statement {:016x} is blocked by an administrator", fingerprint)
+                 : fmt::format("statement {:016x} has reached its limit of {} concurrent call{}",
+                               fingerprint, limit, limit == 1 ? "" : "s"),
+      "The statement was not run.", "See SHOW STATEMENT_LIMITS on the admin console.");
+}
+
 Error no_room_in_ledger() {
   return make_error(
       sqlstate::kTooManyConnections, "pgweir cannot track any more server connections",

@@ -20,6 +20,8 @@ Error no_share_in_time(std::uint64_t fingerprint, std::int64_t waited);
 // overload_wait_timeout. The statement holds that many of the pool's connections.
 Error statement_overloads_pool(std::uint64_t fingerprint, std::int64_t connections,
                                std::int64_t capacity, const config::Config& config);
+// LIMIT STATEMENT or statement_limits.
+Error statement_is_limited(std::uint64_t fingerprint, std::int32_t limit);
 // More connections, or names of databases and users, than pgweir keeps account of.
 Error no_room_in_ledger();
 // No node has been reachable for server_login_wait.

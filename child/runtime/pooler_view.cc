@@ -15,6 +15,9 @@ std::optional<Kills> PoolerView::refresh() {
   for (const auto& kill : state_->client_kills) {
     if (kill.at > seen) kills.clients.insert(kill.client);
   }
+  for (const auto& cancel : state_->cancels) {
+    if (cancel.at > seen) kills.cancels.push_back(cancel);
+  }
   return kills;
 }
 

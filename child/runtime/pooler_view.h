@@ -5,16 +5,18 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
 
-// The clients that have to be disconnected.
+// The clients that have to be disconnected, and the statements that have to be canceled.
 struct Kills {
   bool all = false;
   std::set<std::string, std::less<>> databases;
   std::set<std::uint64_t> clients; // by serial number
+  std::vector<shmem::PoolerState::Cancel> cancels;
 
   bool any() const { return all || !databases.empty() || !clients.empty(); }
 };

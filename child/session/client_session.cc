@@ -149,7 +149,7 @@ ClientSession::Step ClientSession::serve(Batch& batch) {
   core_.timers.on_query(client_.now());
   if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
   routing_.on_batch();
-  return Step::Next;
+  return recovery_.failures.termination() != nullptr ? await_termination_cause() : Step::Next;
 }
 
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::route(Batch& batch,
@@ -254,6 +254,9 @@ ClientSession::Step ClientSession::send_local_reply(const Batch& batch, LocalRep
 
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::admit(const Batch& batch,
                                                                        const RoutePlan& plan) {
+  if (const Step step = routing_.limits.has_limits() ? apply_limits(batch) : Step::Next;
+      step != Step::Next)
+    return step;
   if (!core_.exchange.at_sync_point()) return admit_pipelined(batch, plan);
   const Router::Choice choice = core_.attempt.node() >= 0 ? Router::Choice{{core_.attempt.node()}}
                                                           : routing_.router.choose_node();
@@ -519,6 +522,7 @@ void ClientSession::finish(Outcome outcome) {
     if (batch_ends) next_batch();
   }
   if (outcome != Outcome::Local) core_.exchange.finish();
+  if (outcome != Outcome::Retry && core_.exchange.idle()) routing_.limits.release();
   prepared_.types.on_finished();
   if (outcome == Outcome::Lost) {
     core_.reader.restart();
@@ -560,6 +564,7 @@ void ClientSession::next_batch() {
   core_.names.commit();
   core_.attempt = {};
   signal_.reset();
+  recovery_.failures.forget_termination();
   reads_.next_batch();
   setup_.connection.next_batch();
 }

@@ -54,6 +54,8 @@ public:
   void cancel(std::int64_t received_ms);
   void nodes_changed(bool grown);
   void config_changed();
+  void limits_changed(); // of statements
+  void cancel_for_administrator();
   // Call before the reported parameters in `info` change.
   void keep_told(const LoginInfo& info);
   // Enforces the time limits. Returns when to call it again.
@@ -70,6 +72,10 @@ public:
   void publish() const { statistics_.report.publish(slot_); }
   void publish_phase() const { statistics_.report.publish_phase(slot_); }
   admin::SocketFacts facts() const;
+  admin::Activity activity() const { return statistics_.report.activity(); }
+  bool has_statement(std::uint64_t fingerprint) const {
+    return statistics_.report.has_statement(fingerprint);
+  }
   bool waits() const { return phase_ >= ClientState::AwaitBackend; }
   std::int64_t waited_us() const { return statistics_.report.waited_us(); }
   bool cancelling() const { return core_.cancel.in_progress(); }
@@ -164,6 +170,8 @@ private:
   void resume_read() override;
   Step wait(ClientState reason);
   Step await_replay(const lb::Placement& placement = {}, int drawn = -1);
+  Step apply_limits(const Batch& batch);
+  Step await_termination_cause();
   Step admit_lagging(const Router::Choice& choice, const RoutePlan& plan);
   Step check_replay(Backend& backend);
   Step await_sync();

@@ -2,6 +2,7 @@
 
 #include "child/backend/role_finder.h"
 #include "child/console/console_client.h"
+#include "child/protocol/statement_identity.h"
 #include "child/session/routing/admission.h"
 #include "common/base/sqlstate.h"
 
@@ -53,6 +54,40 @@ ClientSession::Step ClientSession::await_replay(const lb::Placement& placement, 
                                      : core_.attempt.arrived_at_us();
   client_.services.replay_queue.wait(*this, sample_us, ReplayQueue::Kind::Timed, placement.wait);
   return Step::Wait;
+}
+
+ClientSession::Step ClientSession::apply_limits(const Batch& batch) {
+  std::optional<Error> error = routing_.limits.admit(batch);
+  if (!error) return Step::Next;
+  if (!core_.exchange.idle()) return await_replies();
+  // A Sync has no effect inside a transaction, or after messages that have only prepared.
+  // Otherwise it would commit the earlier statements, and refuse() disconnects the client.
+  const bool is_in_transaction = !core_.transaction.idle() && !core_.state.block().empty();
+  const bool may_sync = is_in_transaction || !core_.exchange.completed_any();
+  if (!core_.exchange.at_sync_point() && may_sync) return add_sync();
+  core_.attempt.on_shed();
+  ++client_.services.runtime.context().mapping->status().limit_refusals;
+  return reject(std::move(*error));
+}
+
+// What already runs counts against a new limit, and what waits for a connection is judged again.
+void ClientSession::limits_changed() {
+  statistics_.meter.each_running(
+      [this](const FactsPtr& facts) { routing_.limits.on_running(digest_of(facts).fingerprint); });
+  const bool is_queued = core_.connections.acquiring() && !recovery_.commit.pending();
+  if (!is_queued || !routing_.limits.applies_to(core_.reader.batch())) return;
+  core_.connections.withdraw();
+  serve_again_soon();
+}
+
+ClientSession::Step ClientSession::await_termination_cause() {
+  const TerminationCheck& check = *recovery_.failures.termination();
+  switch (check.cause()) {
+  case TerminationCheck::Cause::Unknown: return wait(ClientState::AwaitServerCheck);
+  case TerminationCheck::Cause::Administrator: return reject(check.error());
+  case TerminationCheck::Cause::Shutdown: break;
+  }
+  return Step::Next;
 }
 
 // The admit step of a read whose standby has not caught up.
@@ -480,6 +515,13 @@ void ClientSession::cancel(std::int64_t received_ms) {
   if (!core_.cancel.is_stale(received_ms)) cancel_batch();
 }
 
+void ClientSession::cancel_for_administrator() {
+  if (client_.login == nullptr || activity().fingerprint == 0) return;
+  client_.write_log(log::Level::Log, "canceling statement {:016x} at an administrator's request",
+                    activity().fingerprint);
+  cancel_batch();
+}
+
 void ClientSession::cancel_waiting() {
   reads_.abandon();
   core_.connections.withdraw();
@@ -491,7 +533,7 @@ void ClientSession::cancel_waiting() {
   const Backend* open =
       core_.transaction.on_primary() ? core_.connections.at(core_.transaction.node()) : nullptr;
   const bool brief = is_one_of(phase_, ClientState::AwaitSignal, ClientState::AwaitListener,
-                               ClientState::AwaitReplay);
+                               ClientState::AwaitReplay, ClientState::AwaitServerCheck);
   if (brief && open != nullptr && core_.exchange.at_sync_point() &&
       !core_.connections.is_busy(*open)) {
     reject(canceled_by_user());

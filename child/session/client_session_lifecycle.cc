@@ -293,6 +293,8 @@ void ClientSession::end(std::string_view why, const Error* last) {
   core_.cancel.abandon();
   core_.connections.release_all();
   signal_.reset();
+  routing_.limits.release();
+  recovery_.failures.forget_termination();
   stream_.close();
   client_.services.waiters.remove(*this);
   client_.services.host.on_closed(slot_);

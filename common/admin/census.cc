@@ -10,11 +10,13 @@
 namespace weir::admin {
 
 // Append new members at the end: see record.h.
+BOOST_DESCRIBE_STRUCT(Activity, (),
+                      (state, wait_reason, node, server_pid, age_us, fingerprint, statement))
 BOOST_DESCRIBE_STRUCT(SocketFacts, (),
                       (database, user, replication, state, address, port, local_address, local_port,
                        connected_at, requested_at, wait_us, close_needed, self, link, remote_pid,
                        application_name, prepared_statements, id, child, node, held_for, held_us,
-                       tls, serial, fd, state_bytes, largest_part))
+                       tls, serial, fd, state_bytes, largest_part, activity))
 BOOST_DESCRIBE_STRUCT(CachedHost, (), (host, ttl, addresses))
 BOOST_DESCRIBE_STRUCT(PeerCancels, (), (peer, active, waiting))
 BOOST_DESCRIBE_STRUCT(ChildMemory, (), (pid, resident_pages))

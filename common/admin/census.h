@@ -27,6 +27,17 @@ enum class SocketState : std::uint8_t {
 };
 std::string_view socket_state_text(SocketState state);
 
+// What a client is doing, for SHOW ACTIVITY.
+struct Activity {
+  std::string state; // empty if it is idle
+  std::string wait_reason;
+  std::int32_t node = -1;
+  std::int32_t server_pid = 0;
+  std::int64_t age_us = 0;
+  std::uint64_t fingerprint = 0; // 0 between statements
+  std::string statement;
+};
+
 // A client or a server connection.
 struct SocketFacts {
   std::string database;
@@ -56,6 +67,7 @@ struct SocketFacts {
   std::int32_t fd = -1;         // in that child
   std::int64_t state_bytes = 0; // of a client: the estimated memory of its state
   std::string largest_part{};   // of that state
+  Activity activity{};          // only with Asked::Activity
 };
 
 struct CachedHost {

@@ -13,6 +13,7 @@
 #include "common/admin/console_view.h"
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
+#include "common/config/statement_limits.h"
 #include "common/config/tenants.h"
 
 namespace weir::admin {
@@ -388,6 +389,54 @@ Result<ConsoleCommand> parse_failover(Words words, std::string_view text, bool p
   return command;
 }
 
+Result<std::uint64_t> read_fingerprint(Words& words) {
+  return config::parse_fingerprint(
+      (words.at('\'') ? words.quoted('\'') : words.name()).value_or(""));
+}
+
+// Behind LIMIT.
+Result<ConsoleCommand> parse_statement_limit(Words words, std::string_view text) {
+  constexpr char kForm[] = "LIMIT STATEMENT fingerprint TO { number | NONE | DEFAULT }";
+  if (!words.take_word("statement") || words.at_end()) return invalid(text, kForm);
+  const Result<std::uint64_t> fingerprint = read_fingerprint(words);
+  if (!fingerprint) return fail(fingerprint.error());
+  if (!words.take_word("to") || words.at_end()) return invalid(text, kForm);
+  const std::string value = lower(words.rest());
+  Result<std::int32_t> calls = config::parse_call_limit(value);
+  if (value == "none") calls = shmem::StatementOverride::kNone;
+  // The SET commands of the other limits use -1 for this.
+  if (value == "default" || value == "-1") calls = shmem::StatementOverride::kDefault;
+  if (!calls) return fail(make_error(calls.error().sqlstate, calls.error().message, {}, kForm));
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Pooler;
+  command.name = "LIMIT";
+  command.pooler = shmem::PoolerAction::LimitStatement;
+  command.statement = {*fingerprint, *calls};
+  return command;
+}
+
+// Behind CANCEL.
+Result<ConsoleCommand> parse_cancel(Words words, std::string_view text) {
+  constexpr char kForm[] =
+      "CANCEL CLIENT id, or CANCEL STATEMENT fingerprint; SHOW ACTIVITY lists both.";
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Pooler;
+  command.name = "CANCEL";
+  if (std::int32_t id = 0; words.take_word("client")) {
+    if (!read_number(words.word(), id)) return invalid(text, kForm);
+    command.pooler = shmem::PoolerAction::CancelClient;
+    command.client_id = id;
+  } else if (words.take_word("statement") && !words.at_end()) {
+    const Result<std::uint64_t> fingerprint = read_fingerprint(words);
+    if (!fingerprint) return fail(fingerprint.error());
+    command.pooler = shmem::PoolerAction::CancelStatement;
+    command.statement.fingerprint = *fingerprint;
+  } else {
+    return invalid(text, kForm);
+  }
+  return words.at_end() ? Result<ConsoleCommand>(command) : invalid(text, kForm);
+}
+
 // Behind ATTACH, DETACH or RECOVER.
 Result<ConsoleCommand> parse_node(Words words, std::string_view text, shmem::NodeAction action) {
   ConsoleCommand command;
@@ -434,6 +483,8 @@ std::string console_help() {
   text += "\tSET POOL user.database = 'pool_size=N ...'\n";
   text += "\t(N: 0 blocks new connections, -1 restores the configured value)\n";
   text += "\tRESET STATEMENTS\n";
+  text += "\tLIMIT STATEMENT fingerprint TO N | NONE | DEFAULT\n";
+  text += "\tCANCEL CLIENT id\n\tCANCEL STATEMENT fingerprint\n";
   text += "\tATTACH NODE id\n";
   text += "\tDETACH NODE id [GRACEFULLY]\n";
   text += "\tDRAIN NODE id [TIMEOUT seconds]\n";
@@ -458,6 +509,8 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
     command.kind = ConsoleCommand::Kind::ResetStatements;
     return command;
   }
+  if (verb == "limit") return parse_statement_limit(words, text);
+  if (verb == "cancel") return parse_cancel(words, text);
   if (verb == "attach") return parse_node(words, text, shmem::NodeAction::Attach);
   if (verb == "detach") return parse_node(words, text, shmem::NodeAction::Detach);
   if (verb == "drain") return parse_drain(words, text);

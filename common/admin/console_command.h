@@ -5,7 +5,9 @@
 //            | "ATTACH" "NODE" id | "RECOVER" "NODE" id | "DETACH" "NODE" id ["GRACEFULLY"] |
 //            "SWITCHOVER" "TO" ["NODE"] id ["TIMEOUT" seconds ["S"]] |
 //            "DRAIN" "NODE" id ["TIMEOUT" seconds ["S"]] |
-//            "PROMOTE" "NODE" id ["FORCE"] | ("PAUSE" | "RESUME") "FAILOVER"
+//            "PROMOTE" "NODE" id ["FORCE"] | ("PAUSE" | "RESUME") "FAILOVER" |
+//            "LIMIT" "STATEMENT" fingerprint "TO" (number | "NONE" | "DEFAULT") |
+//            "CANCEL" "CLIENT" id | "CANCEL" "STATEMENT" fingerprint
 //   setting  = "USER" name ["="|"TO"] limits | "DATABASE" name ["="|"TO"] limits | "POOL" name "."
 //   name ["="|"TO"] limits
 //            | word ("="|"TO") anything
@@ -41,7 +43,8 @@ enum class Asked : std::uint32_t {
   Sockets = Clients | Servers,
   Network = 8, // host names, peers and memory
   Counts = Pools | Network,
-  Current = 16 // each child first applies the parent's latest configuration and PoolerState
+  Current = 16, // each child first applies the parent's latest configuration and PoolerState
+  Activity = 32 // the clients that are not idle, with SocketFacts::activity
 };
 Asked asked_by(ConsoleShow show);
 // "clients" and so on.
@@ -82,8 +85,9 @@ struct ConsoleCommand {
   // Pooler: `name` is the tag, `database` is empty for all, and SET has `parameter` and `value`.
   shmem::PoolerAction pooler = shmem::PoolerAction::None;
   std::string parameter;
-  std::int64_t client_id = 0; // of KILL_CLIENT
-  std::string logged_text;    // of a command that needs an administrator; the caller sets it
+  std::int64_t client_id = 0;         // of KILL_CLIENT and CANCEL CLIENT
+  shmem::StatementOverride statement; // of LIMIT STATEMENT and CANCEL STATEMENT
+  std::string logged_text; // of a command that needs an administrator; the caller sets it
 
   bool needs_admin() const {
     return kind == Kind::SetLimits || kind == Kind::Node || kind == Kind::Pooler ||

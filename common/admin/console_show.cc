@@ -86,6 +86,8 @@ std::vector<Column> console_columns(ConsoleShow show) {
   case ConsoleShow::ClientState: return client_state_columns();
   case ConsoleShow::Statements: return statements_columns();
   case ConsoleShow::Advice: return advice_columns();
+  case ConsoleShow::Activity: return activity_columns();
+  case ConsoleShow::StatementLimits: return statement_limits_columns();
   case ConsoleShow::Pins: return pins_columns();
   case ConsoleShow::Sockets:
   case ConsoleShow::ActiveSockets: return all_sockets_columns();
@@ -122,6 +124,8 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::ClientState: return show_client_state(view);
   case ConsoleShow::Statements: return show_statements(view.statements);
   case ConsoleShow::Advice: return show_advice(view.statements);
+  case ConsoleShow::Activity: return show_activity(view);
+  case ConsoleShow::StatementLimits: return show_statement_limits(view);
   case ConsoleShow::Pins: return show_pins(view);
   case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
   case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);

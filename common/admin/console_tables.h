@@ -63,6 +63,14 @@ std::string stats_line(const std::vector<DatabaseTraffic>& traffic);
 std::vector<Column> client_state_columns();
 Rowset show_client_state(const ConsoleView& view);
 
+// console_activity.cc
+std::vector<Column> activity_columns();
+Rowset show_activity(const ConsoleView& view);
+
+// statement_limits.cc
+std::vector<Column> statement_limits_columns();
+Rowset show_statement_limits(const ConsoleView& view);
+
 // console_pins.cc
 std::vector<Column> pins_columns();
 Rowset show_pins(const ConsoleView& view);

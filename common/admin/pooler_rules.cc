@@ -99,6 +99,11 @@ void change(PoolerState& state, DatabaseControl& target, const shmem::PoolerRequ
     *std::ranges::min_element(state.client_kills, {},
                               &PoolerState::ClientKill::at) = {request.client, now};
     break;
+  case CancelClient:
+  case CancelStatement:
+    *std::ranges::min_element(state.cancels, {}, &PoolerState::Cancel::at) = {
+        request.client, request.statement.fingerprint, now};
+    break;
   case WaitForClients:
   case WaitForServers: state.shutdown = std::max(state.shutdown, request.action); break;
   default: break;
@@ -106,6 +111,23 @@ void change(PoolerState& state, DatabaseControl& target, const shmem::PoolerRequ
   if (!all || (request.action != Pause && request.action != Kill && request.action != Resume))
     return;
   for (DatabaseControl& one : state.entries) one.resumed = false;
+}
+
+Status override_limit(PoolerState& state, const shmem::StatementOverride& wanted) {
+  using shmem::StatementOverride;
+  auto& limits = state.statement_limits;
+  auto* entry = std::ranges::find(limits, wanted.fingerprint, &StatementOverride::fingerprint);
+  if (wanted.calls == StatementOverride::kDefault) {
+    if (entry != limits.end()) *entry = {};
+    return {};
+  }
+  if (entry == limits.end()) entry = std::ranges::find(limits, 0U, &StatementOverride::fingerprint);
+  if (entry == limits.end())
+    return not_possible(fmt::format("at most {} statements can have a limit from the console; "
+                                    "remove one with LIMIT STATEMENT ... TO DEFAULT",
+                                    limits.size()));
+  *entry = wanted;
+  return {};
 }
 
 } // namespace
@@ -118,6 +140,8 @@ Status apply_request(PoolerState& state, const shmem::PoolerRequest& request,
   if (!name.empty() && !config::database_route(config, name) && state.of(name).name.view().empty())
     return not_possible(fmt::format("no such database: {}", name));
   WEIR_TRY(check_state(state, request.action, name));
+  if (request.action == PoolerAction::LimitStatement)
+    WEIR_TRY(override_limit(state, request.statement));
   now = std::max(now, state.changed_at + 1);
   forget_unused(state, now);
   DatabaseControl* target = name.empty() ? &state.all : entry_for(state, name);

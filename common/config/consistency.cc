@@ -11,6 +11,7 @@
 #include "common/config/object_pair.h"
 #include "common/config/pattern.h"
 #include "common/config/redirect.h"
+#include "common/config/statement_limits.h"
 
 namespace weir::config {
 namespace {
@@ -53,6 +54,10 @@ void check_list_entries(const Config& config, std::vector<Conflict>& out) {
   for (const std::string& text : config.dml_adaptive_object_relationship_list) {
     if (const auto pair = parse_object_pair(text); !pair)
       out.push_back({"dml_adaptive_object_relationship_list", pair.error().message});
+  }
+  for (const std::string& text : config.statement_limits) {
+    if (const auto limit = parse_statement_limit(text); !limit)
+      out.push_back({"statement_limits", limit.error().message});
   }
   for (const auto& [name, list] : kListsOfRedirects) {
     for (const std::string& text : config.*list) {

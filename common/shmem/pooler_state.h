@@ -25,14 +25,26 @@ enum class PoolerAction : std::uint8_t {
   WaitForClients,
   WaitForServers,
   Reload,
-  Set
+  Set,
+  LimitStatement,
+  CancelClient,
+  CancelStatement
+};
+
+// Of LIMIT STATEMENT.
+struct StatementOverride {
+  static constexpr std::int32_t kNone = -1;    // no limit, whatever the configuration says
+  static constexpr std::int32_t kDefault = -2; // only in a request: remove the override
+  std::uint64_t fingerprint = 0;               // 0: unused
+  std::int32_t calls = 0;
 };
 
 struct PoolerRequest {
   PoolerAction action = PoolerAction::None;
-  FixedText<64> name;       // a database, or empty for all; with Set, the parameter
-  FixedText<1024> value;    // with Set
-  std::uint64_t client = 0; // with KillClient, its serial number
+  FixedText<64> name;          // a database, or empty for all; with Set, the parameter
+  FixedText<1024> value;       // with Set
+  std::uint64_t client = 0;    // with KillClient and CancelClient, its serial number
+  StatementOverride statement; // with LimitStatement and CancelStatement
 };
 
 enum class PauseCause : std::uint8_t { None, Command, Kill };
@@ -54,11 +66,19 @@ struct PoolerState {
     std::int64_t at = 0;
   };
 
+  struct Cancel { // of one client's statement, or of all with that fingerprint
+    std::uint64_t client = 0;
+    std::uint64_t fingerprint = 0;
+    std::int64_t at = 0;
+  };
+
   std::int64_t changed_at = 0;                // increases with each change
   PoolerAction shutdown = PoolerAction::None; // WaitForClients or WaitForServers
   bool suspended = false;
   DatabaseControl all;
   std::array<ClientKill, 64> client_kills{};
+  std::array<Cancel, 64> cancels{};
+  std::array<StatementOverride, 256> statement_limits{};
   std::size_t count = 0;
   std::array<DatabaseControl, kMaxDatabases> entries{};
 

@@ -140,7 +140,9 @@ private:
           ++errors_["write " + write.text()];
       }
       if (!read.ok()) {
-        if (client->ok()) ++errors_["read " + read.text()];
+        // A read that terminate_everybody() has hit is not run again.
+        const bool was_terminated = read.message.find("by an administrator") != std::string::npos;
+        if (client->ok() && !was_terminated) ++errors_["read " + read.text()];
         continue;
       }
       ++read_;

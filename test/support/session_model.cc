@@ -193,7 +193,7 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
   if (sqlstate == "40001" && status_ == 'E' && may_lack_server_ &&
       reply.field('M').find("its server connection is gone") != std::string::npos)
     return true;
-  if (sqlstate == "40001" || sqlstate == "40003") return faults.termination;
+  if (sqlstate == "40001" || sqlstate == "40003" || sqlstate == "57P01") return faults.termination;
   // A failed transaction may be reported instead of another error, or already for a Describe or
   // Close.
   if (sqlstate == "25P02" && status_ == 'E' &&

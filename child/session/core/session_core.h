@@ -25,9 +25,10 @@ enum class ClientState : std::uint8_t {
   AwaitListener, // the shared LISTEN connection
   AwaitSignal,   // the child that has the target of pg_cancel_backend()
   AwaitCatalog,
-  AwaitFill,   // another session that fetches the same result for the query cache
-  AwaitReplay, // a standby, or a sample of the primary's position
-  AwaitCommit, // the outcome of a lost COMMIT
+  AwaitFill,        // another session that fetches the same result for the query cache
+  AwaitReplay,      // a standby, or a sample of the primary's position
+  AwaitCommit,      // the outcome of a lost COMMIT
+  AwaitServerCheck, // see TerminationCheck
 };
 
 struct SessionCore {

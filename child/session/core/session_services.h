@@ -22,6 +22,7 @@ class RecentTables;
 class Resolver;
 class SequenceReaders;
 class SharedListener;
+class StatementLimits;
 class UnknownCode;
 class WriteMarks;
 class WritePredictor;
@@ -36,6 +37,7 @@ struct SessionServices : LoginServices {
   WriteMarks& write_marks;
   WritePredictor& write_predictor;
   shmem::StatementTable& statement_table;
+  StatementLimits& statement_limits;
   ReadChannels& read_channels;
   QueryCache& query_cache;
   UnknownCode& unknown_code;

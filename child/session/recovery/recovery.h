@@ -5,6 +5,7 @@
 #include "child/protocol/lost_exchange.h"
 #include "child/session/core/session_core.h"
 #include "child/session/recovery/commit_resolver.h"
+#include "child/session/recovery/termination_check.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
 namespace weir::child {
@@ -47,6 +48,11 @@ public:
   // Answers the current batch with the error. `on_server`: the transaction has failed there too.
   Verdict refuse(Error error, bool on_server);
 
+  // Set after Action::Retry for a read that an administrator may have terminated. The batch must
+  // not be sent again before the check has ruled that out.
+  const TerminationCheck* termination() const { return termination_.get(); }
+  void forget_termination() { termination_.reset(); }
+
   // The session can continue without the connection, though its transaction may fail.
   bool survives(const Backend& backend) const {
     return !client_.is_writable(backend) ||
@@ -69,6 +75,7 @@ public:
 private:
   Verdict on_lost_idle(const Backend& backend, const Error& error);
   Verdict on_lost_exchange(const Backend& backend, const Error& error);
+  bool was_terminated_running(const Backend& backend) const;
   void log_refusal(const Error& error) const;
   Verdict disconnect(const Backend& backend, const Error& error) const;
   Verdict answer_lost_read(const Backend& backend, const Error& error);
@@ -88,6 +95,7 @@ private:
   const ClientContext& client_;
   SideEffectTracker& effects_;
   CommitResolver& commit_;
+  std::unique_ptr<TerminationCheck> termination_;
 };
 
 } // namespace weir::child

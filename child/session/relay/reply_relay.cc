@@ -319,6 +319,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
       !core_.names.empty())
     effects_.on_execution_error();
   client_.services.rows.counts(backend.node()).count(error_class(fields.severity));
+  if (fatal) run.flush(); // the held replies show Recovery that the statement had started
   if (!core_.exchange.discarding())
     core_.exchange.discard(recovery_.on_error(backend, fields.sqlstate, fatal, reprepare));
   if (fatal) backend.farewell = fields.to_error();

@@ -1,6 +1,7 @@
 // Routing: which nodes may run a batch, and which of them does.
 #pragma once
 
+#include "child/session/routing/limit_guard.h"
 #include "child/session/routing/load_meter.h"
 #include "child/session/routing/replay_check.h"
 #include "child/session/routing/router.h"
@@ -15,7 +16,7 @@ public:
         replay_check(core.client, causal, core.attempt, balancer.placer()),
         load(core.client, core.attempt), router(core, tracking.listen, tracking.effects,
                                                 tracking.writes, causal, statements, balancer),
-        core_(core) {}
+        limits(core), core_(core) {}
 
   // A batch is about to be routed.
   void on_batch() {
@@ -42,6 +43,7 @@ public:
   ReplayCheck replay_check;
   LoadMeter load;
   Router router;
+  LimitGuard limits;
 
 private:
   SessionCore& core_;

@@ -1,5 +1,7 @@
 #include "child/session/statistics/session_report.h"
 
+#include "child/protocol/statement_identity.h"
+
 namespace weir::child {
 namespace {
 
@@ -87,6 +89,78 @@ admin::SocketFacts SessionReport::facts() const {
   if (!core_.connections.empty())
     facts.held_us = microseconds_since(core_.client.traffic.held_since());
   return facts;
+}
+
+bool SessionReport::has_unsent_batch() const {
+  return core_.exchange.idle() && core_.reader.has_batch() && phase_ > ClientState::InExchange;
+}
+
+// Null between statements.
+const parser::Digest* SessionReport::current_digest() const {
+  if (has_unsent_batch()) return &digest_of(main_facts(core_.reader.batch()));
+  const parser::Digest* first = nullptr;
+  const parser::Digest* working = nullptr;
+  meter_.each_running([&](const FactsPtr& facts) {
+    if (first == nullptr) first = &digest_of(facts);
+    if (working == nullptr && does_work(facts)) working = &digest_of(facts);
+  });
+  return working != nullptr ? working : first;
+}
+
+bool SessionReport::has_statement(std::uint64_t fingerprint) const {
+  const auto matches = [=](const FactsPtr& facts) {
+    return digest_of(facts).fingerprint == fingerprint;
+  };
+  if (has_unsent_batch()) {
+    return core_.reader.batch().any([&](const BatchItem& item) {
+      return metered_facts(item) != nullptr && matches(metered_facts(item));
+    });
+  }
+  bool found = false;
+  meter_.each_running([&](const FactsPtr& facts) { found |= matches(facts); });
+  return found;
+}
+
+std::string_view SessionReport::wait_reason(std::uint64_t fingerprint) const {
+  switch (phase_) {
+  case ClientState::AwaitBackend: break;
+  case ClientState::AwaitPrimary: return "primary";
+  case ClientState::AwaitListener: return "listener";
+  case ClientState::AwaitSignal: return "signal";
+  case ClientState::AwaitCatalog: return "catalog";
+  case ClientState::AwaitFill: return "cache_fill";
+  case ClientState::AwaitReplay: return "replay";
+  case ClientState::AwaitCommit: return "commit_outcome";
+  case ClientState::AwaitServerCheck: return "server_check";
+  default: return {};
+  }
+  if (core_.client.services.control.state().paused(core_.client.identity.database)) return "paused";
+  const auto& groups = core_.client.login->groups;
+  const auto node = static_cast<std::size_t>(core_.attempt.node());
+  const BackendGroup* group = node < groups.size() ? groups[node] : nullptr;
+  return group != nullptr && group->deferred.contains(fingerprint) ? "pool_share" : "connection";
+}
+
+admin::Activity SessionReport::activity() const {
+  constexpr std::size_t kLongestText = 200; // all rows of a child must fit its report
+  admin::Activity now;
+  if (core_.client.login == nullptr) return now;
+  const parser::Digest* digest = current_digest();
+  if (digest == nullptr && core_.transaction.idle()) return now;
+  const Monotonic since = core_.timers.query_since();
+  now.age_us = microseconds_since(since != Monotonic{} ? since : core_.timers.active_at());
+  if (digest == nullptr) {
+    now.state = "idle in transaction";
+    now.node = core_.transaction.node();
+  } else {
+    now.fingerprint = digest->fingerprint;
+    now.statement = digest->text.substr(0, kLongestText);
+    now.wait_reason = wait_reason(now.fingerprint);
+    now.state = now.wait_reason.empty() ? "active" : "waiting";
+    now.node = core_.exchange.idle() ? core_.attempt.node() : core_.connections.active()->node();
+  }
+  if (const Backend* backend = core_.connections.at(now.node)) now.server_pid = backend->pid;
+  return now;
 }
 
 } // namespace weir::child

@@ -1,6 +1,7 @@
-// Describes a session for shared memory and for SHOW CLIENTS.
+// Describes a session for shared memory and for SHOW CLIENTS and SHOW ACTIVITY.
 #pragma once
 
+#include "child/session/statistics/statement_meter.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "common/admin/census.h"
 
@@ -8,21 +9,29 @@ namespace weir::child {
 
 class SessionReport {
 public:
-  SessionReport(const SessionCore& core, const ClientState& phase, const SideEffectTracker& effects)
-      : core_(core), phase_(phase), effects_(effects) {}
+  SessionReport(const SessionCore& core, const ClientState& phase, const SideEffectTracker& effects,
+                const StatementMeter& meter)
+      : core_(core), phase_(phase), effects_(effects), meter_(meter) {}
 
   void publish(int slot) const;
   void publish_phase(int slot) const;
   std::int64_t waited_us() const;
   // Without the size of its state.
   admin::SocketFacts facts() const;
+  admin::Activity activity() const;
+  // It runs that statement, has sent it to a server, or waits to send it.
+  bool has_statement(std::uint64_t fingerprint) const;
 
 private:
   std::string_view held_for() const;
+  bool has_unsent_batch() const;
+  const parser::Digest* current_digest() const;
+  std::string_view wait_reason(std::uint64_t fingerprint) const;
 
   const SessionCore& core_;
   const ClientState& phase_;
   const SideEffectTracker& effects_;
+  const StatementMeter& meter_;
 };
 
 } // namespace weir::child

@@ -39,6 +39,13 @@ public:
   // Records the statements that expect no further reply.
   void on_answered();
 
+  // Calls `visit` with the facts of each statement that is still unanswered, in order. That
+  // includes one that is only being prepared.
+  template <typename Visit> void each_running(Visit visit) const {
+    for (const Call& call : std::span(calls_).subspan(running_)) visit(call.facts);
+    if (prepared_.facts != nullptr && !core_.exchange.idle()) visit(prepared_.facts);
+  }
+
   // What was sent will be sent again. Its time counts as waiting.
   void on_retry() { clear(); }
   // What was sent will not be answered, so the running statement has failed.

@@ -9,7 +9,8 @@ namespace weir::child {
 struct StatisticsPart {
   StatisticsPart(const SessionCore& core, const ClientState& phase,
                  const SideEffectTracker& effects)
-      : recorder(core.client, core.parsing), meter(core, recorder), report(core, phase, effects) {}
+      : recorder(core.client, core.parsing), meter(core, recorder),
+        report(core, phase, effects, meter) {}
 
   StatementRecorder recorder;
   StatementMeter meter;

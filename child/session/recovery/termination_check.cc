@@ -1,0 +1,40 @@
+#include "child/session/recovery/termination_check.h"
+
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+TerminationCheck::TerminationCheck(const ClientContext& client, const Backend& lost)
+    : client_(client), node_(lost.node()), server_(lost.server_id),
+      probe_(std::make_unique<UnpooledConnection>(
+          client.services, node_, BackendKey{lost.key().database, lost.key().user, {}, {}},
+          client.services.credentials.for_server(lost.key().target(), client.secret), std::nullopt,
+          [this](const LoginFailure* failure) { on_login(failure); })) {}
+
+void TerminationCheck::on_login(const LoginFailure* failure) {
+  if (failure != nullptr)
+    return conclude(failure->is_outage() ? Cause::Shutdown : Cause::Administrator);
+  if (server_ == 0) return conclude(Cause::Administrator);
+  // The server may have restarted already, or a load balancer may have chosen another one.
+  probe_->query(kIdentityQuery, {}, [this](const InternalResult& result) {
+    const bool has_identity = !result.rows.empty() && result.rows.back().size() == 2;
+    const bool is_same =
+        has_identity && parse_server_id(result.rows.back()[1].value_or("")) == server_;
+    conclude(is_same ? Cause::Administrator : Cause::Shutdown);
+  });
+}
+
+void TerminationCheck::conclude(Cause cause) {
+  cause_ = cause;
+  probe_.reset();
+  client_.services.waiters.wake_soon();
+}
+
+Error TerminationCheck::error() const {
+  return make_error(sqlstate::kAdminShutdown, "statement was terminated by an administrator",
+                    fmt::format("Its server process on node {} was terminated, and the server is "
+                                "still running. The statement was not run again.",
+                                node_));
+}
+
+} // namespace weir::child

@@ -1,0 +1,40 @@
+// Applies the statement limits to one session. A session runs one statement at a time, so it
+// counts once for each limited statement, from the admit step until all its replies have arrived.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "child/runtime/statement_limits.h"
+#include "child/session/core/session_core.h"
+
+namespace weir::child {
+
+class LimitGuard {
+public:
+  explicit LimitGuard(const SessionCore& core)
+      : core_(core), limits_(core.client.services.statement_limits) {}
+
+  bool has_limits() const { return !limits_.empty(); }
+  // Counts the batch's limited statements. Returns the error if one is over its limit. A batch that
+  // ends a transaction before that statement is never refused. It may be called again.
+  std::optional<Error> admit(const Batch& batch);
+  bool applies_to(const Batch& batch) const;
+  // Counts a statement that was sent before it had a limit.
+  void on_running(std::uint64_t fingerprint);
+  void release() { calls_.clear(); }
+
+private:
+  struct Call {
+    std::uint64_t fingerprint = 0;
+    UsageCounts::Hold hold;
+  };
+  bool counts(std::uint64_t fingerprint) const;
+  bool take(std::uint64_t fingerprint, std::int32_t limit);
+
+  const SessionCore& core_;
+  StatementLimits& limits_;
+  std::vector<Call> calls_;
+};
+
+} // namespace weir::child

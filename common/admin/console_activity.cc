@@ -1,0 +1,48 @@
+// SHOW ACTIVITY: the clients that run a statement, wait, or have an open transaction.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+
+#include "common/admin/console_tables.h"
+#include "common/base/utf8.h"
+
+namespace weir::admin {
+
+std::vector<Column> activity_columns() {
+  return {{"id", kInt4},     {"user"},
+          {"database"},      {"addr"},
+          {"port", kInt4},   {"application_name"},
+          {"state"},         {"wait_reason"},
+          {"node", kInt4},   {"server_pid", kInt4},
+          {"age_ms", kInt8}, {"fingerprint"},
+          {"statement"}};
+}
+
+Rowset show_activity(const ConsoleView& view) {
+  std::vector<const SocketFacts*> clients;
+  for (const SocketFacts& client : view.census.clients) {
+    if (!client.activity.state.empty()) clients.push_back(&client);
+  }
+  std::ranges::stable_sort(clients, std::greater(),
+                           [](const SocketFacts* one) { return one->activity.age_us; });
+  const auto text_if = [](bool known, std::string text) {
+    return known ? std::optional(std::move(text)) : std::nullopt;
+  };
+  Rowset out{activity_columns(), {}};
+  for (const SocketFacts* client : clients) {
+    const Activity& now = client->activity;
+    const bool is_node = now.node >= 0 && now.node != shmem::kDirectNode;
+    out.rows.push_back(Row{std::to_string(client->id), client->user, client->database,
+                           client->address, std::to_string(client->port), client->application_name,
+                           now.state, text_if(!now.wait_reason.empty(), now.wait_reason),
+                           text_if(is_node, std::to_string(now.node)),
+                           text_if(now.server_pid != 0, std::to_string(now.server_pid)),
+                           std::to_string(now.age_us / 1000),
+                           text_if(now.fingerprint != 0, fmt::format("{:016x}", now.fingerprint)),
+                           text_if(now.fingerprint != 0, valid_utf8(now.statement))});
+  }
+  return out;
+}
+
+} // namespace weir::admin
