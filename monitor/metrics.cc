@@ -237,6 +237,20 @@ void write_pools(const Snapshot& now, MetricsWriter& out) {
   each("pool_idle_connections", "Server connections not in use.", &PoolState::idle);
 }
 
+void write_overload(const Snapshot& now, MetricsWriter& out) {
+  out.family("pool_filling_statement_connections",
+             "Connections of a statement that fills a pool while its further calls wait.");
+  for (const FillingStatement& one : now.filling_statements)
+    out.add(one.connections,
+            {{"database", one.database}, {"user", one.user}, {"fingerprint", one.fingerprint}});
+  out.family("statement_limit", "The most concurrent calls that a statement may have.");
+  for (const admin::EffectiveLimit& limit : now.statement_limits)
+    out.add(limit.calls, {{"fingerprint", fmt::format("{:016x}", limit.fingerprint)}});
+  out.family("statements_refused_total", "Calls refused by overload_wait_timeout or a limit.");
+  out.add(now.overload_refusals, {{"cause", "overload"}});
+  out.add(now.limit_refusals, {{"cause", "limit"}});
+}
+
 void write_budget(const Snapshot& now, MetricsWriter& out) {
   const auto by_node = [&](std::string_view name, std::string_view help, auto field) {
     out.family(name, help);
@@ -303,6 +317,7 @@ std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
   write_routing(snapshot.nodes, out);
   write_split(snapshot, out);
   write_pools(snapshot, out);
+  write_overload(snapshot, out);
   write_budget(snapshot, out);
   write_databases(snapshot, out);
   return out.finish();

@@ -146,6 +146,27 @@ void check_slots(const Snapshot& now, const NodeState& node, Problems& out) {
   }
 }
 
+void check_statements(const Snapshot& now, Problems& out) {
+  for (const FillingStatement& one : now.filling_statements) {
+    out.push_back(
+        {Warning, "statement_fills_pool",
+         fmt::format("Statement {0} holds {1} of the {2} server connections of user \"{3}\" to "
+                     "database \"{4}\", and more of its calls are waiting. SHOW ACTIVITY lists "
+                     "them. To cap it, run LIMIT STATEMENT {0} TO {5}",
+                     one.fingerprint, one.connections, one.capacity, one.user, one.database,
+                     one.suggested_limit())});
+  }
+  // A limit in the configuration is meant to stay.
+  for (const admin::EffectiveLimit& limit : now.statement_limits) {
+    if (!limit.from_console) continue;
+    out.push_back(
+        {Warning, "statement_limited",
+         fmt::format("Statement {0:016x} has a limit of {1} from the console, and further "
+                     "calls are refused. To end that, run LIMIT STATEMENT {0:016x} TO DEFAULT",
+                     limit.fingerprint, limit.calls)});
+  }
+}
+
 void check_clients(const Snapshot& now, Problems& out) {
   const auto limit = static_cast<std::uint64_t>(now.max_clients);
   if (limit > 0 && now.clients * 10 > limit * 9)
@@ -199,6 +220,7 @@ std::vector<Problem> find_problems(const Snapshot& now) {
   Problems out;
   check_service(now, out);
   check_commits(now, out);
+  check_statements(now, out);
   for (const NodeState& node : now.nodes) {
     check_node_state(node, out);
     check_lag(now, node, out);

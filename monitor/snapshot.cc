@@ -58,9 +58,11 @@ bool is_at_client_limit(const config::Config& config, shmem::Mapping& mapping) {
          logged_in >= config.max_client_conn - config.reserved_connections;
 }
 
-void add_pooler_state(shmem::Mapping& mapping, Snapshot& out) {
+void add_pooler_state(const config::Config& config, shmem::Mapping& mapping, Snapshot& out) {
   const auto state = std::make_unique<shmem::PoolerState>();
   if (!mapping.pooler().read(*state)) return;
+  out.statement_limits = admin::effective_limits(config, *state);
+  std::erase_if(out.statement_limits, [](const auto& limit) { return limit.calls < 0; });
   out.shutting_down = state->shutdown != shmem::PoolerAction::None;
   if (state->all.paused != shmem::PauseCause::None || state->suspended)
     out.paused_databases.emplace_back();
@@ -77,6 +79,27 @@ bool is_second_primary(const shmem::NodeView& view, int id, const shmem::Observa
   const bool is_writable = seen.answer == shmem::Answer::Ok && seen.in_recovery == 0 &&
                            node.role == shmem::NodeRole::Primary;
   return is_writable && view.primary >= 0 && id != view.primary && !node.usable();
+}
+
+void add_filling_statements(const shmem::UsageTable& table, std::vector<FillingStatement>& out) {
+  constexpr std::int64_t kLifetimeMs = 5000;
+  const std::int64_t now = monotonic_milliseconds(monotonic_now());
+  for (const auto& source : table.fillers) {
+    shmem::PoolFiller seen;
+    if (!source.read(seen) || seen.seen_at_ms == 0 || now - seen.seen_at_ms > kLifetimeMs) continue;
+    FillingStatement next{valid_utf8(seen.database.view()), valid_utf8(seen.user.view()),
+                          fmt::format("{:016x}", seen.fingerprint), seen.connections,
+                          seen.capacity};
+    const auto same = std::ranges::find_if(out, [&](const FillingStatement& one) {
+      return one.fingerprint == next.fingerprint && one.database == next.database &&
+             one.user == next.user;
+    });
+    if (same == out.end()) {
+      out.push_back(std::move(next));
+    } else if (next.connections > same->connections) {
+      *same = std::move(next);
+    }
+  }
 }
 
 ReplayWaits count_replay_waits(shmem::Mapping& mapping) {
@@ -132,6 +155,8 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.started_at = status.started_at;
   out.primary_changes = status.primary_changes;
   out.lookup_failures = status.lookup_failures;
+  out.overload_refusals = status.overload_refusals;
+  out.limit_refusals = status.limit_refusals;
   out.replay_waits = count_replay_waits(mapping_);
   out.memory_disconnects = status.memory_disconnects;
   for (int child = 0; child < mapping_.children(); ++child)
@@ -157,7 +182,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.synchronous_problem = valid_utf8(failover.synchronous_problem.view());
   out.hang_risk = valid_utf8(failover.hang_risk.view());
   add_budget(out);
-  add_pooler_state(mapping_, out);
+  add_pooler_state(config, mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
   out.isolated = refuses_clients(mapping_.watchdog());
   out.needs_nodes = config::has_nodes(config) || config.settings.databases.empty();
@@ -233,6 +258,8 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
 }
 
 void SnapshotReader::add_child(int slot, Snapshot& snapshot) {
+  if (mapping_.child_row(slot).pid != 0)
+    add_filling_statements(mapping_.usage(slot), snapshot.filling_statements);
   for (const shmem::SessionSlot& source : mapping_.used_session_rows(slot)) {
     shmem::SessionRow row;
     // Before its login, a client's names are unverified.

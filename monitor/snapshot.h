@@ -1,11 +1,13 @@
 // The state of pgweir at one moment, as the metrics and the status page show it.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "common/admin/statement_limits.h"
 #include "common/config/config.h"
 #include "common/security/certificate_expiry.h"
 #include "common/shmem/cache_row.h"
@@ -52,6 +54,17 @@ struct PoolState {
   std::uint64_t idle = 0;
 };
 
+// A statement that holds a large part of a pool while its further calls wait.
+struct FillingStatement {
+  std::string database;
+  std::string user;
+  std::string fingerprint;
+  std::int32_t connections = 0; // on the node where it has most
+  std::int32_t capacity = 0;
+
+  std::int32_t suggested_limit() const { return std::max(capacity / 4, 1); }
+};
+
 struct DatabaseState {
   shmem::TrafficSums traffic{};
   shmem::PinSums pins{};
@@ -86,6 +99,7 @@ struct Snapshot {
   std::vector<NodeState> nodes;
   std::map<std::pair<std::string, std::string>, PoolState> pools; // by database and user
   std::map<std::string, DatabaseState> databases;
+  std::vector<FillingStatement> filling_statements;
   std::vector<shmem::NodeBudget> budgets;
   std::map<std::pair<std::string, int>, TenantState> tenants; // by name and node
   std::string coordination;
@@ -104,6 +118,9 @@ struct Snapshot {
   std::uint64_t client_state_bytes = 0;
   std::uint64_t memory_disconnects = 0;
   std::uint64_t lookup_failures = 0;
+  std::uint64_t overload_refusals = 0;
+  std::uint64_t limit_refusals = 0;
+  std::vector<admin::EffectiveLimit> statement_limits;
   ReplayWaits replay_waits;
   std::optional<shmem::CacheTotals> cache; // if the query cache is on
   std::uint64_t children = 0;              // that accept clients

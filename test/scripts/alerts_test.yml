@@ -9,6 +9,7 @@ tests:
       - {series: 'pgweir_primary_changes_total', values: 0x12 1x7}
       - {series: 'pgweir_node_replication_lag_seconds{node="0"}', values: 0x9 60x10}
       - {series: 'pgweir_pool_waiting_clients{database="app"}', values: 0x9 3x10}
+      - {series: 'pgweir_pool_filling_statement_connections{database="app"}', values: _x10 16x9}
       - {series: 'pgweir_failover_blocked', values: 0x9 1x10}
       - {series: 'pgweir_node_not_following{node="1"}', values: 0x9 1x10}
       - {series: 'pgweir_inactive_slot_retained_bytes{instance="a",node="0",slot="old"}', values: 10x9 2000x10}
@@ -32,6 +33,7 @@ tests:
           - {labels: '{alertname="PgweirReplicationLag"}', value: 1}
           - {labels: '{alertname="PgweirInactiveSlot"}', value: 1}
           - {labels: '{alertname="PgweirClientsWaiting"}', value: 1}
+          - {labels: '{alertname="PgweirStatementFillsPool"}', value: 1}
           - {labels: '{alertname="PgweirClientLimit"}', value: 1}
           - {labels: '{alertname="PgweirNoQuorum"}', value: 1}
   - name: a second primary

@@ -74,6 +74,15 @@ TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
       {"warning client_limit;", [](Snapshot& s) { ++s.clients; }},
       {"", [](Snapshot& s) { s.max_clients = 0; }},
       {"warning clients_waiting;", [](Snapshot& s) { ++s.waiting_seconds; }},
+      {"warning statement_fills_pool;", [](Snapshot& s) { s.filling_statements.emplace_back(); }},
+      {"warning statement_limited;",
+       [](Snapshot& s) {
+         s.statement_limits = {{1, 0, true}};
+       }},
+      {"",
+       [](Snapshot& s) {
+         s.statement_limits = {{1, 0, false}};
+       }},
       {"warning login_failures;", [](Snapshot& s) { ++s.recent_login_failures; }},
       {"warning no_quorum;", [](Snapshot& s) { s.quorum = false; }},
       {"warning member_absent;", [](Snapshot& s) { s.members[1].present = false; }},
