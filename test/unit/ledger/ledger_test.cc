@@ -32,6 +32,21 @@ std::vector<LeaseId> evicted(Ledger& ledger, int slot) {
   return leases;
 }
 
+TEST(Ledger, a_pool_s_capacity_is_what_others_leave_or_an_equal_share) {
+  SharedLedger ledger(plan());
+  const Limits shared = limits(9, kNoLimit, kNoLimit, 10);
+  Ask other{.limits = shared};
+  other.user = "v";
+  EXPECT_EQ(ledger->capacity(pool_of_ask, shared), 9);
+  std::vector<LeaseId> leases;
+  for (const int expected : {9, 8, 7, 6, 5, 5}) {
+    leases.push_back(other.of(*ledger, 0).lease);
+    EXPECT_EQ(ledger->capacity(pool_of_ask, shared), expected);
+  }
+  for (const LeaseId lease : leases) ledger->mark_idle(0, lease, 1);
+  EXPECT_EQ(ledger->capacity(pool_of_ask, shared), 9);
+}
+
 TEST(Ledger, counts_over_all_children) {
   SharedLedger ledger(plan());
   const Ask ask{.limits = limits(2, 3, kNoLimit, 4)};
