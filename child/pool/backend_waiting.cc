@@ -67,9 +67,9 @@ void BackendCache::admit_deferred(Group& group) {
           shares_->admit(group, first.request, first.since, PoolShares::Place::FirstDeferred);
       if (!hold) break;
       first.hold = std::move(*hold);
-      const auto later = std::ranges::find_if(
-          group.waiters, [&](const Waiting& other) { return other.since > first.since; });
-      group.waiters.insert(later, std::move(first));
+      auto place = group.waiters.end();
+      while (place != group.waiters.begin() && std::prev(place)->since > first.since) --place;
+      group.waiters.insert(place, std::move(first));
       group.ask_at = {};
     }
     shares_->publish_deferred(group, entry->first,
@@ -173,6 +173,8 @@ void BackendCache::check_deadlines() {
     using Kind = AcquireFailure::Kind;
     for (auto it = queue.begin(); it != queue.end();) {
       std::optional<AcquireFailure> failure = shares_->review(group, *it, reason);
+      // A pool that is still opening connections is not full.
+      if (failure && connector_.has_job(group)) failure.reset();
       if (!failure && it->request.deadline <= now) {
         failure = {it->no_room ? Kind::NoRoom : Kind::Timeout, {}, group.refused_by};
         if (reason == WaitsFor::Share)

@@ -55,11 +55,13 @@ std::int32_t PoolShares::capacity(BackendGroup& group) {
 // For one child, the capacity is max_pool.
 PoolUsage PoolShares::usage_of(BackendGroup& group, std::uint64_t statement, Among among) {
   const UsageCounts::Sum pool = usage_.sum(pool_key(group), among);
+  const UsageCounts::Sum own = usage_.sum(statement, among);
   return {.capacity =
               among == Among::AllChildren ? capacity(group) : services_.runtime.config().max_pool,
           .busy = pool.count,
           .slow = pool.slow_count,
-          .own = usage_.sum(statement, among).count};
+          .own = own.count,
+          .own_unchecked = own.quick_elsewhere};
 }
 
 std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
@@ -75,10 +77,11 @@ std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
   const std::uint64_t statement = statement_key(group, request.statement.fingerprint);
   UsageCounts::Hold hold = usage_.hold(statement, pool_key(group));
   // On a node that is failing, the request must reach the queue to learn that.
-  if (is_exempt || !hold || UsageCounts::is_quick(hold) ||
-      !services_.cluster.node_accepts(group.key.node))
-    return hold;
-  if (!usage_.has_other_users(pool_key(group), request.statement.fingerprint)) return hold;
+  const bool is_unchecked = is_exempt || !hold || UsageCounts::is_quick(hold) ||
+                            !services_.cluster.node_accepts(group.key.node) ||
+                            !usage_.has_other_users(pool_key(group), request.statement.fingerprint);
+  // Nothing limits how many of these return to the queue, so they must not count as connections.
+  if (is_unchecked) return place == Place::FirstDeferred ? UsageCounts::Hold() : std::move(hold);
   if (usage_.is_deferred_elsewhere(statement, since - kTurnTolerance)) return std::nullopt;
   if (usage_.sum(statement).count == 1) return hold; // spares the ledger a question
   const bool fits =
@@ -90,6 +93,7 @@ std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
 void PoolShares::publish_deferred(BackendGroup& group, std::uint64_t fingerprint,
                                   Monotonic first_since) {
   const std::uint64_t statement = statement_key(group, fingerprint);
+  if (first_since != Monotonic{}) usage_.note_slow(pool_key(group), statement);
   // A call that max_pool holds back could not use the turn that another child leaves to it.
   if (first_since != Monotonic{} && services_.runtime.config().max_pool > 0) {
     PoolUsage with_call = usage_of(group, statement, Among::ThisChild);
@@ -101,16 +105,17 @@ void PoolShares::publish_deferred(BackendGroup& group, std::uint64_t fingerprint
   usage_.set_deferred(statement, first_since);
 }
 
-std::optional<PoolUsage> PoolShares::find_domination(BackendGroup& group, std::uint64_t statement,
-                                                     WaitsFor reason) {
+const PoolShares::Finding& PoolShares::examine(BackendGroup& group, const PoolStatement& waiting,
+                                               WaitsFor reason) {
+  const std::uint64_t statement = statement_key(group, waiting.fingerprint);
   Finding& last = last_finding_;
-  if (last.statement == statement && last.reason == reason && last.at == now())
-    return last.domination;
+  if (last.statement == statement && last.reason == reason && last.at == now()) return last;
   PoolUsage usage = usage_of(group, statement, Among::AllChildren);
   if (!dominates(usage, reason) && services_.runtime.config().max_pool > 0)
     usage = usage_of(group, statement, Among::ThisChild);
-  last = {statement, reason, now(), dominates(usage, reason) ? std::optional(usage) : std::nullopt};
-  return last.domination;
+  last = {statement, reason, now(), usage, dominates(usage, reason)};
+  if (last.dominates) last.culprit = find_culprit(group, waiting);
+  return last;
 }
 
 // Otherwise the request waits for PAUSE, a drain, a change of the primary or a server's slot.
@@ -154,44 +159,44 @@ std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
   if (!needs_review || request.statement.fingerprint == 0 || !is_serving(group))
     return std::nullopt;
 
-  const std::uint64_t statement = statement_key(group, request.statement.fingerprint);
-  const std::optional<PoolUsage> domination = find_domination(group, statement, reason);
-  if (would_move && config.fair_pool_sharing && (domination || reason == WaitsFor::Share))
+  const Finding& found = examine(group, request.statement, reason);
+  if (would_move && config.fair_pool_sharing && (found.dominates || reason == WaitsFor::Share))
     request.deadline = std::min(request.last_deadline, now() + kRefreshPeriod);
-  if (!domination || !is_excess) return std::nullopt;
-  report(group, request.statement, *domination);
-  const bool is_refused =
-      is_overdue && request.statement.does_work &&
-      is_overload(timeout, usage_.usual_hold(statement), usage_.note_overdue(statement)) &&
-      has_answered_since(group, since);
-  if (!is_refused) return std::nullopt;
-  return AcquireFailure{
-      .kind = AcquireFailure::Kind::Overload,
-      .login = {},
-      .overload = {request.statement.fingerprint, domination->own, domination->capacity}};
+  if (found.culprit == 0 || !is_excess) return std::nullopt;
+  report(group, found.culprit, found.usage);
+  if (!is_overdue || found.culprit != request.statement.fingerprint) return std::nullopt;
+  const Monotonic::duration overdue_for = usage_.note_overdue(found.statement);
+  if (!is_overload(timeout, usage_.usual_hold(found.statement), overdue_for) ||
+      !has_answered_since(group, since))
+    return std::nullopt;
+  return AcquireFailure{.kind = AcquireFailure::Kind::Overload,
+                        .login = {},
+                        .overload = {found.culprit, found.usage.own, found.usage.capacity}};
 }
 
-// Transactions count as their first statement, but the operator needs the one that is slow.
-// Nothing if this child cannot tell.
-std::optional<std::uint64_t> PoolShares::find_culprit(const BackendGroup& group,
-                                                      const PoolStatement& waiting) const {
-  std::map<std::uint64_t, int> counts; // 0: outside a transaction, or between its statements
+// Transactions count as their first statement, but a later one may be the slow one.
+std::uint64_t PoolShares::find_culprit(const BackendGroup& group,
+                                       const PoolStatement& waiting) const {
+  std::size_t held = 0;
+  std::size_t most = 0;
+  std::uint64_t commonest = 0;
+  std::map<std::uint64_t, std::size_t> counts;
   for (const Backend* backend : services_.backend_rows.backends()) {
-    if (backend != nullptr && backend->home == &group && backend->hold) ++counts[backend->running];
+    if (backend == nullptr || backend->home != &group || !backend->hold) continue;
+    ++held;
+    if (backend->running != 0 && ++counts[backend->running] > most) {
+      commonest = backend->running;
+      ++most;
+    }
   }
-  if (counts.empty()) return std::nullopt;
-  const std::uint64_t commonest =
-      std::ranges::max_element(counts, {}, [](const auto& one) { return one.second; })->first;
-  if (commonest != 0) return commonest;
-  return waiting.does_work ? std::optional(waiting.fingerprint) : std::nullopt;
+  constexpr std::size_t kLargePart = 3;
+  if (most > 0 && most * kLargePart >= held) return commonest;
+  return waiting.does_work ? waiting.fingerprint : 0;
 }
 
-void PoolShares::report(BackendGroup& group, const PoolStatement& waiting, const PoolUsage& usage) {
+void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage) {
   if (now() - group.share.reported_at < kRefreshPeriod) return;
   group.share.reported_at = now();
-  const std::optional<std::uint64_t> culprit = find_culprit(group, waiting);
-  if (!culprit) return;
-  const std::uint64_t fingerprint = *culprit;
   shmem::PoolFiller filler;
   filler.seen_at_ms = monotonic_milliseconds(now());
   filler.fingerprint = fingerprint;

@@ -24,7 +24,8 @@ public:
                 Monotonic::duration waited = {});
 
   enum class Place : std::uint8_t { NotDeferred, FirstDeferred };
-  // Nothing if the request must be deferred. `since` is its arrival.
+  // Nothing if the request must be deferred. `since` is its arrival. An empty hold lets it
+  // proceed, but it is judged again if it has to queue.
   std::optional<UsageCounts::Hold> admit(BackendGroup& group, const AcquireRequest& request,
                                          Monotonic since, Place place = Place::NotDeferred);
   // Call after each change of the statement's deferred requests, and at each poll.
@@ -36,6 +37,15 @@ public:
                                        WaitsFor reason);
 
 private:
+  struct Finding {
+    std::uint64_t statement = 0;
+    WaitsFor reason = WaitsFor::Connection;
+    Monotonic at{};
+    PoolUsage usage{};
+    bool dominates = false;
+    std::uint64_t culprit = 0; // then the fingerprint that runs on those connections, if known
+  };
+
   std::uint64_t pool_key(BackendGroup& group) const;
   std::uint64_t statement_key(BackendGroup& group, std::uint64_t fingerprint) const {
     return usage_.key_of(pool_key(group), fingerprint);
@@ -43,24 +53,16 @@ private:
   Monotonic now() const { return services_.runtime.loop().now(); }
   std::int32_t capacity(BackendGroup& group);
   PoolUsage usage_of(BackendGroup& group, std::uint64_t statement, UsageCounts::Among among);
-  std::optional<PoolUsage> find_domination(BackendGroup& group, std::uint64_t statement,
-                                           WaitsFor reason);
+  const Finding& examine(BackendGroup& group, const PoolStatement& waiting, WaitsFor reason);
   bool is_serving(const BackendGroup& group) const;
   bool has_answered_since(BackendGroup& group, Monotonic since);
-  std::optional<std::uint64_t> find_culprit(const BackendGroup& group,
-                                            const PoolStatement& waiting) const;
-  void report(BackendGroup& group, const PoolStatement& waiting, const PoolUsage& usage);
+  std::uint64_t find_culprit(const BackendGroup& group, const PoolStatement& waiting) const;
+  void report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage);
 
   const PoolServices& services_;
   UsageCounts& usage_;
   Leases& leases_;
   // A queue has many calls of one statement, and they are reviewed in the same turn.
-  struct Finding {
-    std::uint64_t statement = 0;
-    WaitsFor reason = WaitsFor::Connection;
-    Monotonic at{};
-    std::optional<PoolUsage> domination;
-  };
   Finding last_finding_;
   SpacedReports warnings_{std::chrono::minutes(1)};
 };

@@ -14,6 +14,8 @@ struct PoolUsage {
   std::int64_t busy = 0;
   std::int64_t slow = 0; // of those, held by statements that are not known to be quick
   std::int64_t own = 0;  // of those, held by the statement in question
+  // Of those, the ones in child processes where it is quick, and so takes connections unchecked.
+  std::int64_t own_unchecked = 0;
 };
 
 // Whether a statement may hold `usage.own` connections while others use the pool. `usage` includes
@@ -25,12 +27,16 @@ struct PoolUsage {
 constexpr bool is_within_share(const PoolUsage& usage) {
   constexpr std::int64_t kHeldPerFree = 4;
   constexpr std::int64_t kAssuredPart = 10;
+  const std::int64_t checked = usage.own - usage.own_unchecked;
   // So a call waits only for earlier calls of its own statement, and none starves.
-  const bool is_assured = usage.own <= 1 + usage.capacity / kAssuredPart;
+  const bool is_assured = checked <= 1 + usage.capacity / kAssuredPart;
   const bool leaves_reserve = usage.own <= kHeldPerFree * (usage.capacity - usage.busy);
-  // Quick statements can keep a pool full, but must not push a slow one below an equal share.
-  const bool is_equal_share = usage.own <= usage.capacity - std::max(usage.slow, usage.own);
-  return is_assured || leaves_reserve || is_equal_share;
+  // Quick statements can keep a pool full, but must not push a slow one below a quarter. With
+  // more, it would take the server's processors from them.
+  constexpr std::int64_t kQuickPerSlow = 3;
+  const bool is_least_share =
+      checked * kQuickPerSlow <= usage.capacity - std::max(usage.slow, checked);
+  return is_assured || leaves_reserve || is_least_share;
 }
 
 enum class WaitsFor : std::uint8_t {
@@ -38,9 +44,9 @@ enum class WaitsFor : std::uint8_t {
   Share,      // is_within_share() has said no
 };
 
-// A statement that is over its share may be one of several slow ones, so a quarter is enough.
+// A statement that is over its share may be one of several slow ones, so a fifth is enough.
 constexpr bool dominates(const PoolUsage& usage, WaitsFor reason) {
-  return usage.own > 0 && usage.own * (reason == WaitsFor::Share ? 4 : 2) >= usage.capacity;
+  return usage.own > 0 && usage.own * (reason == WaitsFor::Share ? 5 : 2) >= usage.capacity;
 }
 
 // Whether the calls of a dominating statement are refused once they have waited for `timeout`.
@@ -48,7 +54,7 @@ constexpr bool dominates(const PoolUsage& usage, WaitsFor reason) {
 // the statement has had such calls.
 constexpr bool is_overload(Monotonic::duration timeout, Monotonic::duration usual_hold,
                            Monotonic::duration overdue_for) {
-  constexpr std::chrono::seconds kLongestBurst{3};
+  constexpr std::chrono::seconds kLongestBurst{5};
   return usual_hold >= timeout / 2 || overdue_for >= kLongestBurst;
 }
 

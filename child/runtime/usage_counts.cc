@@ -18,6 +18,7 @@ constexpr std::int64_t in_microseconds(Monotonic::duration time) {
 }
 constexpr std::int64_t kQuickHoldUs = in_microseconds(UsageCounts::kQuickHold);
 constexpr std::int64_t kLongestPauseUs = 1'000'000; // after that, a statement is judged afresh
+constexpr std::int64_t kLongestQuickHoldUs = 250'000;
 
 // Only the owner writes, so no locked instruction is needed.
 void add_to(std::atomic<std::int32_t>& count, std::int32_t change) {
@@ -40,25 +41,29 @@ UsageCounts::Hold& UsageCounts::Hold::operator=(Hold&& other) noexcept {
 void UsageCounts::Hold::restart() {
   if (owner_ == nullptr || statement_ == UsageTable::kNoRow) return;
   const std::int64_t now = owner_->now_us();
-  owner_->timings_[statement_].start_sum_us += now - std::exchange(since_us_, now);
+  HoldAges& ages = owner_->timings_[statement_].ages;
+  ages.remove(std::exchange(since_us_, now));
+  ages.add(now);
 }
 
 void UsageCounts::Hold::finish() {
   if (owner_ == nullptr || statement_ == UsageTable::kNoRow) return;
   Timing& timing = owner_->timings_[statement_];
   const std::int64_t now = owner_->now_us();
+  const std::int64_t time = now - since_us_;
+  const std::int64_t limit = owner_->quick_limit_us(pool_);
   const std::int32_t count = owner_->table_.rows[statement_].count.load(kUnordered);
   // The allowance decays slowly, because one turn of the loop ends many calls before it starts any.
-  const std::int32_t earlier = now - timing.finished_at_us < kQuickHoldUs ? timing.allowance : 0;
+  const std::int32_t earlier = now - timing.finished_at_us < limit ? timing.allowance : 0;
+  timing.mean_hold_us += (time - timing.mean_hold_us) / (timing.finished_at_us != 0 ? 8 : 1);
   timing.finished_at_us = now;
-  timing.last_hold_us = now - since_us_;
-  timing.allowance = timing.last_hold_us < kQuickHoldUs ? std::max(2 * count, earlier - 1) : 0;
+  timing.allowance = time < limit ? std::max(2 * count, earlier - 1) : 0;
   leave_statement();
 }
 
 void UsageCounts::Hold::leave_statement() {
   if (statement_ == UsageTable::kNoRow) return;
-  owner_->timings_[statement_].start_sum_us -= since_us_;
+  owner_->timings_[statement_].ages.remove(since_us_);
   add_to(owner_->table_.rows[std::exchange(statement_, UsageTable::kNoRow)].count, -1);
   if (is_slow_ && pool_ != UsageTable::kNoRow) add_to(owner_->table_.rows[pool_].slow_count, -1);
 }
@@ -104,9 +109,21 @@ std::size_t UsageCounts::row_for(std::uint64_t key) {
   return row;
 }
 
-std::int64_t UsageCounts::mean_age_us(std::size_t row) const {
+std::int64_t UsageCounts::usual_hold_us(std::size_t row) const {
+  if (row == UsageTable::kNoRow) return 0;
+  const Timing& timing = timings_[row];
   const std::int32_t count = table_.rows[row].count.load(kUnordered);
-  return count > 0 ? now_us() - timings_[row].start_sum_us / count : 0;
+  if (count == 0) return timing.mean_hold_us;
+  const std::int64_t stalled_since = std::max(timing.ages.mean_start(), timing.finished_at_us);
+  return std::max(timing.mean_hold_us, now_us() - stalled_since);
+}
+
+std::int64_t UsageCounts::quick_limit_us(std::size_t pool_row) const {
+  constexpr std::int64_t kSmallPart = 4;
+  if (pool_row == UsageTable::kNoRow) return kQuickHoldUs;
+  const Timing& pool = timings_[pool_row];
+  if (now_us() - pool.finished_at_us > kLongestPauseUs) return kQuickHoldUs;
+  return std::clamp(pool.mean_hold_us / kSmallPart, kQuickHoldUs, kLongestQuickHoldUs);
 }
 
 UsageCounts::Hold UsageCounts::hold(std::uint64_t statement, std::uint64_t pool) {
@@ -116,18 +133,22 @@ UsageCounts::Hold UsageCounts::hold(std::uint64_t statement, std::uint64_t pool)
   Timing& timing = timings_[row];
   const std::int64_t now = now_us();
   const std::int32_t count = table_.rows[row].count.load(kUnordered);
+  add_to(table_.rows[row].count, 1); // first, so that the pool cannot get this row
+  if (pool != 0) hold.pool_ = row_for(pool);
+  const std::int64_t limit = quick_limit_us(hold.pool_);
   // One connection for each child is a small risk, and spares rare statements the check.
-  const std::int64_t memory_us = count == 0 ? kLongestPauseUs : kQuickHoldUs;
-  const bool has_just_finished = now - timing.finished_at_us < memory_us;
-  // The calls with some parameter values may be slow, while others keep finishing.
-  const bool has_old_calls = count * now - timing.start_sum_us > count * kQuickHoldUs;
+  const bool has_just_finished =
+      now - timing.finished_at_us < (count == 0 ? kLongestPauseUs : limit);
+  // The calls with some parameter values may be slow, while others keep finishing. One long
+  // transaction among many says nothing.
+  const std::int32_t old = timing.ages.count_old(now, limit);
+  const bool has_old_calls = old > 1 && 2 * old > count;
   hold.owner_ = this;
   hold.since_us_ = now;
   hold.statement_ = row;
   hold.is_slow_ = !has_just_finished || has_old_calls || count >= timing.allowance;
-  timing.start_sum_us += now;
-  add_to(table_.rows[row].count, 1);
-  if (pool != 0) hold.pool_ = row_for(pool);
+  timing.ages.add(now);
+  if (!hold.is_slow_) table_.rows[row].quick_at_us.store(now, kUnordered);
   if (hold.pool_ == UsageTable::kNoRow) return hold;
   add_to(table_.rows[hold.pool_].count, 1);
   if (hold.is_slow_) add_to(table_.rows[hold.pool_].slow_count, 1);
@@ -150,17 +171,29 @@ UsageCounts::Sum UsageCounts::sum(std::uint64_t key, Among among) const {
   Sum total;
   each_row(key, [&](int slot, const UsageRow& row) {
     if (among == Among::ThisChild && slot != slot_) return;
-    total.count += row.count.load(kUnordered);
+    const std::int32_t count = row.count.load(kUnordered);
+    const bool is_quick = now_us() - row.quick_at_us.load(kUnordered) < 2 * kQuickHoldUs;
+    total.count += count;
+    if (is_quick && slot != slot_) total.quick_elsewhere += count;
     total.slow_count += row.slow_count.load(kUnordered);
   });
   return total;
 }
 
 Monotonic::duration UsageCounts::usual_hold(std::uint64_t statement) const {
-  const std::size_t row = table_.find(statement);
-  const std::int64_t time =
-      row != UsageTable::kNoRow ? std::max(mean_age_us(row), timings_[row].last_hold_us) : 0;
+  const std::int64_t time = usual_hold_us(table_.find(statement));
   return time > 0 ? std::chrono::microseconds(time) : Monotonic::duration::max();
+}
+
+void UsageCounts::note_slow(std::uint64_t pool, std::uint64_t statement) {
+  const std::size_t row = table_.find(pool);
+  if (row == UsageTable::kNoRow) return;
+  const std::int64_t time = usual_hold_us(table_.find(statement));
+  Timing& slowest = timings_[row];
+  const bool is_recent = now_us() - slowest.finished_at_us < kLongestPauseUs / 2;
+  if (is_recent && time < slowest.mean_hold_us) return;
+  slowest.mean_hold_us = time;
+  slowest.finished_at_us = now_us();
 }
 
 void UsageCounts::note_user(std::uint64_t pool, std::uint64_t fingerprint,

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "child/runtime/hold_ages.h"
 #include "common/base/event.h"
 #include "common/shmem/mapping.h"
 
@@ -13,7 +14,8 @@ namespace weir::child {
 
 class UsageCounts {
 public:
-  // A statement is quick while its calls hold their connections for less than this.
+  // A statement is quick while its calls hold their connections for less than this, or for a
+  // small part of what the pool's slow statement takes. That one slows down all others.
   static constexpr Milliseconds kQuickHold{20};
 
   // One connection, or one call of a limited statement. It counts while this object exists.
@@ -50,6 +52,7 @@ public:
   struct Sum {
     std::int32_t count = 0;
     std::int32_t slow_count = 0;
+    std::int32_t quick_elsewhere = 0; // of `count`, in other children where it is quick now
   };
   enum class Among : std::uint8_t { ThisChild, AllChildren };
 
@@ -64,8 +67,11 @@ public:
   static bool is_quick(const Hold& hold) { return !hold.is_slow_; }
   // Includes the holds that any child has taken before this child's latest.
   Sum sum(std::uint64_t key, Among among = Among::AllChildren) const;
-  // How long its calls take in this child, by the running ones and the last; max() if unknown.
+  // How long its calls take in this child, by the finished ones unless none is finishing.
+  // max() if that is unknown.
   Monotonic::duration usual_hold(std::uint64_t statement) const;
+  // The statement is over its share of the pool. See kQuickHold.
+  void note_slow(std::uint64_t pool, std::uint64_t statement);
 
   // The statement counts as a user of the pool for `credit` longer, but at most `limit` from now.
   void note_user(std::uint64_t pool, std::uint64_t fingerprint, Monotonic::duration credit,
@@ -86,9 +92,9 @@ private:
   // What only this child needs to know about a row.
   struct Timing {
     std::int64_t used_at_us = 0;
-    std::int64_t start_sum_us = 0; // over its holds
-    std::int64_t finished_at_us = 0;
-    std::int64_t last_hold_us = 0;
+    HoldAges ages;
+    std::int64_t finished_at_us = 0; // of a pool: when note_slow() last set its time
+    std::int64_t mean_hold_us = 0;   // a moving average; of a pool, that of its slow statement
     std::int64_t overdue_since_us = 0;
     std::int64_t overdue_at_us = 0;
     std::int32_t allowance = 0; // a quick statement may have this many connections unchecked
@@ -96,7 +102,8 @@ private:
 
   std::int64_t now_us() const { return monotonic_microseconds(loop_.now()); }
   std::size_t row_for(std::uint64_t key);
-  std::int64_t mean_age_us(std::size_t row) const;
+  std::int64_t usual_hold_us(std::size_t row) const;
+  std::int64_t quick_limit_us(std::size_t pool_row) const;
   template <typename Visit> void each_row(std::uint64_t key, Visit visit) const;
 
   shmem::Mapping& mapping_;

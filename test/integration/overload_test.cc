@@ -25,7 +25,7 @@ TEST_P(PoolShareTest, a_slow_statement_leaves_a_part_of_the_pool_to_the_others) 
   expect_soon("each call runs or is over its share",
               [&] { return at_gate() + std::ssize(activity("gate", "pool_share")) == 24; });
   expect_others_go_on();
-  EXPECT_GE(at_gate(), 4);
+  EXPECT_GE(at_gate(), 2);
   EXPECT_LE(at_gate(), 8);
   open_gate();
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 24}}));

@@ -35,7 +35,7 @@ TEST(ShareRules, slow_statements_leave_a_reserve) {
                                            {4, 0, {3}},
                                            {20, 0, {16}},
                                            {20, 5, {12}},
-                                           {20, 20, {10}},
+                                           {20, 20, {5}},
                                            {20, 0, {9, 8}},
                                            {100, 0, {31, 31, 30}}})
     EXPECT_EQ(fill(one.capacity, one.expected.size(), one.quick), one.expected) << one.capacity;
@@ -46,18 +46,38 @@ TEST(ShareRules, a_statement_without_connections_is_never_deferred) {
     EXPECT_TRUE(is_within_share({capacity, capacity + 1, capacity + 1, 1}));
 }
 
+TEST(ShareRules, a_child_gets_connections_although_the_statement_is_quick_in_another) {
+  EXPECT_FALSE(is_within_share({20, 21, 3, 21, 0}));
+  EXPECT_TRUE(is_within_share({20, 21, 3, 21, 18}));
+}
+
+TEST(HoldAges, a_hold_is_old_after_two_periods) {
+  HoldAges ages;
+  EXPECT_EQ(ages.count_old(100, 10), 0);
+  ages.add(100);
+  ages.add(105);
+  EXPECT_EQ(ages.count_old(112, 10), 0);
+  ages.add(112);
+  ages.remove(105);
+  EXPECT_EQ(ages.count_old(123, 10), 1);
+  EXPECT_EQ(ages.mean_start(), 106);
+  ages.remove(100);
+  EXPECT_EQ(ages.count_old(124, 10), 0);
+  EXPECT_EQ(ages.count_old(500, 10), 1);
+}
+
 TEST(ShareRules, only_a_large_holder_dominates) {
   EXPECT_TRUE(dominates({20, 20, 20, 10}, WaitsFor::Connection));
   EXPECT_FALSE(dominates({20, 20, 20, 9}, WaitsFor::Connection));
-  EXPECT_TRUE(dominates({20, 20, 20, 5}, WaitsFor::Share));
-  EXPECT_FALSE(dominates({20, 20, 20, 4}, WaitsFor::Share));
+  EXPECT_TRUE(dominates({20, 20, 20, 4}, WaitsFor::Share));
+  EXPECT_FALSE(dominates({20, 20, 20, 3}, WaitsFor::Share));
   EXPECT_FALSE(dominates({0, 0, 0, 0}, WaitsFor::Connection)) << "a blocked pool";
 }
 
 TEST(ShareRules, a_burst_of_a_fast_statement_is_no_overload) {
   EXPECT_TRUE(is_overload(500ms, 250ms, 0s));
   EXPECT_FALSE(is_overload(500ms, 100ms, 2s));
-  EXPECT_TRUE(is_overload(500ms, 1ms, 3s));
+  EXPECT_TRUE(is_overload(500ms, 1ms, 5s));
 }
 
 struct UsageCountsTest : testing::Test {
