@@ -135,6 +135,7 @@ private:
   SpacedReports conflict_reports_{std::chrono::minutes(1)};
   SpacedReports stale_read_reports_{std::chrono::minutes(1)};
   SpacedReports shed_reports_{std::chrono::seconds(1)};
+  std::vector<std::weak_ptr<const TerminationCheck>> termination_checks_;
   Survey survey_;
   NodeAsker node_asker_{runtime_};
   const SessionServices session_services_{
@@ -158,6 +159,7 @@ private:
       conflict_reports_,
       stale_read_reports_,
       shed_reports_,
+      termination_checks_,
       {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};

@@ -206,6 +206,7 @@ public:
   ledger::LeaseId lease = -1; // its place in the account of all connections; -1: it needs none
   UsageCounts::Hold hold;     // for the statement that acquired it, while a session has it
   std::uint64_t running = 0;  // the fingerprint of the statement that its transaction runs now
+  Monotonic sent_at{};        // of its session's latest batch
 
   // What of a session has been applied here, in its versions; 0: a fresh connection, or one made
   // like it. kAsImage: it was given back with a session's state, which IMAGE tells.

@@ -213,7 +213,6 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   // A request that joins the queue is judged when its turn comes.
   auto hold = is_first ? shares_->admit(wanted, request, now) : UsageCounts::Hold();
   if (!hold) {
-    if (!request.may_wait) return {nullptr, true};
     set_waiting(waiting_ + 1);
     defer(wanted, waiting_for(request, waiter, now));
     return {nullptr, false, std::nullopt, true};

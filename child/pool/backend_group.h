@@ -128,7 +128,7 @@ struct BackendGroup {
   // They are no demand for the ledger, so other children's statements get the free connections.
   std::map<std::uint64_t, std::deque<Waiting>> deferred;
   bool has_requests() const { return !waiters.empty() || !deferred.empty(); }
-  // What PoolShares knows of it.
+  // The state of PoolShares for this pool.
   struct {
     std::uint64_t key = 0;
     std::int32_t capacity = config::kNoLimit;

@@ -21,6 +21,8 @@ constexpr Milliseconds kLongestWaitCredit{10'000};
 constexpr Milliseconds kTurnTolerance{100};
 // A statement is reported as filling its pool when its calls wait this long.
 constexpr Milliseconds kReportAfter{500};
+// After this wait, transactions that are all idle do not hold back another one.
+constexpr Milliseconds kIdlePatience{200};
 constexpr Milliseconds kRefreshPeriod{250};
 
 } // namespace
@@ -69,8 +71,9 @@ std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
                                                    Place place) {
   if (request.statement.fingerprint == 0) return UsageCounts::Hold();
   const config::Config& config = services_.runtime.config();
-  // A session that holds a connection must not wait for other sessions (rule 12).
-  const bool is_exempt = !config.fair_pool_sharing || request.holds_another;
+  // A session that holds a connection must not wait for other sessions (rule 12), and a read that
+  // may not wait would move to the primary.
+  const bool is_exempt = !config.fair_pool_sharing || request.holds_another || !request.may_wait;
   if (!is_exempt && place == Place::NotDeferred &&
       group.deferred.contains(request.statement.fingerprint))
     return std::nullopt;
@@ -83,7 +86,11 @@ std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
   // Nothing limits how many of these return to the queue, so they must not count as connections.
   if (is_unchecked) return place == Place::FirstDeferred ? UsageCounts::Hold() : std::move(hold);
   if (usage_.is_deferred_elsewhere(statement, since - kTurnTolerance)) return std::nullopt;
-  if (usage_.sum(statement).count == 1) return hold; // spares the ledger a question
+  const UsageCounts::Sum own = usage_.sum(statement);
+  if (own.count == 1) return hold; // always within the share, whatever the capacity is
+  // Their clients may be waiting for this request, as with a nested transaction.
+  const bool are_all_idle = own.count - own.idle_count == 1;
+  if (are_all_idle && now() - since >= kIdlePatience) return hold;
   const bool fits =
       is_within_share(usage_of(group, statement, Among::AllChildren)) &&
       (config.max_pool <= 0 || is_within_share(usage_of(group, statement, Among::ThisChild)));
@@ -114,7 +121,7 @@ const PoolShares::Finding& PoolShares::examine(BackendGroup& group, const PoolSt
   if (!dominates(usage, reason) && services_.runtime.config().max_pool > 0)
     usage = usage_of(group, statement, Among::ThisChild);
   last = {statement, reason, now(), usage, dominates(usage, reason)};
-  if (last.dominates) last.culprit = find_culprit(group, waiting);
+  if (last.dominates) last.culprit = find_culprit(statement, waiting);
   return last;
 }
 
@@ -175,16 +182,18 @@ std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
 }
 
 // Transactions count as their first statement, but a later one may be the slow one.
-std::uint64_t PoolShares::find_culprit(const BackendGroup& group,
+std::uint64_t PoolShares::find_culprit(std::uint64_t statement,
                                        const PoolStatement& waiting) const {
+  constexpr Milliseconds kLongRun{100};
   std::size_t held = 0;
   std::size_t most = 0;
   std::uint64_t commonest = 0;
   std::map<std::uint64_t, std::size_t> counts;
   for (const Backend* backend : services_.backend_rows.backends()) {
-    if (backend == nullptr || backend->home != &group || !backend->hold) continue;
+    if (backend == nullptr || !backend->hold.is_for(statement)) continue;
     ++held;
-    if (backend->running != 0 && ++counts[backend->running] > most) {
+    const bool runs_long = backend->running != 0 && now() - backend->sent_at >= kLongRun;
+    if (runs_long && ++counts[backend->running] > most) {
       commonest = backend->running;
       ++most;
     }

@@ -56,7 +56,7 @@ private:
   const Finding& examine(BackendGroup& group, const PoolStatement& waiting, WaitsFor reason);
   bool is_serving(const BackendGroup& group) const;
   bool has_answered_since(BackendGroup& group, Monotonic since);
-  std::uint64_t find_culprit(const BackendGroup& group, const PoolStatement& waiting) const;
+  std::uint64_t find_culprit(std::uint64_t statement, const PoolStatement& waiting) const;
   void report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage);
 
   const PoolServices& services_;

@@ -41,7 +41,7 @@ constexpr bool is_within_share(const PoolUsage& usage) {
 
 enum class WaitsFor : std::uint8_t {
   Connection, // the pool is full
-  Share,      // is_within_share() has said no
+  Share,      // the statement is over its share
 };
 
 // A statement that is over its share may be one of several slow ones, so a fifth is enough.

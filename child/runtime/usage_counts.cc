@@ -35,6 +35,7 @@ UsageCounts::Hold& UsageCounts::Hold::operator=(Hold&& other) noexcept {
   statement_ = other.statement_;
   pool_ = other.pool_;
   is_slow_ = other.is_slow_;
+  is_idle_ = other.is_idle_;
   return *this;
 }
 
@@ -44,6 +45,17 @@ void UsageCounts::Hold::restart() {
   HoldAges& ages = owner_->timings_[statement_].ages;
   ages.remove(std::exchange(since_us_, now));
   ages.add(now);
+}
+
+void UsageCounts::Hold::set_idle(bool idle) {
+  if (owner_ == nullptr || statement_ == UsageTable::kNoRow || idle == is_idle_) return;
+  is_idle_ = idle;
+  add_to(owner_->table_.rows[statement_].idle_count, idle ? 1 : -1);
+}
+
+bool UsageCounts::Hold::is_for(std::uint64_t statement) const {
+  return owner_ != nullptr && statement_ != UsageTable::kNoRow &&
+         owner_->table_.keys[statement_].load(kUnordered) == statement;
 }
 
 void UsageCounts::Hold::finish() {
@@ -63,6 +75,7 @@ void UsageCounts::Hold::finish() {
 
 void UsageCounts::Hold::leave_statement() {
   if (statement_ == UsageTable::kNoRow) return;
+  set_idle(false);
   owner_->timings_[statement_].ages.remove(since_us_);
   add_to(owner_->table_.rows[std::exchange(statement_, UsageTable::kNoRow)].count, -1);
   if (is_slow_ && pool_ != UsageTable::kNoRow) add_to(owner_->table_.rows[pool_].slow_count, -1);
@@ -122,8 +135,8 @@ std::int64_t UsageCounts::quick_limit_us(std::size_t pool_row) const {
   constexpr std::int64_t kSmallPart = 4;
   if (pool_row == UsageTable::kNoRow) return kQuickHoldUs;
   const Timing& pool = timings_[pool_row];
-  if (now_us() - pool.finished_at_us > kLongestPauseUs) return kQuickHoldUs;
-  return std::clamp(pool.mean_hold_us / kSmallPart, kQuickHoldUs, kLongestQuickHoldUs);
+  if (now_us() - pool.slowest_at_us > kLongestPauseUs) return kQuickHoldUs;
+  return std::clamp(pool.slowest_us / kSmallPart, kQuickHoldUs, kLongestQuickHoldUs);
 }
 
 UsageCounts::Hold UsageCounts::hold(std::uint64_t statement, std::uint64_t pool) {
@@ -174,6 +187,7 @@ UsageCounts::Sum UsageCounts::sum(std::uint64_t key, Among among) const {
     const std::int32_t count = row.count.load(kUnordered);
     const bool is_quick = now_us() - row.quick_at_us.load(kUnordered) < 2 * kQuickHoldUs;
     total.count += count;
+    total.idle_count += row.idle_count.load(kUnordered);
     if (is_quick && slot != slot_) total.quick_elsewhere += count;
     total.slow_count += row.slow_count.load(kUnordered);
   });
@@ -189,11 +203,11 @@ void UsageCounts::note_slow(std::uint64_t pool, std::uint64_t statement) {
   const std::size_t row = table_.find(pool);
   if (row == UsageTable::kNoRow) return;
   const std::int64_t time = usual_hold_us(table_.find(statement));
-  Timing& slowest = timings_[row];
-  const bool is_recent = now_us() - slowest.finished_at_us < kLongestPauseUs / 2;
-  if (is_recent && time < slowest.mean_hold_us) return;
-  slowest.mean_hold_us = time;
-  slowest.finished_at_us = now_us();
+  Timing& timing = timings_[row];
+  const bool is_recent = now_us() - timing.slowest_at_us < kLongestPauseUs / 2;
+  if (is_recent && time < timing.slowest_us) return;
+  timing.slowest_us = time;
+  timing.slowest_at_us = now_us();
 }
 
 void UsageCounts::note_user(std::uint64_t pool, std::uint64_t fingerprint,

@@ -31,6 +31,9 @@ public:
     explicit operator bool() const { return owner_ != nullptr; }
     // The time until now was spent waiting for the connection.
     void restart();
+    // Its transaction waits for the client, or runs a statement again.
+    void set_idle(bool idle);
+    bool is_for(std::uint64_t statement) const;
     // The statement is done, and its time is recorded. The pool stays counted, as for a pin.
     void finish();
     void reset() {
@@ -47,11 +50,13 @@ public:
     std::size_t statement_ = shmem::UsageTable::kNoRow;
     std::size_t pool_ = shmem::UsageTable::kNoRow;
     bool is_slow_ = false;
+    bool is_idle_ = false;
   };
 
   struct Sum {
     std::int32_t count = 0;
     std::int32_t slow_count = 0;
+    std::int32_t idle_count = 0;
     std::int32_t quick_elsewhere = 0; // of `count`, in other children where it is quick now
   };
   enum class Among : std::uint8_t { ThisChild, AllChildren };
@@ -93,11 +98,14 @@ private:
   struct Timing {
     std::int64_t used_at_us = 0;
     HoldAges ages;
-    std::int64_t finished_at_us = 0; // of a pool: when note_slow() last set its time
-    std::int64_t mean_hold_us = 0;   // a moving average; of a pool, that of its slow statement
+    std::int64_t finished_at_us = 0;
+    std::int64_t mean_hold_us = 0; // a moving average
     std::int64_t overdue_since_us = 0;
     std::int64_t overdue_at_us = 0;
     std::int32_t allowance = 0; // a quick statement may have this many connections unchecked
+    // Of a pool: the time of its slow statement, and when note_slow() recorded that.
+    std::int64_t slowest_us = 0;
+    std::int64_t slowest_at_us = 0;
   };
 
   std::int64_t now_us() const { return monotonic_microseconds(loop_.now()); }

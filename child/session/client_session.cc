@@ -388,6 +388,8 @@ ClientSession::set_up(Backend& backend, Batch& batch, const RoutePlan& plan) {
 ClientSession::Step ClientSession::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   if (reads_.active() && reads_.share(&backend)) return await_shared_read();
   core_.connections.activate(backend);
+  backend.sent_at = client_.now();
+  backend.hold.set_idle(false);
   set_phase(ClientState::InExchange);
   if (core_.exchange.at_sync_point())
     client_.traffic.asks(client_.now(), !core_.transaction.idle(), core_.attempt.resent());
@@ -490,6 +492,7 @@ std::size_t ClientSession::relay(Backend& backend, Bytes bytes) {
 
 void ClientSession::on_ready(Backend& backend) {
   backend.running = 0;
+  backend.hold.set_idle(backend.status != 'I' && core_.exchange.idle());
   if (core_.exchange.discarding()) {
     recovery_.failures.prepare_retry(backend.node(), core_.exchange.rerun());
     return finish(Outcome::Retry);

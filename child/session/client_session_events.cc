@@ -64,7 +64,10 @@ ClientSession::Step ClientSession::apply_limits(const Batch& batch) {
   // Otherwise it would commit the earlier statements, and refuse() disconnects the client.
   const bool is_in_transaction = !core_.transaction.idle() && !core_.state.block().empty();
   const bool may_sync = is_in_transaction || !core_.exchange.completed_any();
-  if (!core_.exchange.at_sync_point() && may_sync) return add_sync();
+  if (!core_.exchange.at_sync_point() && may_sync) {
+    routing_.limits.keep_refusal(std::move(*error)); // the Sync may close its portal
+    return add_sync();
+  }
   core_.attempt.on_shed();
   ++client_.services.runtime.context().mapping->status().limit_refusals;
   return reject(std::move(*error));

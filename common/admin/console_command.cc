@@ -394,7 +394,7 @@ Result<std::uint64_t> read_fingerprint(Words& words) {
       (words.at('\'') ? words.quoted('\'') : words.name()).value_or(""));
 }
 
-// Behind LIMIT.
+// `words` follow LIMIT.
 Result<ConsoleCommand> parse_statement_limit(Words words, std::string_view text) {
   constexpr char kForm[] = "LIMIT STATEMENT fingerprint TO { number | NONE | DEFAULT }";
   if (!words.take_word("statement") || words.at_end()) return invalid(text, kForm);
@@ -415,7 +415,7 @@ Result<ConsoleCommand> parse_statement_limit(Words words, std::string_view text)
   return command;
 }
 
-// Behind CANCEL.
+// `words` follow CANCEL.
 Result<ConsoleCommand> parse_cancel(Words words, std::string_view text) {
   constexpr char kForm[] =
       "CANCEL CLIENT id, or CANCEL STATEMENT fingerprint; SHOW ACTIVITY lists both.";

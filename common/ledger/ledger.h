@@ -211,7 +211,8 @@ public:
   std::int64_t wanted_since(int slot, LeaseId lease);
 
   // How many leases the pool could have in use at once. Of a limit that it shares with other pools,
-  // that is what they leave unused, or its equal share if that is more. Nothing: Busy.
+  // that is what they leave unused, or its equal share if that is more. Empty if the ledger is
+  // busy.
   std::optional<std::int32_t> capacity(const PoolName& name, const Limits& limits);
 
   // One store each; a new lease is in use.

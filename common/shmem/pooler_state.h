@@ -31,7 +31,7 @@ enum class PoolerAction : std::uint8_t {
   CancelStatement
 };
 
-// Of LIMIT STATEMENT.
+// A limit that LIMIT STATEMENT has set.
 struct StatementOverride {
   static constexpr std::int32_t kNone = -1;    // no limit, whatever the configuration says
   static constexpr std::int32_t kDefault = -2; // only in a request: remove the override

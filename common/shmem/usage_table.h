@@ -17,6 +17,7 @@ struct UsageRow {
   std::atomic<std::int32_t> count;      // connections, or the calls of a limited statement
   std::atomic<std::int32_t> slow_count; // of a pool: those held by statements not known to be quick
   std::atomic<std::int64_t> quick_at_us; // of a statement: when it last got a hold as a quick one
+  std::atomic<std::int32_t> idle_count;  // of a statement: those that are idle in a transaction
   // Of a statement that is over its share: since when its first call waits (0: none does), and
   // when the child last looked at it. Both are microseconds on the monotonic clock.
   std::atomic<std::int64_t> deferred_since_us;
@@ -58,6 +59,7 @@ struct UsageTable {
   void assign(std::size_t row, std::uint64_t key) {
     rows[row].count.store(0, std::memory_order_relaxed);
     rows[row].slow_count.store(0, std::memory_order_relaxed);
+    rows[row].idle_count.store(0, std::memory_order_relaxed);
     rows[row].quick_at_us.store(0, std::memory_order_relaxed);
     rows[row].deferred_since_us.store(0, std::memory_order_relaxed);
     for (UsageRow::User& user : rows[row].users) user.until_us.store(0, std::memory_order_relaxed);

@@ -72,6 +72,15 @@ TEST_F(OverloadTest, without_fair_sharing_the_order_of_arrival_holds) {
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 12}}));
 }
 
+TEST_F(OverloadTest, nested_transactions_can_use_the_whole_pool) {
+  start({{"default_pool_size", "4"}, {"query_wait_timeout", "20"}});
+  start_others();
+  std::list<Connection> transactions;
+  for (int i = 0; i < 4; ++i) transactions.emplace_back(weir->conninfo()).must("BEGIN");
+  transactions.clear();
+  expect_others_go_on();
+}
+
 TEST_F(OverloadTest, the_calls_of_every_child_get_their_turn) {
   start({{"num_init_children", "3"}, {"default_pool_size", "4"}});
   start_others();

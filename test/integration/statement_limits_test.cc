@@ -151,11 +151,29 @@ TEST_P(BlockedStatementTest, a_pipeline_keeps_its_order_and_commits_no_part_of_a
   client.send(bind("", "s") + execute("") + msg::sync());
   EXPECT_EQ(outcome(), "53300");
 
+  client.send(query("BEGIN; SELECT 1 / 0"));
+  EXPECT_EQ(outcome(), "22012");
+  client.send(run("ROLLBACK") + msg::sync() + run(kSlow) + msg::sync());
+  for (const char* expected : {"ok", "53300"}) EXPECT_EQ(outcome(), expected);
+
   client.send(insert + flush());
   client.read_to('C');
   client.send(run(kSlow) + msg::sync());
   EXPECT_EQ(outcome(), "53300 closed");
   EXPECT_EQ(server.value("SELECT count(*) FROM gate"), "2");
+}
+
+TEST_P(BlockedStatementTest, an_open_portal_can_be_read_to_its_end) {
+  using namespace msg;
+  const std::string rows = "SELECT generate_series(1, 3)";
+  start({{"pool_mode", GetParam()}});
+  const std::string fingerprint = fingerprint_of(rows);
+  RawClient client(weir->port());
+  client.login();
+  client.ask(query("BEGIN"));
+  client.ask(parse("", rows) + bind("p", "") + execute("p", 1) + msg::sync());
+  console->must("LIMIT STATEMENT " + fingerprint + " TO 0");
+  EXPECT_EQ(std::ranges::count(client.ask(execute("p") + msg::sync()), 'D', &Message::tag), 2);
 }
 
 TEST_P(BlockedStatementTest, commit_and_rollback_are_never_refused) {

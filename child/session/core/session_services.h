@@ -23,6 +23,7 @@ class Resolver;
 class SequenceReaders;
 class SharedListener;
 class StatementLimits;
+class TerminationCheck;
 class UnknownCode;
 class WriteMarks;
 class WritePredictor;
@@ -47,6 +48,7 @@ struct SessionServices : LoginServices {
   SpacedReports& conflict_reports;   // of reads that recovery has canceled
   SpacedReports& stale_read_reports; // of reads after causal_reads_outage_timeout
   SpacedReports& shed_reports;       // see Attempt::is_shed()
+  std::vector<std::weak_ptr<const TerminationCheck>>& termination_checks;
   ConsoleServices console;
 };
 

@@ -124,11 +124,11 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
 }
 
 // A pooled connection may also have been terminated while it was idle, just before the read was
-// sent. The server has then said nothing else, and has answered at once.
+// sent. The FATAL error is then the first reply, and arrives at once.
 bool Recovery::was_terminated_running(const Backend& backend) const {
   constexpr Milliseconds kLongestRace{200};
   return backend.farewell.sqlstate == sqlstate::kAdminShutdown &&
-         (core_.output.held() > 0 || core_.has_waited(kLongestRace));
+         (core_.output.held() > 0 || client_.now() - backend.sent_at >= kLongestRace);
 }
 
 Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error& error) {
@@ -146,8 +146,7 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
       !core_.attempt.tied()) {
     if (standby_read && is_recovery_conflict(backend.farewell.sqlstate))
       core_.attempt.set_conflict_node(backend.node());
-    if (was_terminated_running(backend))
-      termination_ = std::make_unique<TerminationCheck>(client_, backend);
+    if (was_terminated_running(backend)) termination_ = TerminationCheck::join(client_, backend);
     prepare_retry(backend.node(), Rerun::Elsewhere);
     return {Action::Retry};
   }

@@ -95,7 +95,7 @@ private:
   const ClientContext& client_;
   SideEffectTracker& effects_;
   CommitResolver& commit_;
-  std::unique_ptr<TerminationCheck> termination_;
+  std::shared_ptr<const TerminationCheck> termination_;
 };
 
 } // namespace weir::child

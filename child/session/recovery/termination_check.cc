@@ -4,8 +4,22 @@
 
 namespace weir::child {
 
+std::shared_ptr<const TerminationCheck> TerminationCheck::join(const ClientContext& client,
+                                                               const Backend& lost) {
+  auto& checks = client.services.termination_checks;
+  std::erase_if(checks, [](const auto& one) { return one.expired(); });
+  for (const auto& one : checks) {
+    auto check = one.lock();
+    const bool is_same_server = check->node_ == lost.node() && check->server_ == lost.server_id;
+    if (is_same_server && check->cause_ == Cause::Unknown) return check;
+  }
+  auto check = std::make_shared<TerminationCheck>(client, lost);
+  checks.emplace_back(check);
+  return check;
+}
+
 TerminationCheck::TerminationCheck(const ClientContext& client, const Backend& lost)
-    : client_(client), node_(lost.node()), server_(lost.server_id),
+    : waiters_(client.services.waiters), node_(lost.node()), server_(lost.server_id),
       probe_(std::make_unique<UnpooledConnection>(
           client.services, node_, BackendKey{lost.key().database, lost.key().user, {}, {}},
           client.services.credentials.for_server(lost.key().target(), client.secret), std::nullopt,
@@ -27,7 +41,7 @@ void TerminationCheck::on_login(const LoginFailure* failure) {
 void TerminationCheck::conclude(Cause cause) {
   cause_ = cause;
   probe_.reset();
-  client_.services.waiters.wake_soon();
+  waiters_.wake_soon();
 }
 
 Error TerminationCheck::error() const {

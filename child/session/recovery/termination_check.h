@@ -14,7 +14,10 @@ class TerminationCheck {
 public:
   enum class Cause : std::uint8_t { Unknown, Administrator, Shutdown };
 
-  // Wakes the waiting sessions when the cause is known.
+  // Starts a check, or returns the one that is running for the same server, so that many terminated
+  // reads cause one login. It wakes the waiting sessions when the cause is known.
+  static std::shared_ptr<const TerminationCheck> join(const ClientContext& client,
+                                                      const Backend& lost);
   TerminationCheck(const ClientContext& client, const Backend& lost);
 
   Cause cause() const { return cause_; }
@@ -25,7 +28,7 @@ private:
   void on_login(const LoginFailure* failure);
   void conclude(Cause cause);
 
-  const ClientContext& client_;
+  WaitQueue& waiters_;
   const int node_;
   const ServerId server_;
   Cause cause_ = Cause::Unknown;

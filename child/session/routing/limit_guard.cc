@@ -29,8 +29,13 @@ bool LimitGuard::take(std::uint64_t fingerprint, std::int32_t limit) {
 }
 
 std::optional<Error> LimitGuard::admit(const Batch& batch) {
+  if (refusal_ != nullptr) return *refusal_;
   // In a failed transaction, the server refuses the statement itself.
-  bool is_exempt = core_.transaction.status() == 'E';
+  const bool has_failed = core_.transaction.status() == 'E' && core_.exchange.at_sync_point();
+  const bool fetches_more =
+      batch.extended() && !core_.transaction.idle() &&
+      !batch.any([](const BatchItem& item) { return item.what == Sent::Bind; });
+  bool is_exempt = has_failed || fetches_more;
   for (const BatchItem& item : batch.items) {
     if (!is_call(item)) continue;
     is_exempt |= starts_by_ending_transaction(metered_facts(item));

@@ -2,6 +2,7 @@
 // counts once for each limited statement, from the admit step until all its replies have arrived.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -15,14 +16,19 @@ public:
   explicit LimitGuard(const SessionCore& core)
       : core_(core), limits_(core.client.services.statement_limits) {}
 
-  bool has_limits() const { return !limits_.empty(); }
+  bool has_limits() const { return !limits_.empty() || refusal_ != nullptr; }
   // Counts the batch's limited statements. Returns the error if one is over its limit. A batch that
   // ends a transaction before that statement is never refused. It may be called again.
   std::optional<Error> admit(const Batch& batch);
   bool applies_to(const Batch& batch) const;
   // Counts a statement that was sent before it had a limit.
   void on_running(std::uint64_t fingerprint);
-  void release() { calls_.clear(); }
+  // Until release(), admit() returns that error. For a batch that could no longer run correctly.
+  void keep_refusal(Error error) { refusal_ = std::make_unique<Error>(std::move(error)); }
+  void release() {
+    calls_.clear();
+    refusal_.reset();
+  }
 
 private:
   struct Call {
@@ -35,6 +41,7 @@ private:
   const SessionCore& core_;
   StatementLimits& limits_;
   std::vector<Call> calls_;
+  std::unique_ptr<Error> refusal_;
 };
 
 } // namespace weir::child

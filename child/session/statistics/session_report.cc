@@ -97,6 +97,8 @@ bool SessionReport::has_unsent_batch() const {
 
 // Null between statements.
 const parser::Digest* SessionReport::current_digest() const {
+  static const parser::Digest lost_commit = parser::describe_as("COMMIT");
+  if (phase_ == ClientState::AwaitCommit) return &lost_commit;
   if (has_unsent_batch()) return &digest_of(main_facts(core_.reader.batch()));
   const parser::Digest* first = nullptr;
   const parser::Digest* working = nullptr;
