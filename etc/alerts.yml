@@ -56,7 +56,7 @@ groups:
         expr: pgweir_pool_filling_statement_connections > 0
         for: 30s
         labels: {severity: warning}
-        annotations: {summary: "Statement {{ $labels.fingerprint }} holds {{ $value }} server connections of {{ $labels.database }}. SHOW ACTIVITY lists its calls, and LIMIT STATEMENT {{ $labels.fingerprint }} TO 5 caps it."}
+        annotations: {summary: "Statement {{ $labels.fingerprint }} holds {{ $value }} server connections of {{ $labels.database }}. SHOW ACTIVITY lists its calls, and LIMIT STATEMENT {{ $labels.fingerprint }} TO 2 caps it."}
       - alert: PgweirClientLimit
         expr: pgweir_clients > 0.9 * (pgweir_max_clients > 0)
         for: 5m

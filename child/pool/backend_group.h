@@ -72,7 +72,7 @@ struct AcquireRequest {
   StateImagePtr image;
   ServerId server = 0;  // preferred, if the node's address leads to several
   Monotonic deadline{}; // of waiting
-  // With has_alternative: the deadline of a read that must not move. See PoolShares::review().
+  // If it is later, `deadline` only makes the request choose a node again.
   Monotonic last_deadline{};
   PoolStatement statement{};
 };

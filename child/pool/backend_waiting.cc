@@ -393,7 +393,8 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
     const bool awaits_slot = waiting.request.may_wait && !waiting.request.has_alternative;
-    const bool waits = awaits_slot && waiting.request.deadline > services_.runtime.loop().now();
+    const Monotonic deadline = std::max(waiting.request.deadline, waiting.request.last_deadline);
+    const bool waits = awaits_slot && deadline > services_.runtime.loop().now();
     // The slots may be held by idle connections of other pools.
     if (seek_slot(group, waiting) &&
         (waits || (waiting.request.has_alternative && group.total == 0)))

@@ -54,6 +54,18 @@ std::int32_t PoolShares::capacity(BackendGroup& group) {
   return std::min(group.share.capacity, group.limits.pool_size);
 }
 
+// Even with as many connections in every child, the statement would hold only half of the pool.
+// That saves reading the other children's counts.
+bool PoolShares::is_small_part(const BackendGroup& group, const UsageCounts::Hold& hold) const {
+  const config::Config& config = services_.runtime.config();
+  const ledger::Limits& limits = group.limits;
+  const std::int64_t twice = 2 * std::int64_t{usage_.own_count(hold)};
+  const std::int64_t capacity =
+      std::min({group.share.capacity, limits.pool_size, limits.database, limits.user, limits.node});
+  return UsageCounts::is_quick(hold) && twice * config.num_init_children <= capacity &&
+         (config.max_pool <= 0 || twice <= config.max_pool);
+}
+
 // For one child, the capacity is max_pool.
 PoolUsage PoolShares::usage_of(BackendGroup& group, std::uint64_t statement, Among among) {
   const UsageCounts::Sum pool = usage_.sum(pool_key(group), among);
@@ -80,8 +92,9 @@ std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
   const std::uint64_t statement = statement_key(group, request.statement.fingerprint);
   UsageCounts::Hold hold = usage_.hold(statement, pool_key(group));
   // On a node that is failing, the request must reach the queue to learn that.
-  const bool is_unchecked = is_exempt || !hold || UsageCounts::is_quick(hold) ||
-                            !services_.cluster.node_accepts(group.key.node) ||
+  const bool has_no_share = is_exempt || !hold || !services_.cluster.node_accepts(group.key.node);
+  const bool is_unchecked = has_no_share || usage_.prove_quick(hold, since) ||
+                            (place == Place::NotDeferred && is_small_part(group, hold)) ||
                             !usage_.has_other_users(pool_key(group), request.statement.fingerprint);
   // Nothing limits how many of these return to the queue, so they must not count as connections.
   if (is_unchecked) return place == Place::FirstDeferred ? UsageCounts::Hold() : std::move(hold);

@@ -52,6 +52,7 @@ private:
   }
   Monotonic now() const { return services_.runtime.loop().now(); }
   std::int32_t capacity(BackendGroup& group);
+  bool is_small_part(const BackendGroup& group, const UsageCounts::Hold& hold) const;
   PoolUsage usage_of(BackendGroup& group, std::uint64_t statement, UsageCounts::Among among);
   const Finding& examine(BackendGroup& group, const PoolStatement& waiting, WaitsFor reason);
   bool is_serving(const BackendGroup& group) const;

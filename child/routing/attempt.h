@@ -125,6 +125,13 @@ public:
   }
   bool was_declined() const { return declined_; }
 
+  // True once for a batch that needs the primary only until a catalog lookup has answered.
+  bool take_second_routing() {
+    const bool is_pending =
+        target_.reason == lb::Reason::CatalogPending || target_.cause == lb::Reason::CatalogPending;
+    return is_pending && !std::exchange(routed_twice_, true);
+  }
+
   // It is refused to protect other statements, which can happen thousands of times a second.
   void on_shed() { shed_ = true; }
   bool is_shed() const { return shed_; }
@@ -161,6 +168,7 @@ private:
   bool reprepared_ = false;
   bool declined_ = false;
   bool shed_ = false;
+  bool routed_twice_ = false;
 };
 
 } // namespace weir::child

@@ -161,11 +161,21 @@ UsageCounts::Hold UsageCounts::hold(std::uint64_t statement, std::uint64_t pool)
   hold.statement_ = row;
   hold.is_slow_ = !has_just_finished || has_old_calls || count >= timing.allowance;
   timing.ages.add(now);
-  if (!hold.is_slow_) table_.rows[row].quick_at_us.store(now, kUnordered);
   if (hold.pool_ == UsageTable::kNoRow) return hold;
   add_to(table_.rows[hold.pool_].count, 1);
   if (hold.is_slow_) add_to(table_.rows[hold.pool_].slow_count, 1);
   return hold;
+}
+
+bool UsageCounts::prove_quick(const Hold& hold, Monotonic arrival) {
+  const Timing& timing = timings_[hold.statement_];
+  const std::int64_t arrived_at = monotonic_microseconds(arrival);
+  // In the same turn of the loop the order is unknown, so a request may only replace a call.
+  const bool replaces =
+      timing.finished_at_us == arrived_at && 2 * own_count(hold) <= timing.allowance;
+  if (hold.is_slow_ || (timing.finished_at_us <= arrived_at && !replaces)) return false;
+  table_.rows[hold.statement_].quick_at_us.store(now_us(), kUnordered);
+  return true;
 }
 
 template <typename Visit> void UsageCounts::each_row(std::uint64_t key, Visit visit) const {

@@ -68,8 +68,15 @@ public:
 
   // Empty if the table has no room for the statement. `pool` may be 0.
   Hold hold(std::uint64_t statement, std::uint64_t pool = 0);
-  // True if the hold was taken for a quick statement, and at most doubles its recent connections.
+  // By the statement's last calls in this child.
   static bool is_quick(const Hold& hold) { return !hold.is_slow_; }
+  // The statement's connections in this child, including the hold.
+  std::int32_t own_count(const Hold& hold) const {
+    return table_.rows[hold.statement_].count.load(std::memory_order_relaxed);
+  }
+  // True if a call of the hold's statement has finished quickly since its request arrived, so that
+  // it cannot have turned slow before. The other children then see it as quick.
+  bool prove_quick(const Hold& hold, Monotonic arrival);
   // Includes the holds that any child has taken before this child's latest.
   Sum sum(std::uint64_t key, Among among = Among::AllChildren) const;
   // How long its calls take in this child, by the finished ones unless none is finishing.

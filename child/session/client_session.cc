@@ -319,7 +319,10 @@ ClientSession::Step ClientSession::request_connection(int node) {
     const FactsPtr& facts = main_facts(core_.reader.batch());
     statement = {digest_of(facts).fingerprint, does_work(facts)};
   }
-  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
+  // A burst of a new read must not stay in the primary's queue once it is known to be a read.
+  const bool routes_again = shares && core_.connections.empty() && client_.has_other_nodes() &&
+                            core_.attempt.take_second_routing();
+  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(), routes_again,
                                                          shares ? tracking_.sync.image() : nullptr,
                                                          core_.attempt, statement, *this);
   if (got.queued && core_.attempt.is_balanced() && shares)

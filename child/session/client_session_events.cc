@@ -68,6 +68,8 @@ ClientSession::Step ClientSession::apply_limits(const Batch& batch) {
     routing_.limits.keep_refusal(std::move(*error)); // the Sync may close its portal
     return add_sync();
   }
+  if (!core_.exchange.at_sync_point())
+    error->detail = "The earlier statements of the request were rolled back.";
   core_.attempt.on_shed();
   ++client_.services.runtime.context().mapping->status().limit_refusals;
   return reject(std::move(*error));

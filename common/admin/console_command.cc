@@ -404,8 +404,7 @@ Result<ConsoleCommand> parse_statement_limit(Words words, std::string_view text)
   const std::string value = lower(words.rest());
   Result<std::int32_t> calls = config::parse_call_limit(value);
   if (value == "none") calls = shmem::StatementOverride::kNone;
-  // The SET commands of the other limits use -1 for this.
-  if (value == "default" || value == "-1") calls = shmem::StatementOverride::kDefault;
+  if (value == "default") calls = shmem::StatementOverride::kDefault;
   if (!calls) return fail(make_error(calls.error().sqlstate, calls.error().message, {}, kForm));
   ConsoleCommand command;
   command.kind = ConsoleCommand::Kind::Pooler;

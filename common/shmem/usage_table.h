@@ -16,7 +16,7 @@ namespace weir::shmem {
 struct UsageRow {
   std::atomic<std::int32_t> count;      // connections, or the calls of a limited statement
   std::atomic<std::int32_t> slow_count; // of a pool: those held by statements not known to be quick
-  std::atomic<std::int64_t> quick_at_us; // of a statement: when it last got a hold as a quick one
+  std::atomic<std::int64_t> quick_at_us; // of a statement: when it last proved quick
   std::atomic<std::int32_t> idle_count;  // of a statement: those that are idle in a transaction
   // Of a statement that is over its share: since when its first call waits (0: none does), and
   // when the child last looked at it. Both are microseconds on the monotonic clock.

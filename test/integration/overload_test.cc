@@ -31,6 +31,24 @@ TEST_P(PoolShareTest, a_slow_statement_leaves_a_part_of_the_pool_to_the_others) 
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 24}}));
 }
 
+TEST_F(OverloadTest, a_quick_statement_that_meets_a_lock_leaves_a_connection_of_a_small_pool) {
+  start({{"default_pool_size", "5"}, {"num_init_children", "4"}});
+  start_others();
+  Connection holder(weir->conninfo());
+  holder.must("BEGIN");
+  std::list<Connection> clients;
+  for (int i = 0; i < 16; ++i) clients.emplace_back(weir->conninfo());
+  for (Connection& client : clients) client.must(kSlow);
+  holder.must("LOCK gate");
+  std::list<Pending> statements;
+  for (Connection& client : clients) statements.emplace_back(client, kSlow);
+  expect_soon("each call runs or is over its share",
+              [&] { return at_gate() + std::ssize(activity("gate", "pool_share")) == 16; });
+  expect_others_go_on();
+  holder.must("COMMIT");
+  for (const Pending& statement : statements) EXPECT_TRUE(statement.answer().ok());
+}
+
 TEST_F(OverloadTest, two_slow_statements_leave_room_too) {
   start();
   start_others();
@@ -108,6 +126,17 @@ TEST_F(OverloadTest, the_excess_of_a_read_waits_for_its_standby) {
   for (Record& call : activity("gate")) EXPECT_NE(call["node"], "0") << call["state"];
   console->must("CANCEL STATEMENT " + activity("gate").at(0)["fingerprint"]);
   EXPECT_EQ(finish_calls(), (Outcomes{{"57014", 16}}));
+}
+
+TEST_F(OverloadTest, a_read_leaves_the_primary_s_queue_when_its_tables_are_known) {
+  start({{"load_balance_mode", "on"}, {"default_pool_size", "1"}, {"num_init_children", "1"}});
+  Connection client(weir->conninfo());
+  Connection holder(weir->conninfo());
+  expect_soon("lookups work", [&] {
+    return client.exec("SHOW ROUTE 'TABLE plain'").text().find("PlainRead") != std::string::npos;
+  });
+  holder.must("BEGIN; NOTIFY held");
+  EXPECT_TRUE(Pending(client, kSlow).answer().ok());
 }
 
 TEST_F(OverloadTest, the_timeout_refuses_only_the_statement_that_fills_the_pool) {
