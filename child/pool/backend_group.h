@@ -48,6 +48,8 @@ struct PoolStatement {
   std::uint64_t fingerprint = 0; // 0 if the request is not subject to the pool's shares
   // A BEGIN or SET precedes statements of every kind, so it is never refused as an overload.
   bool does_work = false;
+  // It needs the primary only until a catalog lookup has answered.
+  bool may_be_read = false;
 };
 
 struct AcquireRequest {
@@ -72,7 +74,7 @@ struct AcquireRequest {
   StateImagePtr image;
   ServerId server = 0;  // preferred, if the node's address leads to several
   Monotonic deadline{}; // of waiting
-  // If it is later, `deadline` only makes the request choose a node again.
+  // With has_alternative: the deadline of a read that must not move. See PoolShares::review().
   Monotonic last_deadline{};
   PoolStatement statement{};
 };
@@ -102,6 +104,11 @@ struct BackendGroup {
     Monotonic since{};        // when it asked
     bool no_room = false;     // the ledger is full: told at once
     UsageCounts::Hold hold{}; // set once PoolShares has admitted it
+
+    bool precedes(const Waiting& other) const {
+      if (request.has_had_turn != other.request.has_had_turn) return request.has_had_turn;
+      return since < other.since;
+    }
   };
   PoolKey key;
   // A direct entry with a node's host and port shares that node's ceiling (rule 27).

@@ -68,7 +68,7 @@ void BackendCache::admit_deferred(Group& group) {
       if (!hold) break;
       first.hold = std::move(*hold);
       auto place = group.waiters.end();
-      while (place != group.waiters.begin() && std::prev(place)->since > first.since) --place;
+      while (place != group.waiters.begin() && first.precedes(*std::prev(place))) --place;
       group.waiters.insert(place, std::move(first));
       group.ask_at = {};
     }
@@ -393,8 +393,7 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
     const bool awaits_slot = waiting.request.may_wait && !waiting.request.has_alternative;
-    const Monotonic deadline = std::max(waiting.request.deadline, waiting.request.last_deadline);
-    const bool waits = awaits_slot && deadline > services_.runtime.loop().now();
+    const bool waits = awaits_slot && waiting.request.deadline > services_.runtime.loop().now();
     // The slots may be held by idle connections of other pools.
     if (seek_slot(group, waiting) &&
         (waits || (waiting.request.has_alternative && group.total == 0)))

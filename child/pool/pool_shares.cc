@@ -182,6 +182,9 @@ std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
   const Finding& found = examine(group, request.statement, reason);
   if (would_move && config.fair_pool_sharing && (found.dominates || reason == WaitsFor::Share))
     request.deadline = std::min(request.last_deadline, now() + kRefreshPeriod);
+  // A burst of a new read chooses its node again. The lookup has probably answered by now.
+  if (request.statement.may_be_read && config.fair_pool_sharing && found.dominates)
+    return AcquireFailure{.kind = AcquireFailure::Kind::Timeout, .login = {}};
   if (found.culprit == 0 || !is_excess) return std::nullopt;
   report(group, found.culprit, found.usage);
   if (!is_overdue || found.culprit != request.statement.fingerprint) return std::nullopt;

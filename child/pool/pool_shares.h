@@ -32,7 +32,8 @@ public:
   void publish_deferred(BackendGroup& group, std::uint64_t fingerprint, Monotonic first_since);
 
   // Applies overload_wait_timeout, and reports a statement that fills the pool. It extends the
-  // deadline of such a read, which would otherwise move to the primary.
+  // deadline of such a read, which would otherwise move to the primary, and returns an early
+  // Timeout for one that is on the primary needlessly.
   std::optional<AcquireFailure> review(BackendGroup& group, BackendGroup::Waiting& waiting,
                                        WaitsFor reason);
 

@@ -125,11 +125,13 @@ public:
   }
   bool was_declined() const { return declined_; }
 
-  // True once for a batch that needs the primary only until a catalog lookup has answered.
-  bool take_second_routing() {
+  // It needs the primary only until a catalog lookup has answered. True a few times at most,
+  // because it loses its place in a queue whenever it is routed again.
+  bool may_route_again() {
+    constexpr int kMaxRoutings = 4;
     const bool is_pending =
         target_.reason == lb::Reason::CatalogPending || target_.cause == lb::Reason::CatalogPending;
-    return is_pending && !std::exchange(routed_twice_, true);
+    return is_pending && ++routings_ <= kMaxRoutings;
   }
 
   // It is refused to protect other statements, which can happen thousands of times a second.
@@ -157,6 +159,7 @@ private:
   int drawn_ = -1;
   int conflict_node_ = -1;
   int failures_ = 0;
+  int routings_ = 0;
   std::optional<lb::Reason> reason_;
   bool primary_only_ = false;
   bool rejected_lagging_ = false;
@@ -168,7 +171,6 @@ private:
   bool reprepared_ = false;
   bool declined_ = false;
   bool shed_ = false;
-  bool routed_twice_ = false;
 };
 
 } // namespace weir::child

@@ -317,12 +317,11 @@ ClientSession::Step ClientSession::request_connection(int node) {
   PoolStatement statement;
   if (shares && !recovery_.commit.pending()) {
     const FactsPtr& facts = main_facts(core_.reader.batch());
-    statement = {digest_of(facts).fingerprint, does_work(facts)};
+    const bool may_move = core_.connections.empty() && client_.has_other_nodes();
+    statement = {digest_of(facts).fingerprint, does_work(facts),
+                 may_move && core_.attempt.may_route_again()};
   }
-  // A burst of a new read must not stay in the primary's queue once it is known to be a read.
-  const bool routes_again = shares && core_.connections.empty() && client_.has_other_nodes() &&
-                            core_.attempt.take_second_routing();
-  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(), routes_again,
+  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
                                                          shares ? tracking_.sync.image() : nullptr,
                                                          core_.attempt, statement, *this);
   if (got.queued && core_.attempt.is_balanced() && shares)
@@ -522,13 +521,13 @@ void ClientSession::finish(Outcome outcome) {
     prepared_.setup.next_batch();
   } else {
     statistics_.meter.on_answered();
+    routing_.limits.on_answered();
     core_.timers.on_ready(client_.now());
     if (core_.exchange.at_sync_point())
       client_.traffic.answered(client_.now(), core_.transaction.idle());
     if (batch_ends) next_batch();
   }
   if (outcome != Outcome::Local) core_.exchange.finish();
-  if (outcome != Outcome::Retry && core_.exchange.idle()) routing_.limits.release();
   prepared_.types.on_finished();
   if (outcome == Outcome::Lost) {
     core_.reader.restart();

@@ -128,15 +128,18 @@ TEST_F(OverloadTest, the_excess_of_a_read_waits_for_its_standby) {
   EXPECT_EQ(finish_calls(), (Outcomes{{"57014", 16}}));
 }
 
-TEST_F(OverloadTest, a_read_leaves_the_primary_s_queue_when_its_tables_are_known) {
+TEST_F(OverloadTest, a_burst_of_a_new_read_leaves_the_primary_s_queue) {
   start({{"load_balance_mode", "on"}, {"default_pool_size", "1"}, {"num_init_children", "1"}});
-  Connection client(weir->conninfo());
-  Connection holder(weir->conninfo());
-  expect_soon("lookups work", [&] {
-    return client.exec("SHOW ROUTE 'TABLE plain'").text().find("PlainRead") != std::string::npos;
+  std::list<Connection> clients;
+  for (int i = 0; i < 6; ++i) clients.emplace_back(weir->conninfo());
+  std::list<Pending> reads;
+  for (Connection& client : clients)
+    reads.emplace_back(client, "SELECT pg_sleep(600), count(*) FROM gate");
+  expect_soon("only the first call is on the primary", [&] {
+    std::vector<Record> all = activity("gate");
+    return all.size() == 6 &&
+           std::ranges::count_if(all, [](Record& one) { return one["node"] == "0"; }) <= 1;
   });
-  holder.must("BEGIN; NOTIFY held");
-  EXPECT_TRUE(Pending(client, kSlow).answer().ok());
 }
 
 TEST_F(OverloadTest, the_timeout_refuses_only_the_statement_that_fills_the_pool) {

@@ -26,9 +26,9 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 
 } // namespace
 
-BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, bool routes_again,
-                                              StateImagePtr image, const Attempt& attempt,
-                                              PoolStatement statement, BackendWaiter& waiter) {
+BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
+                                              const Attempt& attempt, PoolStatement statement,
+                                              BackendWaiter& waiter) {
   const bool primary = node == client_.nodes().primary;
   // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
   // session pooling a connection rarely becomes free.
@@ -37,8 +37,6 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, bool
   const bool queues =
       !primary && first_choice && empty() && client_.shares_connections() && patience.count() > 0;
   const Monotonic last_deadline = deadline;
-  constexpr Milliseconds kRouteAgainAfter{250};
-  if (routes_again) deadline = std::min(deadline, client_.now() + kRouteAgainAfter);
   if (queues)
     deadline =
         client_.now() + std::min<Monotonic::duration>(patience, (deadline - client_.now()) / 2);

@@ -35,10 +35,9 @@ public:
 
   // Only a request for the primary queues (rule 12). If the result is empty, `waiter` is called,
   // possibly before this returns. Follow with add(), request_failed() or withdraw().
-  // `routes_again`: it times out soon, although `deadline` has not passed.
-  BackendCache::Acquired request(int node, Monotonic deadline, bool routes_again,
-                                 StateImagePtr image, const Attempt& attempt,
-                                 PoolStatement statement, BackendWaiter& waiter);
+  BackendCache::Acquired request(int node, Monotonic deadline, StateImagePtr image,
+                                 const Attempt& attempt, PoolStatement statement,
+                                 BackendWaiter& waiter);
   bool acquiring() const { return waiter_ != nullptr; }
   void withdraw();
   void request_failed() { waiter_ = nullptr; }

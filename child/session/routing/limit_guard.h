@@ -25,6 +25,9 @@ public:
   void on_running(std::uint64_t fingerprint);
   // Until release(), admit() returns that error. For a batch that could no longer run correctly.
   void keep_refusal(Error error) { refusal_ = std::make_unique<Error>(std::move(error)); }
+  void on_answered() {
+    if (core_.exchange.idle()) release();
+  }
   void release() {
     calls_.clear();
     refusal_.reset();

@@ -102,6 +102,10 @@ TEST_F(ConsoleShowTest, columns) {
 
 TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   SocketFacts socket;
+  socket.activity.state = "active";
+  const auto pooler = std::make_unique<shmem::PoolerState>();
+  pooler->statement_limits[0] = {1, 2};
+  view_.pooler = pooler.get();
   view_.census.clients.push_back(socket);
   view_.census.servers.push_back(socket);
   view_.census.hosts.push_back({"h", 1, "10.0.0.1"});
