@@ -22,10 +22,10 @@ struct PoolUsage {
 // the connection that it asks for.
 //
 // The main rule is a dynamic threshold, as in a switch's packet buffer: it depends on what is
-// free. One slow statement leaves a fifth of the pool, two leave a ninth, and all give way as the
+// free. One slow statement leaves a third of the pool, two leave a fifth, and all give way as the
 // others' demand grows.
 constexpr bool is_within_share(const PoolUsage& usage) {
-  constexpr std::int64_t kHeldPerFree = 4;
+  constexpr std::int64_t kHeldPerFree = 2;
   constexpr std::int64_t kAssuredPart = 10;
   const std::int64_t checked = usage.own - usage.own_unchecked;
   // So a call waits only for earlier calls of its own statement, and none starves.

@@ -32,12 +32,12 @@ TEST(ShareRules, slow_statements_leave_a_reserve) {
   };
   for (const Case& one : std::vector<Case>{{1, 0, {1}},
                                            {2, 0, {1}},
-                                           {4, 0, {3}},
-                                           {20, 0, {16}},
-                                           {20, 5, {12}},
+                                           {4, 0, {2}},
+                                           {20, 0, {13}},
+                                           {20, 5, {10}},
                                            {20, 20, {5}},
-                                           {20, 0, {9, 8}},
-                                           {100, 0, {31, 31, 30}}})
+                                           {20, 0, {8, 8}},
+                                           {100, 0, {29, 28, 28}}})
     EXPECT_EQ(fill(one.capacity, one.expected.size(), one.quick), one.expected) << one.capacity;
 }
 
