@@ -75,7 +75,8 @@ PoolUsage PoolShares::usage_of(BackendGroup& group, std::uint64_t statement, Amo
           .busy = pool.count,
           .slow = pool.slow_count,
           .own = own.count,
-          .own_unchecked = own.quick_elsewhere};
+          .own_unchecked = own.quick_elsewhere,
+          .turns_over = usage_.turns_over(statement)};
 }
 
 std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,

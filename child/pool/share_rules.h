@@ -16,21 +16,23 @@ struct PoolUsage {
   std::int64_t own = 0;  // of those, held by the statement in question
   // Of those, the ones in child processes where it is quick, and so takes connections unchecked.
   std::int64_t own_unchecked = 0;
+  bool turns_over = false; // see UsageCounts::turns_over()
 };
 
 // Whether a statement may hold `usage.own` connections while others use the pool. `usage` includes
 // the connection that it asks for.
 //
 // The main rule is a dynamic threshold, as in a switch's packet buffer: it depends on what is
-// free. One slow statement leaves a third of the pool, two leave a fifth, and all give way as the
+// free. One slow statement leaves half of the pool, two leave a third, and all give way as the
 // others' demand grows.
 constexpr bool is_within_share(const PoolUsage& usage) {
-  constexpr std::int64_t kHeldPerFree = 2;
+  // The connections of a statement that keeps finishing calls soon come free anyway.
+  const std::int64_t held_per_free = usage.turns_over ? 4 : 1;
   constexpr std::int64_t kAssuredPart = 10;
   const std::int64_t checked = usage.own - usage.own_unchecked;
   // So a call waits only for earlier calls of its own statement, and none starves.
   const bool is_assured = checked <= 1 + usage.capacity / kAssuredPart;
-  const bool leaves_reserve = usage.own <= kHeldPerFree * (usage.capacity - usage.busy);
+  const bool leaves_reserve = usage.own <= held_per_free * (usage.capacity - usage.busy);
   // Quick statements can keep a pool full, but must not push a slow one below a quarter. With
   // more, it would take the server's processors from them.
   constexpr std::int64_t kQuickPerSlow = 3;

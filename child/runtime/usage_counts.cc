@@ -209,6 +209,12 @@ Monotonic::duration UsageCounts::usual_hold(std::uint64_t statement) const {
   return time > 0 ? std::chrono::microseconds(time) : Monotonic::duration::max();
 }
 
+bool UsageCounts::turns_over(std::uint64_t statement) const {
+  const std::size_t row = table_.find(statement);
+  return row != UsageTable::kNoRow && timings_[row].mean_hold_us < kLongestQuickHoldUs &&
+         now_us() - timings_[row].finished_at_us < kLongestQuickHoldUs;
+}
+
 void UsageCounts::note_slow(std::uint64_t pool, std::uint64_t statement) {
   const std::size_t row = table_.find(pool);
   if (row == UsageTable::kNoRow) return;

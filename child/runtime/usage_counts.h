@@ -82,6 +82,8 @@ public:
   // How long its calls take in this child, by the finished ones unless none is finishing.
   // max() if that is unknown.
   Monotonic::duration usual_hold(std::uint64_t statement) const;
+  // Its calls in this child take a fraction of a second, and one has just finished.
+  bool turns_over(std::uint64_t statement) const;
   // The statement is over its share of the pool. See kQuickHold.
   void note_slow(std::uint64_t pool, std::uint64_t statement);
 

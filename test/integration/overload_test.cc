@@ -26,7 +26,7 @@ TEST_P(PoolShareTest, a_slow_statement_leaves_a_part_of_the_pool_to_the_others) 
               [&] { return at_gate() + std::ssize(activity("gate", "pool_share")) == 24; });
   expect_others_go_on();
   EXPECT_GE(at_gate(), 2);
-  EXPECT_LE(at_gate(), 6);
+  EXPECT_LE(at_gate(), 5);
   open_gate();
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 24}}));
 }

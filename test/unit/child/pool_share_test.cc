@@ -33,12 +33,17 @@ TEST(ShareRules, slow_statements_leave_a_reserve) {
   for (const Case& one : std::vector<Case>{{1, 0, {1}},
                                            {2, 0, {1}},
                                            {4, 0, {2}},
-                                           {20, 0, {13}},
-                                           {20, 5, {10}},
+                                           {20, 0, {10}},
+                                           {20, 5, {7}},
                                            {20, 20, {5}},
-                                           {20, 0, {8, 8}},
-                                           {100, 0, {29, 28, 28}}})
+                                           {20, 0, {7, 6}},
+                                           {100, 0, {25, 25, 25}}})
     EXPECT_EQ(fill(one.capacity, one.expected.size(), one.quick), one.expected) << one.capacity;
+}
+
+TEST(ShareRules, a_statement_that_keeps_finishing_calls_leaves_a_fifth) {
+  EXPECT_TRUE(is_within_share({20, 16, 16, 16, 0, true}));
+  EXPECT_FALSE(is_within_share({20, 17, 17, 17, 0, true}));
 }
 
 TEST(ShareRules, a_statement_without_connections_is_never_deferred) {
