@@ -314,13 +314,8 @@ ClientSession::Step ClientSession::acquire() {
 ClientSession::Step ClientSession::request_connection(int node) {
   if (client_.is_rerouted() && follow_route()) return Step::Restart;
   const bool shares = client_.shares_connections();
-  PoolStatement statement;
-  if (shares && !recovery_.commit.pending()) {
-    const FactsPtr& facts = main_facts(core_.reader.batch());
-    const bool may_move = core_.connections.empty() && client_.has_other_nodes();
-    statement = {digest_of(facts).fingerprint, does_work(facts),
-                 may_move && core_.attempt.may_route_again()};
-  }
+  const PoolStatement statement =
+      recovery_.commit.pending() ? PoolStatement{} : routing_.pool_statement();
   BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
                                                          shares ? tracking_.sync.image() : nullptr,
                                                          core_.attempt, statement, *this);

@@ -1,6 +1,7 @@
 // Routing: which nodes may run a batch, and which of them does.
 #pragma once
 
+#include "child/protocol/statement_identity.h"
 #include "child/session/routing/limit_guard.h"
 #include "child/session/routing/load_meter.h"
 #include "child/session/routing/replay_check.h"
@@ -29,6 +30,14 @@ public:
                       core_.attempt.target().aside && choice.node != core_.transaction.node());
     if (choice.drawn >= 0) balancer.placer().on_placed(choice.drawn, choice.node);
     load.start();
+  }
+  // Call once for each request for a connection.
+  PoolStatement pool_statement() {
+    if (!core_.client.shares_connections()) return {};
+    const FactsPtr& facts = main_facts(core_.reader.batch());
+    const bool may_move = core_.connections.empty() && core_.client.has_other_nodes();
+    return {digest_of(facts).fingerprint, does_work(facts),
+            may_move && core_.attempt.may_route_again()};
   }
   void on_sent(const Backend& backend, Monotonic sent_at) {
     if (core_.attempt.take_replay_wait())
