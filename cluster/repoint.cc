@@ -57,6 +57,15 @@ Result<NewSender> new_sender(std::string_view now, const NodeAddress& standby,
   return NewSender{true, std::move(*changed)};
 }
 
+bool is_past_fork(std::uint64_t received, std::uint64_t fork) {
+  constexpr std::uint64_t kWalPageBytes = 8192;
+  constexpr std::uint64_t kLongRecordBytes = 8 * kWalPageBytes;
+  if (received <= fork) return false;
+  const bool is_incomplete_record =
+      received % kWalPageBytes == 0 && received - fork <= kLongRecordBytes;
+  return !is_incomplete_record;
+}
+
 // One standby on its way.
 class Repointing::Follower {
 public:
@@ -133,10 +142,9 @@ private:
                              : primary.lsn != 0 && standby.lsn == primary.lsn;
     if (read && primary.in_recovery == 0 && follows) return end({});
     if (read && standby.replication.follows_late()) {
-      const bool is_past_fork = primary.promoted_at_lsn != 0 &&
-                                standby.timeline < primary.timeline &&
-                                standby.lsn > primary.promoted_at_lsn;
-      if (!is_past_fork) return end({});
+      const bool fork_is_known =
+          primary.promoted_at_lsn != 0 && standby.timeline < primary.timeline;
+      if (!fork_is_known || !is_past_fork(standby.lsn, primary.promoted_at_lsn)) return end({});
       return end(fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
                                  "it has received WAL that the new primary lacks", {},
                                  "run pgweir rejoin there if it does not follow after its delay")));

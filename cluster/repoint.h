@@ -6,6 +6,7 @@
 // cascade goes on by itself).
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -56,6 +57,12 @@ private:
   Done done_;
   Timer nobody_; // there is none to be re-pointed
 };
+
+// Whether a standby that has received WAL up to `received` cannot follow a timeline that forks at
+// `fork`. WAL is flushed and sent up to the end of a record or of a page. So the end of a page
+// shortly after the fork is taken for an incomplete record, which the standby discards as the new
+// primary did. If that guess is wrong, StandbyProgress still keeps reads away from it.
+bool is_past_fork(std::uint64_t received, std::uint64_t fork);
 
 // Returns a row if it has created the slot.
 std::string create_slot_sql(const std::string& slot);

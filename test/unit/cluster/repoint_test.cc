@@ -60,6 +60,17 @@ TEST(NewSender, an_address_that_is_another_machine_there) {
       "host=127.0.0.1 port=5434");
 }
 
+TEST(IsPastFork, an_incomplete_record_does_not_count) {
+  constexpr std::uint64_t kFork = 0x4813FB0;
+  EXPECT_FALSE(is_past_fork(kFork - 8, kFork));
+  EXPECT_FALSE(is_past_fork(kFork, kFork));
+  EXPECT_FALSE(is_past_fork(0x4814000, kFork)) << "cut at the end of the page";
+  EXPECT_FALSE(is_past_fork(0x4818000, kFork)) << "a record of several pages";
+  EXPECT_TRUE(is_past_fork(kFork + 40, kFork)) << "the end of another record";
+  EXPECT_TRUE(is_past_fork(0x4814028, kFork));
+  EXPECT_TRUE(is_past_fork(0x4900000, kFork));
+}
+
 TEST(NewSender, what_cannot_be_read) {
   EXPECT_FALSE(new_sender("host='a", node(1, "a", 1), node(2, "b", 1), {}));
 }
