@@ -63,9 +63,9 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
     cluster_.host.loop.destroy_later(std::move(repointing_));
     cluster_.host.update_soon();
   };
-  repointing_ = std::make_unique<Repointing>(cluster_.host.loop, cluster_.host.mapping,
-                                             cluster_.host.health, cluster_.address(primary),
-                                             std::move(addresses), kRepointLimit, report);
+  repointing_ =
+      std::make_unique<Repointing>(cluster_.host.loop, cluster_.host.mapping, cluster_.host.health,
+                                   cluster_.address(primary), addresses, kRepointLimit, report);
 }
 
 void Followers::repoint_latecomers(bool settled) {

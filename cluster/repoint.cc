@@ -192,8 +192,8 @@ private:
 };
 
 Repointing::Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
-                       NodeAddress primary, std::vector<NodeAddress> standbys, Milliseconds limit,
-                       Done done)
+                       const NodeAddress& primary, const std::vector<NodeAddress>& standbys,
+                       Milliseconds limit, Done done)
     : loop_(loop), done_(std::move(done)) {
   const Monotonic until = monotonic_now() + limit;
   for (const NodeAddress& standby : standbys)

@@ -41,8 +41,9 @@ public:
 
   // Begins at once, all standbys at the same time. PRIMARY takes writes already, or will soon.
   // LIMIT: for all of it.
-  Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health, NodeAddress primary,
-             std::vector<NodeAddress> standbys, Milliseconds limit, Done done);
+  Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
+             const NodeAddress& primary, const std::vector<NodeAddress>& standbys,
+             Milliseconds limit, Done done);
   ~Repointing();
   Repointing(const Repointing&) = delete;
   Repointing& operator=(const Repointing&) = delete;
