@@ -279,7 +279,11 @@ void Leases::gained(BackendGroup& group, ledger::LeaseId lease) {
   group.gained_ms = now_ms();
 }
 
-ledger::Demand Leases::demand(const BackendGroup& group) {
+ledger::Demand Leases::demand(const BackendGroup& group) const {
+  const std::int64_t stalled_since = std::max(
+      {own_since(group), monotonic_milliseconds(group.share.answered_at), group.gained_ms});
+  if (!group.waiters.empty() && now_ms() - stalled_since >= ledger::kStalledMs)
+    return {0, static_cast<std::int32_t>(group.waiters.size()), group.gained_ms};
   const auto in_use =
       static_cast<std::int32_t>(group.total) - static_cast<std::int32_t>(group.idle.size());
   return {group.total, in_use + static_cast<std::int32_t>(group.waiters.size()), group.gained_ms};

@@ -129,7 +129,7 @@ private:
   void unbind(ledger::LeaseId lease);
   void enforce_evictions();
   void gained(BackendGroup& group, ledger::LeaseId lease);
-  static ledger::Demand demand(const BackendGroup& group);
+  ledger::Demand demand(const BackendGroup& group) const;
 
   const PoolServices& services_;
   std::function<void()> on_lease_free_;

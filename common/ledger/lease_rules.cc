@@ -279,6 +279,20 @@ void from_other_child(const Party& mine, const Party& most, std::int64_t now_ms,
   victim.lease = most.lease;
 }
 
+// A sibling's lease of my pool that will probably come free soon: the one that changed hands last.
+std::optional<std::size_t> recently_free(std::span<const Held> held, const Waiter& me,
+                                         std::int64_t now_ms) {
+  std::optional<std::size_t> latest;
+  for (std::size_t i = 0; i < held.size(); ++i) {
+    const Held& one = held[i];
+    const bool is_available = one.pool == me.pool && one.child != me.child && !one.called;
+    const bool has_paid_off = now_ms - one.gained_ms >= std::max(kStalledMs, kReconnectSliceMs);
+    if (!is_available || !has_paid_off || now_ms - one.since_ms >= kStalledMs) continue;
+    if (!latest || one.since_ms > held[*latest].since_ms) latest = i;
+  }
+  return latest;
+}
+
 } // namespace
 
 Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
@@ -341,6 +355,9 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
       most = &party;
   }
   if (most != nullptr) from_other_child(mine, *most, now_ms, victim);
+  if (me.demand.held == 0 && now_ms - me.since_ms >= kStalledMs) {
+    if (const auto lease = recently_free(held, me, now_ms)) victim.lease = lease;
+  }
   // What is on its way to somebody, or being closed, will be held again.
   const auto settled = std::count_if(held.begin(), held.end(), [&](const Held& one) {
     return !one.called && share(limit, one.pool, me.pool);

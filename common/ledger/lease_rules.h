@@ -48,6 +48,9 @@ inline constexpr std::int64_t kForgottenMs = 500;
 // one less.
 inline constexpr std::int64_t kSliceMs = 50;
 inline constexpr std::int64_t kEvenOutMs = 250;
+// A child is stalled if none of its connections has come free for this long while a client waited.
+// They are in long transactions, so it reports that it holds none, and a sibling gives it one.
+inline constexpr std::int64_t kStalledMs = 500;
 // How long a child keeps its only lease of a pool, while another that has as many clients has none:
 // it goes from hand to hand without a login.
 inline constexpr std::int64_t kChildSliceMs = 10;

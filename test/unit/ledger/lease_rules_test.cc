@@ -457,6 +457,22 @@ TEST(lease_rules, children_of_one_pool_come_to_equal_shares) {
   expect_victims(me, under_way);
 }
 
+TEST(lease_rules, a_stalled_child_gets_a_connection_that_keeps_coming_free) {
+  const PoolKey pool = key(1, 1);
+  Waiter me = waiter(0, pool, 100, limits(4));
+  me.since_ms = kNow - kStalledMs;
+  me.demand = {.held = 0, .clients = 1};
+  const Held mine = in_use(3000, 0, pool);
+  const Held stuck = in_use(3000, 1, pool);
+  const VictimCase cases[] = {
+      {"although I hold as many", Limit::Pool, {mine, mine, stuck, in_use(1, 1, pool)}, 3},
+      {"of the sibling that has one", Limit::Pool, {mine, stuck, stuck, in_use(1, 2, pool)}, 3},
+      {"all are in long transactions", Limit::Pool, {mine, mine, stuck, stuck}, -1},
+      {"it has just moved", Limit::Pool, {mine, mine, stuck, in_use(1, 1, pool, 100)}, -1},
+  };
+  expect_victims(me, cases);
+}
+
 TEST(lease_rules, what_is_too_much) {
   const std::vector<Held> held{{0, key(1, 1), false, false, 10, 0, 0},
                                {1, key(1, 1), true, false, 50, 0, 0},
