@@ -94,9 +94,14 @@ std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
   UsageCounts::Hold hold = usage_.hold(statement, pool_key(group));
   // On a node that is failing, the request must reach the queue to learn that.
   const bool has_no_share = is_exempt || !hold || !services_.cluster.node_accepts(group.key.node);
-  const bool is_unchecked = has_no_share || usage_.prove_quick(hold, since) ||
-                            (place == Place::NotDeferred && is_small_part(group, hold)) ||
-                            !usage_.has_other_users(pool_key(group), request.statement.fingerprint);
+  const auto is_harmless = [&] {
+    return usage_.prove_quick(hold, since) ||
+           (place == Place::NotDeferred && is_small_part(group, hold));
+  };
+  const auto is_alone = [&] {
+    return !usage_.has_other_users(pool_key(group), request.statement.fingerprint);
+  };
+  const bool is_unchecked = has_no_share || is_harmless() || is_alone();
   // Nothing limits how many of these return to the queue, so they must not count as connections.
   if (is_unchecked) return place == Place::FirstDeferred ? UsageCounts::Hold() : std::move(hold);
   if (usage_.is_deferred_elsewhere(statement, since - kTurnTolerance)) return std::nullopt;
