@@ -35,8 +35,13 @@ void Followers::run_script(NodeId primary, NodeId replaced) {
       others.push_back(id);
   }
   ++scripts_running_;
-  cluster_.scripts.follow(primary.number(), replaced.number(), others, cluster_.config(),
-                          [this] { --scripts_running_; });
+  cluster_.scripts.follow(
+      primary.number(), replaced.number(), others, cluster_.config(),
+      [this] {
+        --scripts_running_;
+        cluster_.host.update_soon();
+      },
+      [this](int node) { failed_.push_back(node); });
 }
 
 void Followers::start(int primary, const std::vector<int>& standbys) {

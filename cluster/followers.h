@@ -20,7 +20,7 @@ public:
   // Runs follow_primary_command, if it is set, for every other node.
   void run_script(NodeId primary, NodeId replaced);
   bool busy() const { return repointing_ != nullptr || scripts_running_ > 0; }
-  // The standbys that the last re-pointing by SQL has failed for.
+  // The nodes for which the last re-pointing has failed, by SQL or by the command.
   const std::vector<int>& failed() const { return failed_; }
   // Re-points the standbys that were away during the change. Call it about once a second.
   // `settled`: no change of the primary is running.

@@ -1,5 +1,7 @@
 #include "cluster/primary_change.h"
 
+#include <fmt/ranges.h>
+
 #include <unistd.h>
 
 #include <utility>
@@ -337,7 +339,26 @@ void PrimaryChange::agree() {
                 planned ? limits().switchover : kAgreementLimit, agreed);
 }
 
+// A follow command can take hours, so the operator waits only for one that ends soon.
+void PrimaryChange::report_follow_command() {
+  constexpr seconds kFollowPatience{5};
+  if (followers_.busy() && monotonic_now() - command_.ended_at < kFollowPatience) return;
+  // It also runs for the old primary and for nodes that are down, where it may be meant to fail.
+  const auto was_serving = [this](int node) {
+    return node != state_.replaced.number() && cluster_.view().at(node).usable();
+  };
+  const std::vector<int>& failed = followers_.failed();
+  if (failed.empty()) return answer(true, command_.reply);
+  const std::string fault = fmt::format("follow_primary_command failed for node {}: see the log",
+                                        fmt::join(failed, " and node "));
+  if (std::ranges::none_of(failed, was_serving))
+    return answer(true, command_.reply + ". Note: " + fault);
+  answer(false, fmt::format("node {} has replaced node {} as the primary, but {}", state_.primary,
+                            state_.replaced, fault));
+}
+
 void PrimaryChange::confirm() {
+  if (command_.answer && cluster_.has_script(NodeEvent::Follow)) report_follow_command();
   if (followers_.busy() || cluster_.view().primary != state_.primary.number()) return;
   if (confirmation_ == nullptr)
     confirmation_ = std::make_unique<ChangeConfirmation>(cluster_, state_.primary);
@@ -384,9 +405,8 @@ void PrimaryChange::end_command(bool target_fenced) {
                      node, error);
     });
   }
-  // A follow command can take hours, so only the log has its outcome.
-  if (has_follow_command || cluster_.config().switchover_checks == "warn")
-    answer(true, command_.reply);
+  command_.ended_at = monotonic_now();
+  if (cluster_.config().switchover_checks == "warn") answer(true, command_.reply);
 }
 
 void PrimaryChange::report_outcome() {

@@ -41,6 +41,7 @@ private:
     Answer answer;
     NodeId known_primary;   // PROMOTE guesses one if this is none; an automatic failover must not
     std::string reply = {}; // if it succeeds
+    Monotonic ended_at{};   // of the promotion
   };
 
   std::string objection_to(const shmem::NodeRequest& request) const;
@@ -57,6 +58,7 @@ private:
   void require_proof();
   void probe();
   void agree();
+  void report_follow_command();
   void confirm();
   void fence_strays();
   void end_command(bool target_fenced);

@@ -30,9 +30,9 @@ bool has_whole_archive(const Observation& standby, const Observation& primary) {
   return standby.lsn <= boundary && standby.lsn + kUnfinishedRecord >= boundary;
 }
 
-void set_not_following(shmem::Node& node, bool is_behind) {
+void set_not_following(shmem::Node& node, bool is_behind, shmem::Exclusion kind) {
   if (is_behind && node.role == shmem::NodeRole::Standby) {
-    node.exclusion = shmem::Exclusion::NotFollowing;
+    node.exclusion = kind;
   } else if (node.not_following()) {
     node.exclusion = shmem::Exclusion::None;
   }
@@ -145,7 +145,9 @@ void StandbyProgress::apply(shmem::NodeView& view, const std::vector<Observation
     const State state = standbys_.at(id).state;
     // Without a primary a standby can prove nothing, and serves reads unless another has more.
     const bool excused = state == State::Unproven && primary_is_lost && seen[id].lsn >= newest_lsn;
-    set_not_following(node, !reason(state).empty() && !excused);
+    set_not_following(node, !reason(state).empty() && !excused,
+                      state == State::OtherTimeline ? shmem::Exclusion::Stranded
+                                                    : shmem::Exclusion::NotFollowing);
     // A check that fails altogether is the cause, and keeps its own reason.
     if (node.not_following() && node.usable() && seen[id].answer == shmem::Answer::Ok)
       node.reason.assign(reason(state));

@@ -91,11 +91,13 @@ Status add_node_info(std::string& out, const shmem::NodeView& nodes,
         fmt::format("{:.6f}", total > 0 ? kWholeWeight * node.weight / total : 0.0);
     const std::string delay_text = std::to_string(delay);
     const std::string changed = std::to_string(node.changed_at);
+    // PCP has no field for a reason, and scripts rebuild the standbys that are down.
+    const std::string_view status = node.stranded() ? "down" : at(row, kStatus);
     std::vector<std::string_view> texts{"NodeInfo",
                                         node.hostname.view(),
                                         port,
-                                        status_number(at(row, kStatus)),
-                                        at(row, kStatus) == "quarantine" ? "1" : "0",
+                                        status_number(status),
+                                        status == "quarantine" ? "1" : "0",
                                         at(row, kPgStatus),
                                         weight,
                                         role_number(at(row, kRole)),

@@ -25,6 +25,7 @@ enum class NodeAdmin : std::uint8_t { Ready, Draining, Detached, Fenced };
 // Why a node's data is not used, although the server answers. A fenced node can have one too.
 enum class Exclusion : std::uint8_t {
   None,
+  Stranded,    // NotFollowing, and known to be on the timeline of an earlier primary
   Overtaken,   // it is writable, and lacks what a newer primary wrote; only an operator readmits it
   NotFollowing // it is a standby that does not follow the primary, or has not yet shown that it
                // does
@@ -95,7 +96,8 @@ struct Node {
   bool fenced() const { return admin == NodeAdmin::Fenced; }
   bool detached() const { return admin == NodeAdmin::Detached || fenced(); }
   bool overtaken() const { return exclusion == Exclusion::Overtaken; }
-  bool not_following() const { return exclusion == Exclusion::NotFollowing; }
+  bool stranded() const { return exclusion == Exclusion::Stranded; }
+  bool not_following() const { return exclusion == Exclusion::NotFollowing || stranded(); }
   // It is down, and DISALLOW_TO_FAILOVER forbids anything but leaving it out.
   bool quarantined() const { return status == NodeStatus::Down && !allow_to_failover; }
   bool usable() const { return status == NodeStatus::Up && admin == NodeAdmin::Ready; }

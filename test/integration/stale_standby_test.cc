@@ -62,5 +62,30 @@ TEST_F(StaleStandbyTest, no_failover_command_runs_for_a_node_that_its_follow_com
   EXPECT_FALSE(weir_->logged("running standby_failover_command for node 2"));
 }
 
+TEST_F(StaleStandbyTest, pcp_reports_a_failed_follow_command) {
+  start({{"follow_primary_command", "'exit 1'"}});
+  const Output promotion = run_pcp(*weir_, {"pcp_promote_node", "-s", "1"});
+  EXPECT_NE(promotion.code, 0);
+  EXPECT_NE(promotion.out.find("follow_primary_command failed for node"), std::string::npos)
+      << promotion.out;
+  EXPECT_TRUE(insert());
+}
+
+TEST_F(StaleStandbyTest, pcp_shows_a_stranded_standby_as_down) {
+  start({{"auto_promote", "on"},
+         {"backend_promote_priority2", "0"},
+         {"follow_primary_command", "'exit 1'"}});
+  const auto is = [this](const std::string& status) {
+    return run_pcp(*weir_, {"pcp_node_info", "-v", "2"})
+               .out.find("\nStatus Name            : " + status) != std::string::npos;
+  };
+  EXPECT_TRUE(is("up"));
+  cluster_.kill_hard(0);
+  expect_soon("it is down", [&] { return is("down"); });
+  configure(2, "primary_conninfo",
+            "host=127.0.0.1 user=postgres port=" + std::to_string(cluster_.port(1)));
+  expect_soon("it is up", [&] { return is("up"); });
+}
+
 } // namespace
 } // namespace weir::test
