@@ -311,6 +311,8 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
     if (fresh->tls_failed && !last_text_.starts_with("TLS failed"))
       log::warning("node {}: health check: {}; the server is running, so this causes no failover",
                    node_, fresh->text);
+    if (fresh->answer == shmem::Answer::Ok)
+      seen_.certificate_expires_at = fresh->certificate_expires_at;
     last_fresh_ = fresh->answer;
     last_text_ = fresh->text;
     fresh_at_ = loop_.now();

@@ -13,6 +13,7 @@
 #include "common/base/server_identity.h"
 #include "common/base/service_settings.h"
 #include "common/base/unique_fd.h"
+#include "common/security/certificate_expiry.h"
 #include "common/security/password_request.h"
 #include "health/judge.h"
 #include "health/node_addresses.h"
@@ -161,6 +162,7 @@ void Probe::poll() {
   case PGRES_POLLING_WRITING: return watch(true);
   case PGRES_POLLING_OK:
     if (target_.tokens) token_.accepted();
+    certificate_expires_at_ = security::server_certificate_end(connection_.get());
     if (target_.login_only && !target_.identifies) return logged_in();
     PQsetnonblocking(connection_.get(), 1);
     PQsetNoticeProcessor(
@@ -403,6 +405,7 @@ void Probe::finish(ProbeAnswer answer) {
     answer = *std::exchange(first_failure_, std::nullopt);
   }
   answer.begun = begun_;
+  answer.certificate_expires_at = certificate_expires_at_;
   done_(answer);
 }
 

@@ -56,6 +56,7 @@ struct ProbeAnswer {
   std::string address;     // that gave this answer; the first one if all have failed
   bool fresh = false;      // of a new connection: only that proves the postmaster
   bool tls_failed = false; // the cause of BadCredentials
+  std::int64_t certificate_expires_at = 0; // of the last connection that has logged in
   int in_recovery = -1;
   std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
   std::uint64_t insert_lsn = 0; // of a writable server
@@ -160,7 +161,8 @@ private:
   Monotonic asked_;
   bool reached_ = false;   // somebody took the connection
   bool tls_begun_ = false; // the server has agreed to TLS
-  bool reused_ = false;    // the question goes over the kept connection: its failure proves nothing
+  std::int64_t certificate_expires_at_ = 0;
+  bool reused_ = false; // the question goes over the kept connection: its failure proves nothing
 };
 
 } // namespace weir::health

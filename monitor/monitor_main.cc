@@ -66,7 +66,7 @@ private:
 
   Snapshot snapshot() {
     Snapshot now = reader_.read_all(*context_.config);
-    now.certificates = certificates_;
+    now.certificates.insert(now.certificates.begin(), certificates_.begin(), certificates_.end());
     history_.add_to(now);
     return now;
   }

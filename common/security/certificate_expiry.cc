@@ -1,8 +1,10 @@
 #include "common/security/certificate_expiry.h"
 
 #include <fmt/format.h>
+#include <openssl/ssl.h>
 
 #include <algorithm>
+#include <ctime>
 
 #include "common/base/certificate_dates.h"
 #include "common/security/policy.h"
@@ -56,13 +58,17 @@ bool CertificateExpiry::needs_renewal(std::int64_t now) const {
 }
 
 std::string CertificateExpiry::warning(std::int64_t now) const {
-  if (has_expired(now)) return fmt::format("a certificate in \"{}\" has expired", file);
+  const std::string subject = kind == kNodeCertificate
+                                  ? fmt::format("a certificate of the server {}", file)
+                                  : fmt::format("a certificate in \"{}\"", file);
+  if (has_expired(now)) return subject + " has expired";
   const std::int64_t days = (expires_at - now + kSecondsPerDay / 2) / kSecondsPerDay;
-  return fmt::format("a certificate in \"{}\" expires {}", file,
+  return fmt::format("{} expires {}", subject,
                      days < 2 ? "within 2 days" : fmt::format("in {} days", days));
 }
 
 std::string_view CertificateExpiry::fix() const {
+  if (kind == kNodeCertificate) return "replace the certificate and reload that server";
   return kind.starts_with("etcd") ? "replace the certificate and restart pgweir"
                                   : "replace the certificate and reload pgweir";
 }
@@ -85,6 +91,23 @@ std::vector<CertificateExpiry> certificate_expiries(const config::Config& config
       list.add_authorities("ldap_ca", {list.read(entry.rule.ldap.ca_file)});
   }
   return list.take();
+}
+
+std::int64_t server_certificate_end(PGconn* connection) {
+  const auto* tls = static_cast<const SSL*>(PQsslStruct(connection, "OpenSSL"));
+  if (tls == nullptr || SSL_get_verify_mode(tls) == SSL_VERIFY_NONE) return 0;
+  const STACK_OF(X509)* chain = SSL_get0_verified_chain(tls);
+  std::int64_t earliest = 0;
+  // The last of several is the CA, which certificate_expiries() reports with its file.
+  for (int i = 0; i < std::max(sk_X509_num(chain) - 1, 1); ++i) {
+    const X509* certificate = sk_X509_value(chain, i);
+    std::tm end{};
+    if (certificate == nullptr || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
+      continue;
+    const std::int64_t time = ::timegm(&end);
+    if (earliest == 0 || time < earliest) earliest = time;
+  }
+  return earliest;
 }
 
 std::vector<CertificateExpiry> etcd_certificate_expiries(const config::Config& config,

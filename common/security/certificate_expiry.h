@@ -1,6 +1,8 @@
 // When the certificate files of a configuration expire, for the metrics and for doctor.
 #pragma once
 
+#include <libpq-fe.h>
+
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -12,8 +14,11 @@
 
 namespace weir::security {
 
+// The chain that a server presents. Its `file` is the server's host and port.
+inline constexpr std::string_view kNodeCertificate = "node";
+
 struct CertificateExpiry {
-  // client_tls, client_ca, server_tls, server_ca, ldap_ca, etcd_tls or etcd_ca
+  // client_tls, client_ca, server_tls, server_ca, ldap_ca, etcd_tls, etcd_ca or kNodeCertificate
   std::string_view kind;
   std::string file;
   std::int64_t expires_at = 0; // seconds since the epoch
@@ -31,6 +36,9 @@ struct CertificateExpiry {
 std::vector<CertificateExpiry> certificate_expiries(const config::Config& config,
                                                     const Settings& settings, Inputs& inputs,
                                                     std::int64_t now);
+// When the chain that the server has presented expires. 0 if the connection does not verify it,
+// because an expiry then has no effect.
+std::int64_t server_certificate_end(PGconn* connection);
 // The same for an external etcd, whose files are read only at startup.
 std::vector<CertificateExpiry> etcd_certificate_expiries(const config::Config& config,
                                                          std::int64_t now);

@@ -94,7 +94,8 @@ struct Observation {
   // Only while the check itself has not read the role.
   std::int8_t reported_in_recovery = -1;
   std::int64_t reported_started_at = 0;
-  bool several_servers = false; // its address leads to more than one server
+  std::int64_t certificate_expires_at = 0; // of the server's TLS chain, in epoch seconds; 0: none
+  bool several_servers = false;            // its address leads to more than one server
   ReplicationFacts replication;
 };
 

@@ -7,6 +7,7 @@
 #include <deque>
 #include <thread>
 
+#include "test/support/http_port.h"
 #include "test/support/paths.h"
 #include "test/support/pending.h"
 #include "test/support/shown.h"
@@ -211,6 +212,20 @@ TEST_F(ServerTlsTest, a_reload_replaces_connections_that_use_the_old_certificate
     return sql(0, "SELECT bool_and(client_dn ~ 'renewed') FROM pg_stat_ssl") == "t";
   });
   EXPECT_FALSE(weir->logged("TLS failed"));
+}
+
+TEST_F(ServerTlsTest, a_server_s_certificate_near_its_expiry_is_reported_until_it_is_renewed) {
+  const HttpPort http;
+  start({{"http_port", http.number()}, {"health_check_period", "1"}});
+  const std::string warning =
+      fmt::format("certificate of the server 127.0.0.1:{} expires within 2 days", cluster.port(1));
+  expect_soon("the status warns", [&] { return http.replies("/api/v1/status", warning); });
+  EXPECT_TRUE(http.replies("/metrics", "certificate_expiry_timestamp_seconds{kind=\"node\""));
+  SpawnOptions doctor;
+  doctor.argv = {weir->binary(), "-f", weir->config_file(), "doctor"};
+  EXPECT_NE(run(doctor).out.find(warning), std::string::npos);
+  serve(1, files.ca.issue("localhost", "IP:127.0.0.1", 90));
+  expect_soon("the warning ends", [&] { return !http.replies("/api/v1/status", warning); });
 }
 
 TEST_F(ServerTlsTest, relays_large_messages_and_copy) {
