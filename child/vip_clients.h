@@ -9,7 +9,7 @@ namespace weir::child {
 class VipClients {
 public:
   VipClients(Runtime& runtime, SessionTable& sessions);
-  // Call when the process was woken.
+  // Call at the start, and when the process was woken.
   void look();
 
 private:
@@ -17,7 +17,7 @@ private:
 
   Runtime& runtime_;
   SessionTable& sessions_;
-  std::int64_t closes_at_ms_; // the last request of the watchdog
+  std::int64_t closes_at_ms_ = -1; // the last request of the watchdog; 0: none
   Timer again_;
 };
 

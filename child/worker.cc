@@ -75,6 +75,7 @@ int Worker::run() {
   tick_.arm(kTick);
   siblings_.start(loop());
   backends_.hand_over().start();
+  vip_clients_.look();
   listener_.start();
   if (control_.state().shutdown != shmem::PoolerAction::None) listener_.stop_tcp();
   rows_.started();

@@ -11,6 +11,7 @@
 #include "cli/doctor_advice.h"
 #include "cli/doctor_catalog.h"
 #include "cli/doctor_failover.h"
+#include "cli/doctor_instance.h"
 #include "cli/doctor_logins.h"
 #include "cli/doctor_rejoin.h"
 #include "cli/doctor_replication.h"
@@ -78,6 +79,7 @@ public:
     if (streams() && config::has_nodes(config_)) check_primaries();
     logins_.check_direct_entries();
     logins_.check_token_command();
+    check_instance(config_, report_);
     fmt::print("problems: {}\n", report_.problems());
     return report_.problems() > 0 ? 1 : 0;
   }
@@ -118,6 +120,16 @@ private:
       if (one.needs_renewal(now) && files.insert(one.file).second)
         DoctorReport::warn(one.warning(now), std::string(one.fix()));
     }
+  }
+
+  static void check_server_certificate(const security::ServiceLogin& login,
+                                       const SetupConnection& server) {
+    const std::int64_t now = epoch_seconds(wall_now());
+    const security::CertificateExpiry chain{security::kNodeCertificate,
+                                            fmt::format("{}:{}", login.address, login.port),
+                                            security::server_certificate_end(server.get())};
+    if (chain.expires_at != 0 && chain.needs_renewal(now))
+      DoctorReport::warn(chain.warning(now), std::string(chain.fix()));
   }
 
   // pgweir creates some directories itself, so the parent of those may do.
@@ -213,6 +225,7 @@ private:
     if (!has_check_role(id, login)) return check_node_without_role(id, login);
     const auto server = logins_.connect(node_label(id), login);
     if (!server) return;
+    check_server_certificate(login, *server);
     const bool monitors = check_monitor_role(id, *server, login.user);
     const Result<bool> is_standby = server->is_standby();
     if (!is_standby) return query_failed(id, "its role", is_standby.error());

@@ -30,6 +30,22 @@ std::vector<std::string> failover_warnings(const config::Config& config,
     warnings.emplace_back(
         "this pair stops serving when either member fails. To avoid that it needs "
         "streaming_replication mode with sr_check_user, or a witness");
+  const bool needs_majority =
+      config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() > 2;
+  if (needs_majority && config.wd_remove_shutdown_nodes)
+    warnings.emplace_back(
+        "wd_remove_shutdown_nodes keeps a minority of the members serving only while the machines "
+        "of the stopped members are up and refuse connections to etcd. The minority promotes no "
+        "standby, and does not serve after its own restart. Use an external etcd to avoid that");
+  for (const auto& [name, seconds] :
+       {std::pair{"wd_lost_node_removal_timeout", config.wd_lost_node_removal_timeout},
+        {"wd_no_show_node_removal_timeout", config.wd_no_show_node_removal_timeout}}) {
+    if (needs_majority && seconds > 0)
+      warnings.push_back(fmt::format(
+          "{} does not lower the quorum, because a member that seems lost may still be serving. "
+          "Writes and the virtual IP need a majority of all members, or an external etcd",
+          name));
+  }
   return warnings;
 }
 

@@ -26,6 +26,8 @@ public:
   // It is one of a pair, and cannot reach the other.
   virtual bool alone() const { return false; }
   virtual bool has_quorum() const { return true; }
+  // Why the members could not agree on a promotion although they have a quorum, or empty.
+  virtual std::string storage_obstacle() const { return {}; }
   // An operator's choice of a primary reaches all members only through the leader.
   bool must_forward() const { return !leads() && !alone() && has_quorum(); }
 
@@ -41,7 +43,8 @@ public:
   // A change that was agreed and is not over, possibly of an earlier leader.
   virtual NodeProposal open_change() const { return {}; }
 
-  // SignalPeers goes to all other members, and any other request to the leader.
+  // SignalPeers goes to all other members, HandOver to the holder of the VIP, and any other request
+  // to the leader.
   virtual void forward(const shmem::NodeRequest& /*request*/, const Answer& answer) {
     answer(shmem::refusal("there are no other members, because use_watchdog is off"));
   }
@@ -58,6 +61,9 @@ public:
 
   // This pgweir is stopping, so another shall lead.
   virtual void hand_over() {}
+  // After hand_over(): calls `done` when the VIP is not on this machine, or after `limit`. That may
+  // be at once.
+  virtual void await_handover(Milliseconds /*limit*/, const std::function<void()>& done) { done(); }
   // It has no clients any more. `done` is called when the others know, or after some seconds.
   virtual void leave(const std::function<void()>& done) { done(); }
   // The watchdog process has exited, and its answers will not come.

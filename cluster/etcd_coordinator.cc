@@ -1,5 +1,7 @@
 #include "cluster/etcd_coordinator.h"
 
+#include <fmt/format.h>
+
 #include "cluster/drain_state.h"
 #include "common/base/sqlstate.h"
 
@@ -32,6 +34,7 @@ EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const
   leave_limit_.set(loop_, [this] {
     if (auto left = std::exchange(left_, nullptr)) left();
   });
+  handover_limit_.set(loop_, [this] { end_handover(); });
   // Until the watchdog reports, no node is down and no client writes.
   nodes_.agree_on(AgreedNodes{});
   mapping_.watchdog().passage = shmem::Passage::Held;
@@ -47,6 +50,14 @@ bool EtcdCoordinator::has_quorum() const {
   return word_.known && word_.state != shmem::WatchdogState::NoQuorum;
 }
 
+std::string EtcdCoordinator::storage_obstacle() const {
+  if (word_.findings.etcd_is_full) return "etcd is full; see SHOW WARNINGS";
+  const bool is_own_full = mapping_.status().disk_space == shmem::DiskSpace::Full;
+  const int member = is_own_full ? member_ : word_.findings.full_disk_member;
+  return member < 0 ? ""
+                    : fmt::format("the disk of member {} is full, so its etcd will fail", member);
+}
+
 NodeProposal EtcdCoordinator::open_change() const {
   return {word_.candidate >= 0 ? NodeWish::Promote : NodeWish::None, word_.candidate, word_.lost};
 }
@@ -58,6 +69,7 @@ void EtcdCoordinator::synchronize() {
     leave_limit_.disarm();
     loop_.defer(std::exchange(left_, nullptr));
   }
+  if (!word_.has_address && !await_handover_.empty()) handover_limit_.arm(Milliseconds::zero());
   // No other member can confirm what this one sees when it is alone.
   nodes_.agree_on(word_.alone ? std::nullopt : std::optional(word_.nodes));
   collect_answers();
@@ -202,6 +214,16 @@ void EtcdCoordinator::hand_over() {
   if (own_.stage != shmem::ParentWord::Stage::Run) return;
   own_.stage = shmem::ParentWord::Stage::HandOver;
   notify();
+}
+
+void EtcdCoordinator::await_handover(Milliseconds limit, const std::function<void()>& done) {
+  if (!word_.has_address) return done();
+  if (await_handover_.empty()) handover_limit_.arm(limit);
+  await_handover_.push_back(done);
+}
+
+void EtcdCoordinator::end_handover() {
+  for (const auto& done : std::exchange(await_handover_, {})) done();
 }
 
 void EtcdCoordinator::leave(const std::function<void()>& done) {

@@ -36,6 +36,8 @@ public:
   void synchronize() override;
   void published() override;
   void hand_over() override;
+  void await_handover(Milliseconds limit, const std::function<void()>& done) override;
+  std::string storage_obstacle() const override;
   void leave(const std::function<void()>& done) override;
   void watchdog_exited() override;
 
@@ -53,6 +55,7 @@ private:
   void finish_agreement(const std::string& refusal);
   void propose();
   void send(const NodeProposal& proposal);
+  void end_handover();
   void notify();
 
   EventLoop& loop_;
@@ -73,6 +76,8 @@ private:
   std::vector<std::pair<shmem::NodeRequestDesk::Ticket, Answer>> forwarded_;
   std::function<void()> left_;
   Timer leave_limit_;
+  std::vector<std::function<void()>> await_handover_;
+  Timer handover_limit_;
 };
 
 } // namespace weir::cluster

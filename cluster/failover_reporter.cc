@@ -89,6 +89,7 @@ std::string FailoverReporter::obstacle(bool by_command) {
   if (replaces_primary) return {};
   if (!cluster_.coordinator->has_quorum() && !cluster_.can_fence_peer())
     return "etcd has no quorum";
+  if (std::string full = cluster_.coordinator->storage_obstacle(); !full.empty()) return full;
   const Outage& outage = state.outage;
   if (!of_standbys.empty() || !outage.down_since) return of_standbys;
   if (outage.command_ran) return "the failover command has run, and no server has become writable";

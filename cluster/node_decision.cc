@@ -144,6 +144,7 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
   case NodeAction::PauseFailover:
   case NodeAction::ResumeFailover:
   case NodeAction::Pooler:
+  case NodeAction::HandOver:
   case NodeAction::SignalPeers: break; // they name no node
   }
   return refuse("unknown request");
@@ -166,6 +167,7 @@ std::string request_text(const shmem::NodeRequest& request) {
   case NodeAction::PauseFailover:
   case NodeAction::ResumeFailover:
   case NodeAction::Pooler:
+  case NodeAction::HandOver:
   case NodeAction::SignalPeers: break; // they name no node
   }
   return "run the command";

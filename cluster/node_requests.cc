@@ -38,7 +38,8 @@ NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
 void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) {
   using enum NodeAction;
   const std::string_view by = request.asked_by.view();
-  if (request.action == SignalPeers) return cluster_.coordinator->forward(request, answer);
+  if (request.action == SignalPeers || request.action == HandOver)
+    return cluster_.coordinator->forward(request, answer);
   if (request.action == PauseFailover || request.action == ResumeFailover) {
     const bool pause = request.action == PauseFailover;
     log::info("{} FAILOVER requested by {}", pause ? "PAUSE" : "RESUME", by);

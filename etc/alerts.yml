@@ -107,3 +107,33 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "The proxies of job {{ $labels.job }} run different versions. Finish the upgrade."}
+      - alert: PgweirNoVipHolder
+        expr: pgweir_warning{code="no_vip_holder"} == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "No member holds the virtual IP."}
+      - alert: PgweirEtcdFull
+        expr: pgweir_warning{code="etcd_full"} == 1
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "etcd has reached its space quota, so a failed primary would not be replaced."}
+      - alert: PgweirDiskFull
+        expr: pgweir_warning{code="disk_full"} == 1
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "The disk with pgweir's state is full. SHOW WARNINGS names the directory."}
+      - alert: PgweirDiskLow
+        expr: pgweir_warning{code="disk_low"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The disk with pgweir's state is nearly full. SHOW WARNINGS names the directory."}
+      - alert: PgweirNodeListsDiffer
+        expr: pgweir_warning{code="node_lists_differ"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The members have different nodes. SHOW WARNINGS has the difference."}
+      - alert: PgweirRestartPending
+        expr: pgweir_warning{code="restart_pending"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "A changed parameter needs a restart. SHOW WARNINGS names it."}

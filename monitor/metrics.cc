@@ -123,10 +123,14 @@ void write_health(const Snapshot& now, MetricsWriter& out) {
   for (const Urgency urgency : {Urgency::Warning, Urgency::Critical})
     out.add(std::ranges::count(problems, urgency, &Problem::urgency),
             {{"level", std::string(urgency_name(urgency))}});
+  out.family("warning", "1 while SHOW WARNINGS lists this code.");
+  for (std::size_t i = 0; i < now.warnings.size(); ++i)
+    out.add(!now.warnings.at(i).empty(), {{"code", std::string(shmem::kWarningKinds.at(i).code)}});
   out.family("login_failures_total", "Refused client logins.");
   for (std::size_t i = 0; i < kLoginFailureNames.size(); ++i)
     out.add(now.login_failures[i], {{"cause", std::string(kLoginFailureNames[i])}});
-  out.family("certificate_expiry_timestamp_seconds", "When a loaded certificate file expires.");
+  out.family("certificate_expiry_timestamp_seconds",
+             "When a loaded certificate file or a server's certificate expires.");
   for (const security::CertificateExpiry& one : now.certificates)
     out.add(one.expires_at, {{"kind", std::string(one.kind)}, {"file", one.file}});
 }

@@ -199,6 +199,14 @@ void check_members(const Snapshot& now, Problems& out) {
                    "cannot grow."});
 }
 
+void check_warnings(const Snapshot& now, Problems& out) {
+  for (std::size_t i = 0; i < now.warnings.size(); ++i) {
+    const shmem::WarningKind& kind = shmem::kWarningKinds.at(i);
+    if (!now.warnings.at(i).empty())
+      out.push_back({kind.critical ? Critical : Warning, kind.code, now.warnings.at(i)});
+  }
+}
+
 void check_certificates(const Snapshot& now, Problems& out) {
   for (const security::CertificateExpiry& one : now.certificates) {
     if (!one.needs_renewal(now.time)) continue;
@@ -230,6 +238,7 @@ std::vector<Problem> find_problems(const Snapshot& now) {
   }
   check_clients(now, out);
   check_members(now, out);
+  check_warnings(now, out);
   check_certificates(now, out);
   std::ranges::stable_sort(out, std::greater(), &Problem::urgency);
   return out;

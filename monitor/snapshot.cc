@@ -181,6 +181,10 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.blocked_commits = valid_utf8(failover.blocked_commits.view());
   out.synchronous_problem = valid_utf8(failover.synchronous_problem.view());
   out.hang_risk = valid_utf8(failover.hang_risk.view());
+  shmem::Warnings warnings{};
+  status.warnings.read(warnings);
+  std::ranges::transform(warnings, out.warnings.begin(),
+                         [](const auto& text) { return valid_utf8(text.view()); });
   add_budget(out);
   add_pooler_state(config, mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
@@ -247,6 +251,9 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.saturated = node.saturated;
     if (shmem::Observation seen; mapping_.observations().read(id, seen)) {
       state.failed_queries = seen.failed_queries;
+      if (seen.certificate_expires_at != 0)
+        snapshot.certificates.push_back(
+            {security::kNodeCertificate, state.address, seen.certificate_expires_at});
       state.second_primary = is_second_primary(view_, id, seen);
     }
     shmem::InactiveSlots slots;

@@ -113,6 +113,7 @@ struct Snapshot {
   std::string blocked_commits;
   std::string synchronous_problem;
   std::string hang_risk;
+  std::array<std::string, shmem::kWarningKinds.size()> warnings; // see shmem::Warnings
   std::uint64_t primary_changes = 0;
   std::uint64_t reloads = 0;
   std::uint64_t client_state_bytes = 0;

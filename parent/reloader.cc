@@ -44,6 +44,10 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
   return Accepted{std::move(config), *std::move(settings), *std::move(libpq_tls)};
 }
 
+std::string restart_notice(const std::string& parameters) {
+  return "these changed parameters need a restart: " + parameters;
+}
+
 std::string conf_error_text(const config::ConfError& error) {
   return error.line > 0 ? fmt::format("{}:{}: {}", error.file, error.line, error.message)
                         : fmt::format("{}: {}", error.file, error.message);
@@ -201,16 +205,19 @@ Status Reloader::accept() {
   const bool may_be_other_cluster = config::replaces_all_nodes(*context_.config, *loaded_.config);
   Result<Accepted> accepted = publish(may_be_other_cluster ? config::Discovered{} : discovered_);
   if (!accepted) return fail(accepted.error());
-  log_changes();
+  note_changes();
   log_load_messages(loaded_, *accepted->security);
   apply_(*std::move(accepted));
   return {};
 }
 
-void Reloader::log_changes() const {
+void Reloader::note_changes() {
+  pending_restart_.clear();
   const config::Config next = config::with_discovered(*loaded_.config, discovered_);
   for (const config::Change& change : config::diff(*context_.config, next)) {
     if (change.needs_restart) {
+      pending_restart_ += (pending_restart_.empty() ? "" : ", ") +
+                          std::string(config::name_in_file(*context_.config, change.name));
       log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart",
                    config::name_in_file(*context_.config, change.name), change.before,
                    change.after);
@@ -224,6 +231,8 @@ void Reloader::log_changes() const {
 void Reloader::finish(const Status& outcome) {
   state_.ended = state_.begun;
   state_.error = outcome ? "" : outcome.error().one_line();
+  if (outcome && !pending_restart_.empty())
+    state_.warning += (state_.warning.empty() ? "" : "; ") + restart_notice(pending_restart_);
   if (outcome) {
     log::info("reload: done");
   } else if (context_.config->log_format == "pgbouncer") {

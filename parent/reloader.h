@@ -31,6 +31,7 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
                                const security::Settings* running);
 
 // "file:line: message".
+std::string restart_notice(const std::string& parameters);
 std::string conf_error_text(const config::ConfError& error);
 void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings);
 
@@ -57,13 +58,16 @@ public:
   // The same without APPLY, for the time before the other processes start.
   Result<Accepted> accept_discovered(const config::Discovered& discovered);
 
+  // The parameters whose values in the files differ from those in effect, separated by commas.
+  const std::string& pending_restart() const { return pending_restart_; }
+
 private:
   // An attempt has begun and has not yet reached the children.
   bool is_loading() const { return state_.begun != state_.ended && !children_deadline_; }
   Status read_config();
   Status accept();
   Result<Accepted> publish(const config::Discovered& discovered);
-  void log_changes() const;
+  void note_changes();
   void apply(const Status& fetched);
   void await_children();
   void finish(const Status& outcome);
@@ -73,6 +77,7 @@ private:
   const process::RoleContext& context_;
   Apply apply_;
   ReloadState state_;
+  std::string pending_restart_;
   bool requested_again_ = false;
   std::vector<Done> waiting_;        // for the next attempt
   config::SettingPairs pending_tls_; // from SET; they apply once they are valid together

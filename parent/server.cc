@@ -24,6 +24,7 @@ namespace {
 
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::milliseconds kDrainingLook{50};
+constexpr std::chrono::seconds kVipRelease{3};
 constexpr int kMaxSessions = 65536;
 constexpr int kMaxBackends = 4096; // of a child
 
@@ -274,12 +275,19 @@ void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string
     outcome.accepted = notice.has_value();
     return answer(outcome);
   }
-  const auto report = [answer = std::move(answer)](const Status& done) {
+  const auto report = [answer](const Status& done) {
     answer(done ? shmem::NodeOutcome{true, {}} : shmem::refusal(done.error().one_line()));
   };
   const bool was_shutting_down = pooler_.shutting_down();
   const Status applied = pooler_.apply(request, asked_by);
-  if (applied && request.action == Reload) return reloader_->request(report);
+  if (applied && request.action == Reload) {
+    return reloader_->request([this, answer, report](const Status& done) {
+      if (!done || reloader_->pending_restart().empty()) return report(done);
+      shmem::NodeOutcome outcome{true, {}};
+      outcome.reason.assign(restart_notice(reloader_->pending_restart()));
+      answer(outcome);
+    });
+  }
   if (applied && request.action == Shutdown) return stop(StopMode::Immediate);
   if (pooler_.shutting_down() && !was_shutting_down) {
     notify_systemd("STOPPING=1");
@@ -336,6 +344,7 @@ void Server::tick() {
   if (flags_.replaces && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *mapping_);
   orphans_.tick();
+  report_warnings();
   cluster_->tick();
   update_cluster();
   discovery_->tick(*config_, cluster_->nodes().view(), cluster_->nodes().observations(),
@@ -349,6 +358,10 @@ void Server::tick() {
       ++waits_ == 3)
     log::warning("no node is usable; clients wait until one becomes available");
   if (cluster_->nodes().any_serves()) waits_ = 0;
+}
+
+void Server::report_warnings() {
+  warnings_.look(*config_, *mapping_, reloader_->pending_restart());
 }
 
 void Server::announce_ready() {
@@ -378,9 +391,15 @@ void Server::stop(StopMode mode) {
   log::info("stopping ({})", mode == StopMode::Smart  ? "smart: waiting for clients to disconnect"
                              : mode == StopMode::Fast ? "fast"
                                                       : "immediate");
+  cluster_->coordinator().hand_over();
+  if (mode == StopMode::Immediate || config_->delegate_ip.empty()) return stop_processes(mode);
+  cluster_->coordinator().await_handover(Milliseconds(config_->wd_handover_timeout) + kVipRelease,
+                                         [this, mode] { stop_processes(mode); });
+}
+
+void Server::stop_processes(StopMode mode) {
   sockets_.unlink_files();
   for (auto& socket : sockets_.sockets()) socket.fd.reset();
-  cluster_->coordinator().hand_over();
   supervisor_->stop(mode);
 }
 
@@ -402,6 +421,7 @@ void Server::reloaded(Accepted accepted) {
   supervisor_->signal_all(SIGHUP);
   cluster_->nodes().expect_system(reloader_->discovered().system);
   cluster_->reloaded();
+  report_warnings();
 }
 
 } // namespace weir::parent

@@ -24,6 +24,7 @@
 #include "parent/supervisor.h"
 #include "parent/systemd.h"
 #include "parent/token_renewer.h"
+#include "parent/warning_reporter.h"
 
 namespace weir::parent {
 
@@ -58,6 +59,8 @@ private:
   void on_wake();
   void tick();
   void stop(StopMode mode);
+  void stop_processes(StopMode mode);
+  void report_warnings();
   void adopt(Accepted accepted);
   void reloaded(Accepted accepted);
   void announce_ready();
@@ -85,6 +88,7 @@ private:
   const StartFlags flags_;
   PoolerControl pooler_{context_};
   StatsLog stats_log_;
+  WarningReporter warnings_;
   OrphanReaper orphans_;
   std::unique_ptr<Supervisor> supervisor_;
   LogRotation log_rotation_{[this] {

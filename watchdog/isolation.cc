@@ -13,7 +13,8 @@ constexpr Milliseconds kDoubt{5000};
 bool nobody_decides(const Outlook& outlook) {
   const auto count = std::ssize(outlook.members);
   const auto running = count - std::ranges::count(outlook.members, StoreMember::Gone);
-  const bool down = count > 0 && running <= (outlook.was_down ? count / 2 : 0);
+  const bool is_expected = outlook.was_down || count - outlook.stopped <= count / 2;
+  const bool down = count > 0 && running <= (is_expected ? count / 2 : 0);
   return down && 2 * outlook.nodes_up > outlook.nodes;
 }
 

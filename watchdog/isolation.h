@@ -31,11 +31,14 @@ struct Outlook {
   int nodes = 0;         // that were in service when it last heard of the others
   int nodes_up = 0;      // of those, by its own checks
   bool was_down = false; // nobody_decides() was true a moment ago
+  // With wd_remove_shutdown_nodes: the members of the store that were stopped on purpose.
+  int stopped = 0;
 };
 
 // The store is down as a whole, and nothing can have changed. A firewall that rejects looks like a
 // member that is gone, so no member may be there, and this pgweir must be on the side of most
-// nodes. Once that was so, it lasts until a majority of the members may be running.
+// nodes. Once that was so, it lasts until a majority of the members may be running. It also begins
+// when so many members have announced their stop that the others are no majority.
 bool nobody_decides(const Outlook& outlook);
 
 // LOST: for how long this pgweir has been out of touch; negative: it is not.

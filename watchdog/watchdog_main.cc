@@ -24,11 +24,12 @@
 #include "watchdog/agreement/lease_clock.h"
 #include "watchdog/agreement/log_text.h"
 #include "watchdog/agreement/shared_drains.h"
+#include "watchdog/cluster_checks.h"
+#include "watchdog/node_sights.h"
 #include "watchdog/settings.h"
-#include "watchdog/stale_sessions.h"
 #include "watchdog/store_probe.h"
 #include "watchdog/surroundings.h"
-#include "watchdog/vip/vip_keeper.h"
+#include "watchdog/vip/vip_service.h"
 #include "watchdog/write_gate.h"
 
 namespace weir::watchdog {
@@ -44,7 +45,6 @@ constexpr std::chrono::minutes kTidy{1};
 constexpr std::chrono::seconds kApart{2};
 constexpr std::chrono::seconds kHandsOver{5};
 constexpr Milliseconds kWitnessLook{3000};
-constexpr std::chrono::seconds kListBackends{1};
 // Parent and children show a sign of life each second.
 constexpr std::int64_t kFrozenMs = 3500;
 
@@ -142,7 +142,6 @@ private:
     if (same) return;
     log::info("watchdog: the member list has changed; restarting the watchdog process");
     begins_anew_ = monotonic_now();
-    if (pgweir_ != nullptr) pgweir_->hand_over();
   }
 
   // Once another may lead, or after a moment.
@@ -150,8 +149,9 @@ private:
     if (!begins_anew_ || stopping_) return;
     const bool leads = pgweir_ != nullptr && pgweir_->cluster().leader &&
                        pgweir_->cluster().leader->member == context_.pgweir_id;
-    const bool busy = leads || (vip_ != nullptr && (vip_->held() || vip_->awaits_successor()));
-    if (busy && monotonic_now() - *begins_anew_ < kHandsOver) return;
+    const bool busy =
+        leads || (vip_ != nullptr && (vip_->keeper().held() || vip_->keeper().awaits_successor()));
+    if (busy && monotonic_now() - *begins_anew_ < handover_timeout() + kHandsOver) return;
     stopping_ = true;
     if (member_ != nullptr)
       member_->stop([this] { loop_.stop(); });
@@ -210,15 +210,18 @@ private:
               log::info("watchdog: another member has requested a {}",
                         signal == SIGHUP ? "reload" : "stop");
               ::kill(context_.mapping->status().parent_pid, signal);
+            },
+            [this](const PeerCommand& command, CommandRelay::Reply reply) {
+              vip_->handover().begin(command, handover_timeout(), std::move(reply));
             }});
     pgweir_ = std::make_unique<Participant>(
         *store_, std::move(own),
         Participant::Owner{&lease_clock, [this](const Decision& decision) { decided(decision); },
                            [this](const Agreed& agreed) { agreed_ = agreed; },
                            [](const std::string& text) { log::info("{}", text); }, turn_soon});
-    vip_ = std::make_unique<VipKeeper>(
-        loop_, context_, *pgweir_,
-        [this](int node) { return login(node, security::ServiceRole::Monitor); }, turn_soon);
+    vip_ = std::make_unique<VipService>(loop_, context_, *store_, *pgweir_,
+                                        std::bind_front(&Watchdog::login, this), turn_soon);
+    checks_ = std::make_unique<ClusterChecks>(*store_, *pgweir_);
     return {};
   }
 
@@ -235,30 +238,27 @@ private:
   void take_part() {
     watch_parent();
     take_word();
-    see_nodes();
-    VipFacts facts;
-    facts.primary = primary();
-    facts.fit = surroundings_->reached() && !children_are_frozen() && !vip_->is_unable();
-    facts.store_down = gate_.store_down();
-    pgweir_->reached(facts.fit);
+    sights_.report(*config_, table_.primary, *pgweir_);
     pgweir_->etcd_works(member_ == nullptr || member_->works());
-    vip_->update(facts);
-    list_backends();
+    if (member_ != nullptr) pgweir_->disk_space(context_.mapping->status().disk_space);
+    const std::string_view unfit = unfitness();
+    pgweir_->reached(unfit.empty(), unfit);
+    const bool stops = word_.stage != ParentWord::Stage::Run || begins_anew_;
+    vip_->update({.primary = primary(), .fit = unfit.empty(), .store_down = gate_.store_down()},
+                 stops ? std::optional(handover_timeout()) : std::nullopt);
     pgweir_->list_drains(own_drains(table_));
-    stale_sessions_.update(*pgweir_, vip_->held(), facts.primary);
     relay_->update(pgweir_->cluster(), pgweir_->has_quorum(), lease_clock());
     pgweir_->relay(relay_->command(), relay_->replies());
     pgweir_->tick();
   }
 
-  // For the StaleSessions of a successor.
-  void list_backends() {
-    if (monotonic_now() - listed_at_ < kListBackends) return;
-    listed_at_ = monotonic_now();
-    std::vector<std::int32_t> pids;
-    if (vip_->held() && primary() >= 0) pids = context_.mapping->backend_pids(primary());
-    pids.resize(std::min(pids.size(), kMaxBackendPids));
-    pgweir_->list_backends(std::move(pids));
+  Milliseconds handover_timeout() const { return Milliseconds(config_->wd_handover_timeout); }
+
+  // Why this machine cannot serve clients, or empty.
+  std::string_view unfitness() const {
+    if (!surroundings_->reached()) return "its network checks fail";
+    if (children_are_frozen()) return "its child processes do not respond";
+    return vip_->keeper().is_unable() ? "it cannot set the virtual IP" : "";
   }
 
   bool is_old(std::int64_t beat_ms) const {
@@ -297,9 +297,8 @@ private:
     pgweir_->pause(word_.pause_stamp);
     pgweir_->offer(word_.synchronous);
     const bool no_clients = word_.stage == ParentWord::Stage::Leave;
-    if (no_clients || (word_.stage == ParentWord::Stage::HandOver && vip_->drain()))
-      pgweir_->hand_over();
-    if (no_clients && !vip_->awaits_successor()) pgweir_->leave();
+    if (no_clients) pgweir_->hand_over();
+    if (no_clients && !vip_->keeper().awaits_successor()) pgweir_->leave();
     if (!token_.empty() && !pgweir_->asks(token_))
       answer(false, "no leader made a decision in time");
     if (word_.wish == shmem::NodeWish::None || word_.wish_number == asked_ ||
@@ -309,40 +308,6 @@ private:
     token_ = pgweir_->ask(
         {{}, what_of(word_.wish), word_.node, word_.other, std::string(word_.who.view())},
         kWishWithin);
-  }
-
-  void see_nodes() {
-    const Monotonic now = monotonic_now();
-    std::vector<NodeSight> nodes(config_->backends.size());
-    down_since_.resize(nodes.size());
-    for (std::size_t id = 0; id < nodes.size(); ++id) {
-      shmem::Observation seen;
-      if (config_->backends[id].port == 0 ||
-          !context_.mapping->observations().read(static_cast<int>(id), seen))
-        continue;
-      const bool down = seen.belief == shmem::Belief::Down;
-      nodes[id].seen = down                               ? Seen::Down
-                       : seen.belief == shmem::Belief::Up ? Seen::Up
-                                                          : Seen::Unknown;
-      if (!down)
-        down_since_[id].reset();
-      else if (!down_since_[id])
-        down_since_[id] = now;
-      // Each further check that fails is a further report.
-      const auto period = std::chrono::seconds(
-          std::max<std::int64_t>(1, config_->backends[id].health_check_period));
-      if (down && config_->allow_multiple_failover_requests_from_node)
-        nodes[id].reports =
-            1 + static_cast<int>(std::min<std::int64_t>(100, (now - *down_since_[id]) / period));
-    }
-    if (table_.primary >= 0) primary_ = table_.primary;
-    pgweir_->see(std::move(nodes), primary_);
-    // Who sees a node otherwise than others looks again now.
-    const std::vector<int> now_disputed = disputed(pgweir_->cluster(), context_.pgweir_id);
-    if (now_disputed == disputed_) return;
-    disputed_ = now_disputed;
-    for (const int node : disputed_) context_.mapping->looks().add(node);
-    if (!disputed_.empty()) context_.wakes->at(process::RoleContext::kHealthWake).notify();
   }
 
   void decided(const Decision& decision) {
@@ -365,6 +330,11 @@ private:
 
   Outlook outlook() const {
     Outlook made;
+    if (config_->wd_remove_shutdown_nodes && member_ != nullptr && pgweir_ != nullptr) {
+      const std::set<int>& left = pgweir_->cluster().left;
+      made.stopped = static_cast<int>(std::ranges::count_if(
+          left, [this](int id) { return id != context_.pgweir_id && is_listed(id, *config_); }));
+    }
     for (int id = 0; id < static_cast<int>(config_->backends.size()); ++id) {
       if (config_->backends[static_cast<std::size_t>(id)].port == 0 ||
           agreed_.node(id) != AgreedNode{})
@@ -392,12 +362,15 @@ private:
       next.candidate = agreed_.candidate;
       next.known_by_all =
           std::min(agreed_.serial, known_by_all(cluster, pgweir_->settings().agreement));
-      next.has_address = vip_->held();
+      next.has_address = vip_->keeper().held();
       next.alone =
           pair_ && (pgweir_->has_lost_quorum() || cluster.member(1 - next.self) == nullptr);
       next.pause_stamp = cluster.pause_stamp;
       next.synchronous = shared_synchronous(cluster, next.self);
       next.drains = peer_drains(table_, cluster, next.self);
+      next.findings = checks_->look(config_->delegate_ip.empty() || vip_->keeper().held() ||
+                                        vip_->keeper().is_locked_elsewhere(),
+                                    monotonic_now());
       tell_pgweirs(cluster, next);
       for (std::size_t id = 0; id < next.nodes.size(); ++id) {
         const AgreedNode node = agreed_.node(static_cast<int>(id));
@@ -407,7 +380,7 @@ private:
     const auto news = [](const WatchdogWord& word) {
       return std::tuple(word.state, word.known, word.left, word.leader, word.leads_until_ms != 0,
                         word.serial, word.known_by_all, word.wish_answered, word.alone,
-                        word.pause_stamp, word.synchronous);
+                        word.pause_stamp, word.synchronous, word.has_address);
     };
     const bool is_news = news(next) != news(published_) || next.drains != published_.drains;
     if (next.alone != published_.alone)
@@ -462,10 +435,10 @@ private:
   std::unique_ptr<EtcdClient> store_;
   std::unique_ptr<StoreProbe> witnesses_; // by pgweir; null: the store is somebody else's
   std::unique_ptr<Participant> pgweir_;
-  std::unique_ptr<VipKeeper> vip_; // these two exist with pgweir_
+  std::unique_ptr<VipService> vip_; // these three exist with pgweir_
   std::unique_ptr<CommandRelay> relay_;
-  StaleSessions stale_sessions_{
-      loop_, [this](int node) { return login(node, security::ServiceRole::Admin); }};
+  std::unique_ptr<ClusterChecks> checks_;
+  NodeSights sights_{context_};
 
   ParentWord word_;
   WatchdogWord said_;
@@ -474,10 +447,6 @@ private:
   std::string token_;       // under which it lies with the others
   Agreed agreed_;
   shmem::NodeView table_;
-  int primary_ = -1; // the last one that was known
-  std::vector<std::optional<Monotonic>> down_since_;
-  std::vector<int> disputed_;
-  Monotonic listed_at_{};
   bool stands_aside_ = false;
   bool stopping_ = false;
   std::optional<Monotonic> begins_anew_;

@@ -185,6 +185,11 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     mapping.budget().read(*board);
     view.budget = board;
   }
+  if (command_.show == admin::ConsoleShow::Warnings) {
+    const auto warnings = std::make_shared<shmem::Warnings>();
+    mapping.status().warnings.read(*warnings);
+    view.warnings = warnings;
+  }
   if (shows_statements(command_.show) || command_.show == admin::ConsoleShow::StatementLimits) {
     view.statements = admin::read_statement_report(
         mapping, route_reasons(), static_cast<std::size_t>(view.config->track_statements_max));

@@ -86,6 +86,10 @@ bool ClientSession::server_is_full() const {
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::read() {
   using Event = BatchReader::Event;
   if (client_.login == nullptr) return read_raw();
+  if (ends_after_transaction_) [[unlikely]] {
+    shut_down_between_transactions();
+    if (closing()) return Step::Wait;
+  }
   switch (const Event event = core_.reader.next()) {
   case Event::NeedMore: return core_.reader.has_open_batch() ? await_sync() : Step::Wait;
   case Event::NewBatch:

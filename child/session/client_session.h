@@ -61,6 +61,8 @@ public:
   // Enforces the time limits. Returns when to call it again.
   Monotonic check_times(Monotonic now);
   void shut_down();
+  // At once if it is idle, and otherwise before its next transaction starts.
+  void shut_down_between_transactions();
   // Cancels what the client runs, and disconnects it with this message.
   void kill(std::string_view why);
   StateSize state_size() const;
@@ -218,6 +220,7 @@ private:
 
   const int slot_;
   ClientState phase_ = ClientState::Startup;
+  bool ends_after_transaction_ = false;
   int move_to_ = -1;
   Monotonic too_large_at_ = Monotonic::max();
   ClientContext client_;

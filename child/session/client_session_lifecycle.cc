@@ -235,6 +235,12 @@ void ClientSession::shut_down() {
   kill("terminating connection due to administrator command");
 }
 
+void ClientSession::shut_down_between_transactions() {
+  ends_after_transaction_ = true;
+  // A batch that has been read is waiting for its turn, and belongs to the open work.
+  if (between_transactions() && !core_.reader.has_batch()) shut_down();
+}
+
 void ClientSession::kill(std::string_view why) {
   kill(make_fatal(sqlstate::kAdminShutdown, std::string(why)));
 }

@@ -225,6 +225,21 @@ ExitStatus connect_and_run(const Options& options) {
 
 } // namespace
 
+Result<Table> query_console(const std::string& config_file, const std::string& command) {
+  Options options;
+  options.config_file = config_file;
+  const auto instance = find_instance(options);
+  if (!instance) return fail(instance.error());
+  WEIR_TRY(become_user_of(*instance));
+  const auto connection = log_in(*instance);
+  if (!connection) return fail(connection.error());
+  const std::unique_ptr<PGresult, decltype(&PQclear)> result(
+      PQexec(connection->get(), command.c_str()), PQclear);
+  if (PQresultStatus(result.get()) == PGRES_TUPLES_OK) return table_of(result.get());
+  const std::string error = PQerrorMessage(connection->get());
+  return fail(make_error(sqlstate::kInternalError, error.substr(0, error.find('\n'))));
+}
+
 int run_console(const std::vector<std::string>& arguments) {
   const ParsedOptions parsed = parse_options(arguments);
   if (!parsed.help.empty()) {

@@ -298,6 +298,23 @@ Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
   return command;
 }
 
+// `words` follow HANDOVER.
+Result<ConsoleCommand> parse_handover(Words words, std::string_view text) {
+  ConsoleCommand command;
+  command.kind = ConsoleCommand::Kind::Node;
+  command.name = "HANDOVER";
+  command.action = shmem::NodeAction::HandOver;
+  command.node = -1;
+  const bool names_member = words.take_word("to");
+  if (names_member) words.take_word("member");
+  const bool has_member = !names_member || (read_number(words.word(), command.node) &&
+                                            command.node >= 0 && command.node < shmem::kMaxNodes);
+  if (!has_member || !read_timeout(words, command.timeout) || !words.at_end())
+    return invalid(text,
+                   "HANDOVER [TO member] [TIMEOUT seconds]; SHOW POOL_WATCHDOG lists the members.");
+  return command;
+}
+
 // Behind PROMOTE.
 Result<ConsoleCommand> parse_promote(Words words, std::string_view text) {
   ConsoleCommand command;
@@ -421,6 +438,7 @@ std::string console_help() {
   text += "\tRECOVER NODE id\n";
   text += "\tSWITCHOVER TO id [TIMEOUT seconds]\n";
   text += "\tPROMOTE NODE id [FORCE]\n";
+  text += "\tHANDOVER [TO member] [TIMEOUT seconds]\n";
   text += "\tPAUSE FAILOVER\n";
   text += "\tRESUME FAILOVER\n";
   return text;
@@ -446,6 +464,7 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   if (verb == "drain") return parse_drain(words, text);
   if (verb == "recover") return parse_node(words, text, shmem::NodeAction::Recover);
   if (verb == "switchover") return parse_switchover(words, text);
+  if (verb == "handover") return parse_handover(words, text);
   if (verb == "promote") return parse_promote(words, text);
   if ((verb == "pause" || verb == "resume") && words.take_word("failover"))
     return parse_failover(words, text, verb == "pause");

@@ -5,6 +5,7 @@
 #include "common/admin/console_tables.h"
 #include "common/admin/show_version.h"
 #include "common/admin/statement_advice.h"
+#include "common/base/utf8.h"
 #include "common/config/pgbouncer.h"
 
 namespace weir::admin {
@@ -55,6 +56,17 @@ Rowset show_state(const shmem::PoolerState* state) {
            Row{"suspended", word(suspended)}}};
 }
 
+Rowset show_warnings(const shmem::Warnings* warnings) {
+  Rowset out{{{"level"}, {"code"}, {"message"}}, {}};
+  for (std::size_t i = 0; warnings != nullptr && i < warnings->size(); ++i) {
+    const shmem::WarningKind& kind = shmem::kWarningKinds.at(i);
+    if (const std::string_view text = warnings->at(i).view(); !text.empty())
+      out.rows.push_back(
+          Row{kind.critical ? "critical" : "warning", std::string(kind.code), valid_utf8(text)});
+  }
+  return out;
+}
+
 } // namespace
 
 Rowset show_pgbouncer_config(const config::Config& config) {
@@ -101,6 +113,7 @@ std::vector<Column> console_columns(ConsoleShow show) {
   case ConsoleShow::Mem: return show_mem({}).columns;
   case ConsoleShow::Config: return config_columns();
   case ConsoleShow::State: return state_columns();
+  case ConsoleShow::Warnings: return show_warnings(nullptr).columns;
   case ConsoleShow::Version: return {{"version"}};
   case ConsoleShow::Help: break;
   }
@@ -139,6 +152,7 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::Mem: return show_mem(view.census);
   case ConsoleShow::Config: return show_config(*view.config);
   case ConsoleShow::State: return show_state(view.pooler);
+  case ConsoleShow::Warnings: return show_warnings(view.warnings.get());
   case ConsoleShow::Version:
     return {{{"version"}}, {Row{std::string(program_version(*view.config))}}};
   case ConsoleShow::Help: break;

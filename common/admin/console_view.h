@@ -17,6 +17,7 @@
 #include "common/shmem/database_counts.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/pooler_state.h"
+#include "common/shmem/warnings.h"
 
 namespace weir::admin {
 
@@ -46,6 +47,7 @@ struct ConsoleView {
   std::vector<DatabaseTraffic> traffic;
   StatementReport statements;                       // for SHOW STATEMENTS and SHOW ADVICE
   std::shared_ptr<const shmem::BudgetBoard> budget; // for SHOW BUDGET and SHOW TENANTS
+  std::shared_ptr<const shmem::Warnings> warnings;  // for SHOW WARNINGS
   const shmem::PoolerState* pooler = nullptr;       // null: no command has set anything
   // By the name with which they logged in. The users of the password file are listed too.
   std::map<std::string, std::int32_t> clients_by_user;

@@ -159,6 +159,8 @@ EtcdAnswer read_fields(const Fields& fields, const char*& problem) {
     answer.changes.push_back({read_key(event.object("kv")), type == "DELETE"});
   });
   answer.leader = fields.number<std::uint64_t>("leader");
+  for (const std::string& error : fields.texts("errors"))
+    answer.is_full = answer.is_full || error.find("NOSPACE") != std::string::npos;
   fields.each("members", [&](const json::value& item) {
     answer.members.push_back(read_member({&item, problem}, "ID"));
   });

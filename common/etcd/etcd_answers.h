@@ -44,6 +44,7 @@ struct EtcdAnswer {
   std::vector<Change> changes;
   // of a member's status, and of the cluster's list
   std::uint64_t leader = 0;
+  bool is_full = false;
   std::vector<ListedMember> members;
   // of a login
   std::string token;

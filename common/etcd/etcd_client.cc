@@ -158,6 +158,13 @@ void EtcdClient::get(KeyRange range, Milliseconds within, Callback<RangeAnswer> 
             });
 }
 
+void EtcdClient::ask_if_full(Milliseconds within, std::function<void(bool)> told) {
+  ask("/v3/maintenance/status", "{}", within,
+      [told = std::move(told)](const EtcdResult<EtcdAnswer>& got) {
+        if (got) told(got->is_full);
+      });
+}
+
 void EtcdClient::commit(Transaction transaction, Milliseconds within, Callback<KvAnswer> answer) {
   ask("/v3/kv/txn", transaction_text(transaction), within,
       [answer = std::move(answer)](const EtcdResult<EtcdAnswer>& got) {

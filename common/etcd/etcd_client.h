@@ -46,6 +46,10 @@ public:
   [[nodiscard]] std::unique_ptr<Watch> watch(KeyRange range, Revision from, Milliseconds within,
                                              Callback<WatchNews> news) override;
 
+  // Whether etcd has raised its NOSPACE alarm, and so refuses writes. Without an answer, `told` is
+  // not called.
+  void ask_if_full(Milliseconds within, std::function<void(bool)> told);
+
   const Endpoint& endpoint() const { return settings_.endpoints[current_]; }
 
 private:

@@ -47,6 +47,8 @@ struct ChildRow {
   std::atomic<std::uint64_t> work_epoch{0}; // of the node table by which `work` was counted
   // The ServerStatus::config_generation that it has applied.
   std::atomic<std::uint64_t> config_generation{0};
+  // The WatchdogBoard::vip_closes_at_ms for which it has closed all clients of the VIP.
+  std::atomic<std::int64_t> vip_closed_for{0};
   // Clients that other children have sent, or are about to send, and that this one has not read.
   // The sender adds, and then checks the state. This child sets Draining, and then checks this
   // count before it exits. So at least one of them sees the other.

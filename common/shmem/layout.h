@@ -39,6 +39,7 @@
 #include "common/shmem/suspicions.h"
 #include "common/shmem/usage_table.h"
 #include "common/shmem/wal_positions.h"
+#include "common/shmem/warnings.h"
 #include "common/shmem/watchdog_board.h"
 
 namespace weir::shmem {
@@ -69,6 +70,8 @@ struct ServerStatus {
   std::atomic<std::uint64_t> instance_id{0};       // random, set by the parent at the start
   std::atomic<std::uint64_t> primary_changes{0};   // writer: the parent
   Published<FailoverStatus> failover;              // writer: the parent
+  Published<Warnings> warnings;                    // writer: the parent
+  std::atomic<DiskSpace> disk_space{};             // writer: the parent
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};

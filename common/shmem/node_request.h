@@ -38,11 +38,12 @@ enum class NodeAction : std::uint32_t {
   ResumeFailover,
   SignalPeers,
   Drain,
-  Pooler // see NodeRequest::pooler. It has no name, because it never goes to other members.
+  HandOver, // of the VIP, to the member in `node`; -1: to any
+  Pooler    // see NodeRequest::pooler. It has no name, because it never goes to other members.
 };
 BOOST_DESCRIBE_ENUM(NodeAction, Attach, Detach, DetachGracefully, Promote, PromoteAndSwitchover,
                     Recover, PromoteStandby, ForcePromoteStandby, PauseFailover, ResumeFailover,
-                    SignalPeers, Drain)
+                    SignalPeers, Drain, HandOver)
 
 struct NodeRequest {
   NodeAction action = NodeAction::Attach;

@@ -98,6 +98,15 @@ struct PgweirView {
   std::int32_t priority = 0;
 };
 
+// What the watchdog contributes to warnings.h.
+struct ClusterFindings {
+  bool no_vip_holder = false;
+  bool etcd_is_full = false;
+  std::int32_t low_disk_member = -1; // another member; also if its disk is full
+  std::int32_t full_disk_member = -1;
+  FixedText<400> node_list_difference;
+};
+
 // Writer: the watchdog.
 struct WatchdogWord {
   WatchdogState state = WatchdogState::Joining;
@@ -120,6 +129,7 @@ struct WatchdogWord {
   std::array<PeerDrain, kMaxNodes> drains{};
   std::array<PgweirView, kMaxNodes> pgweirs{};
   SharedSynchronous synchronous;
+  ClusterFindings findings;
 };
 
 struct WatchdogBoard {
@@ -132,8 +142,8 @@ struct WatchdogBoard {
   // write to a primary that was replaced meanwhile.
   std::atomic<std::int64_t> in_touch_until_ms{0};
   std::atomic<Passage> passage{Passage::All};
-  // Writer: the watchdog. When it changes, the children close their clients of the VIP: idle ones
-  // at once, the others at this monotonic time.
+  // Writer: the watchdog. While it is not 0, the children accept no clients on the VIP and close
+  // those that they have: each between two transactions, and at this monotonic time at the latest.
   std::atomic<std::int64_t> vip_closes_at_ms{0};
   NodeRequestDesk to_peers;   // the parent asks, the watchdog answers
   NodeRequestDesk from_peers; // the watchdog asks, the parent answers

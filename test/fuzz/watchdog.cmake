@@ -1,2 +1,3 @@
 fuzz_target(etcd_answer weir_watchdog)
 fuzz_target(records weir_watchdog)
+fuzz_target(client_list weir_watchdog)

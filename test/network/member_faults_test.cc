@@ -2,12 +2,12 @@
 // etcd's leadership.
 #include <fmt/format.h>
 #include <sched.h>
-#include <sys/mount.h>
 
 #include <filesystem>
 #include <fstream>
 #include <optional>
 
+#include "test/support/small_disk.h"
 #include "test/support/three_members.h"
 
 namespace weir::test {
@@ -82,32 +82,6 @@ protected:
   }
 };
 
-// A tmpfs in a mount namespace that only this process and its children see.
-class SmallDisk {
-public:
-  explicit SmallDisk(std::string path)
-      : path_(std::move(path)),
-        mounted_(fs::create_directory(path_) && ::unshare(CLONE_NEWNS) == 0 &&
-                 ::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
-                 ::mount("tmpfs", path_.c_str(), "tmpfs", 0, "size=1m") == 0) {}
-  ~SmallDisk() {
-    if (mounted_) ::umount2(path_.c_str(), MNT_DETACH);
-  }
-  SmallDisk(const SmallDisk&) = delete;
-  SmallDisk(SmallDisk&&) = delete;
-  SmallDisk& operator=(const SmallDisk&) = delete;
-  SmallDisk& operator=(SmallDisk&&) = delete;
-
-  bool mounted() const { return mounted_; }
-  bool enlarge() const {
-    return ::mount(nullptr, path_.c_str(), nullptr, MS_REMOUNT, "size=256m") == 0;
-  }
-
-private:
-  std::string path_;
-  bool mounted_;
-};
-
 TEST_F(MemberFaultTest, FlagsFollowAnUpgradeOfTheProgram) {
   const std::string flags = folder_ + "/flags";
   const auto was_given = [&](const std::string& flag) {
@@ -138,7 +112,7 @@ TEST_F(MemberFaultTest, AFullDiskIsReportedAndTheMemberStartsWhenThereIsSpace) {
   EXPECT_TRUE(reports(0, "No space left on device")) << states();
   fs::remove(filler); // enough for the certificates, but not for etcd's log
   EXPECT_TRUE(reports(0, "the disk that holds the etcd directory is full")) << states();
-  ASSERT_TRUE(disk.enlarge());
+  ASSERT_TRUE(disk.resize(256));
   EXPECT_TRUE(reached([&] { return member(0)->works(); })) << states();
 }
 

@@ -106,7 +106,7 @@ TEST_F(PairTest, LinksAreCut) {
 }
 
 TEST_F(PairTest, ASmartStopClosesTheClientsOfTheVip) {
-  make(2);
+  make(2, {{"wd_handover_timeout", "200ms"}});
   const int first = holder();
   Connection idle(conninfo(vip_));
   Connection busy = open_transaction();

@@ -117,3 +117,49 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a}
             exp_annotations: {summary: "The proxies of job a run different versions. Finish the upgrade."}
+  - name: each warning begins after 2 minutes
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_warning{code="no_vip_holder"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="etcd_full"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="disk_full"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="disk_low"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="node_lists_differ"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="restart_pending"}', values: 0 0 1x30}
+    alert_rule_test:
+      - {alertname: PgweirNoVipHolder, eval_time: 1m, exp_alerts: []}
+      - alertname: PgweirNoVipHolder
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, code: no_vip_holder}
+            exp_annotations: {summary: "No member holds the virtual IP."}
+      - {alertname: PgweirEtcdFull, eval_time: 1m, exp_alerts: []}
+      - alertname: PgweirEtcdFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, code: etcd_full}
+            exp_annotations: {summary: "etcd has reached its space quota, so a failed primary would not be replaced."}
+      - {alertname: PgweirDiskFull, eval_time: 1m, exp_alerts: []}
+      - alertname: PgweirDiskFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, code: disk_full}
+            exp_annotations: {summary: "The disk with pgweir's state is full. SHOW WARNINGS names the directory."}
+      - {alertname: PgweirDiskLow, eval_time: 1m, exp_alerts: []}
+      - alertname: PgweirDiskLow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: disk_low}
+            exp_annotations: {summary: "The disk with pgweir's state is nearly full. SHOW WARNINGS names the directory."}
+      - {alertname: PgweirNodeListsDiffer, eval_time: 1m, exp_alerts: []}
+      - alertname: PgweirNodeListsDiffer
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: node_lists_differ}
+            exp_annotations: {summary: "The members have different nodes. SHOW WARNINGS has the difference."}
+      - {alertname: PgweirRestartPending, eval_time: 1m, exp_alerts: []}
+      - alertname: PgweirRestartPending
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: restart_pending}
+            exp_annotations: {summary: "A changed parameter needs a restart. SHOW WARNINGS names it."}

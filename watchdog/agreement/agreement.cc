@@ -1,8 +1,12 @@
 #include "watchdog/agreement/agreement.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <utility>
+
+#include "watchdog/agreement/member_checks.h"
 
 namespace weir::watchdog {
 namespace {
@@ -56,6 +60,10 @@ Decision answer(const ClusterState& state, int by, int self, const Wish& wish,
        agreed.node(wish.node).fenced || wish.node == wish.other)) {
     return refuse(wish, "the node is down, detached or already the primary");
   }
+  if (const int lacking = wish.what == What::Switch ? member_without(state, wish.node) : -1;
+      lacking >= 0)
+    return refuse(wish,
+                  fmt::format("member {} does not have this node in its configuration", lacking));
   Decision decision;
   decision.what = wish.what;
   decision.node = wish.node;

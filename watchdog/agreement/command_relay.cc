@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <csignal>
 
+#include "watchdog/agreement/member_checks.h"
+
 namespace weir::watchdog {
 namespace {
 
@@ -49,15 +51,22 @@ void CommandRelay::send(const ClusterState& cluster, bool quorum, Monotonic now)
   if (!asked) return;
   const shmem::NodeRequest& request = asked->request;
   const bool to_all = request.action == NodeAction::SignalPeers;
-  const int to = to_all || !cluster.leader ? -1 : cluster.leader->member;
+  const bool is_handover = request.action == NodeAction::HandOver;
+  const int leader = cluster.leader ? cluster.leader->member : -1;
+  const int to = to_all ? -1 : is_handover ? vip_holder(cluster) : leader;
   sent_ = Sent{asked->ticket,
                {fmt::format("{}-{}", instance_, ++count_), to, request.action, request.node,
                 request.timeout, std::string(request.asked_by.view())},
                {},
                now};
   if (!quorum) return finish(false, "the other members cannot be reached: etcd has no quorum");
+  if (is_handover && to < 0) return finish(false, "no member holds the virtual IP");
   for (const auto& [id, member] : cluster.members) {
-    if (id == self_ || (!to_all && id != to)) continue;
+    if (to_all ? id == self_ : id != to || (id == self_ && !is_handover)) continue;
+    if (is_handover && member.record.format < kHandoverFormat)
+      return finish(
+          false,
+          fmt::format("member {} runs an older release: stop it to move the virtual IP", id));
     if (member.record.format < kMemberFormat)
       return finish(false,
                     fmt::format("member {} runs an older release: run the command there", id));
@@ -103,16 +112,24 @@ void CommandRelay::receive(const ClusterState& cluster, Monotonic now) {
   for (const auto& [id, member] : cluster.members) {
     const PeerCommand& command = member.record.command;
     Received& received = received_[id];
-    if (id == self_ || command.id == received.id || received.ticket) continue;
+    if (command.id == received.id || received.ticket) continue;
     received = {command.id, std::nullopt, std::nullopt};
     // A command from before this start may have been executed already.
-    if (started_ && !command.id.empty() && (command.to < 0 || command.to == self_))
-      execute(command, received, now);
+    const bool is_addressed = command.to < 0 ? id != self_ : command.to == self_;
+    if (started_ && !command.id.empty() && is_addressed) execute(id, command, now);
   }
   started_ = true;
 }
 
-void CommandRelay::execute(const PeerCommand& command, Received& received, Monotonic now) {
+void CommandRelay::execute(int sender, const PeerCommand& command, Monotonic now) {
+  Received& received = received_[sender];
+  if (command.action == NodeAction::HandOver) {
+    return parent_.hand_over(command,
+                             [&received, id = command.id](bool accepted, const auto& text) {
+                               if (received.id == id)
+                                 received.reply = PeerReply{id, accepted, text};
+                             });
+  }
   if (command.action == NodeAction::SignalPeers && is_relayed_signal(command.node)) {
     if (signal_) parent_.signal(signal_->first);
     signal_ = {command.node, now + kSignalDelay};

@@ -18,9 +18,12 @@ namespace weir::watchdog {
 
 class CommandRelay {
 public:
+  using Reply = std::function<void(bool accepted, const std::string& text)>;
   struct Parent {
     std::function<void()> wake;
     std::function<void(int signal)> signal;
+    // The watchdog executes this command itself, also for its own member.
+    std::function<void(const PeerCommand&, Reply)> hand_over{};
   };
   // `instance` differs at each start.
   CommandRelay(shmem::WatchdogBoard& board, int self, std::string instance, Parent parent);
@@ -48,7 +51,7 @@ private:
   void collect(const ClusterState& cluster, bool quorum, Monotonic now);
   void finish(bool accepted, std::string_view text);
   void receive(const ClusterState& cluster, Monotonic now);
-  void execute(const PeerCommand& command, Received& received, Monotonic now);
+  void execute(int sender, const PeerCommand& command, Monotonic now);
 
   shmem::WatchdogBoard& board_;
   const int self_;

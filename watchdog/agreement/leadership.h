@@ -44,7 +44,8 @@ Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times);
 Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times);
 
 // How many of those that are there should rather lead than SELF: who is not being stopped, who has
-// a network, who sees the primary, who holds the VIP, then by wd_priority, then the lower id.
+// a network, who sees the primary, who holds the VIP, who was named in a handover, then by
+// wd_priority, then the lower id.
 int rank(const ClusterState& state, int self);
 
 struct LeadershipFacts {
@@ -58,7 +59,21 @@ struct LeadershipFacts {
   bool address_is_free = true;         // it is not in use here
   // the last term that this pgweir has begun to end: it must not act in it again
   Revision given_up = 0;
+  bool steps_aside = false; // an operator has asked for a handover
+  Monotonic blind_since{};  // see is_blind()
 };
+
+// Why the leader gives up the address, and then the key.
+enum class Resignation : std::uint8_t {
+  None,
+  Stop,
+  Handover,
+  Blind,
+  Unfit,         // it cannot serve clients: MemberRecord::reached
+  HeldElsewhere, // another member has kept the VIP without a quorum
+  Begun          // the first reason may have passed since
+};
+BOOST_DESCRIBE_ENUM(Resignation, None, Stop, Handover, Blind, Unfit, HeldElsewhere, Begun)
 
 enum class LeadershipAct : std::uint8_t {
   None,
@@ -70,7 +85,7 @@ BOOST_DESCRIBE_ENUM(LeadershipAct, None, Campaign, Release)
 struct LeadershipStep {
   WatchdogState state = WatchdogState::Joining;
   LeadershipAct act = LeadershipAct::None;
-  bool resign = false; // the address must go now, and then the key
+  Resignation resign = Resignation::None;
   bool operator==(const LeadershipStep&) const = default;
 };
 

@@ -36,4 +36,17 @@ std::string_view member_state_text(shmem::WatchdogState state) {
   return "leaving";
 }
 
+std::string_view resignation_text(Resignation resignation, std::string_view unfit) {
+  switch (resignation) {
+  case Resignation::Stop: return "it is stopping";
+  case Resignation::Handover: return "an operator has requested a handover";
+  case Resignation::Blind: return "it cannot reach the primary, and the other members can";
+  case Resignation::Unfit: return unfit;
+  case Resignation::HeldElsewhere: return "another member holds the virtual IP";
+  case Resignation::Begun:
+  case Resignation::None: break;
+  }
+  return "it could not renew its lease in time";
+}
+
 } // namespace weir::watchdog

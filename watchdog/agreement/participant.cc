@@ -1,5 +1,7 @@
 #include "watchdog/agreement/participant.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -14,6 +16,7 @@ constexpr Milliseconds kReadAgain{250};   // after one in vain
 constexpr Milliseconds kLongestTurn{200}; // more than that does not pass between two ticks
 constexpr Milliseconds kWriteAgain{20};   // when somebody else was quicker
 constexpr Milliseconds kWriteLater{500};  // when the store does not take it
+constexpr Milliseconds kFarewellIsRead{1200};
 constexpr Milliseconds kLongDissent{5000};
 constexpr Milliseconds kDissentCounts{60000};
 
@@ -23,7 +26,7 @@ Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
     : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)),
       lease_(kv, {settings_.times.deadtime(), settings_.times.keep, kWithin}),
       own_(settings_.record) {
-  own_.format = kMemberFormat;
+  own_.format = kHandoverFormat;
   own_.pair = settings_.agreement.pair;
 }
 
@@ -66,12 +69,11 @@ void Participant::look(Monotonic now) {
   if (reading_ || (now < read_at_ && !(stale_ && answered_))) return;
   reading_ = true;
   stale_ = false;
-  kv_.get(keys_under(settings_.keys.prefix), kWithin,
-          [this, sent = now](const RangeAnswer& answer) {
-            reading_ = false;
-            take_picture(answer, sent);
-            tick();
-          });
+  kv_.get(settings_.keys.state(), kWithin, [this, sent = now](const RangeAnswer& answer) {
+    reading_ = false;
+    take_picture(answer, sent);
+    tick();
+  });
 }
 
 void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
@@ -152,7 +154,7 @@ bool Participant::was_outvoted(const Decision& decision, Monotonic now) const {
 // News are only a reason to look: what is lost on the way is found by the next look all the same.
 void Participant::watch() {
   if (watch_ != nullptr) return;
-  watch_ = kv_.watch(keys_under(settings_.keys.prefix), cluster_.revision + 1, kWithin,
+  watch_ = kv_.watch(settings_.keys.state(), cluster_.revision + 1, kWithin,
                      [this](const WatchNews& news) {
                        stale_ = true;
                        if (!news.ok()) watch_.reset();
@@ -171,14 +173,32 @@ void Participant::deliver() {
 }
 
 void Participant::look_at_leadership(Monotonic now) {
-  const LeadershipFacts facts{now,         lease_until_, lease_.id(),       heard_,
-                              free_since_, leaving_,     !address_is_used_, given_up_};
+  if (!is_blind(cluster_, settings_.self)) blind_since_ = now;
+  const LeadershipFacts facts{now,
+                              lease_until_,
+                              lease_.id(),
+                              heard_,
+                              free_since_,
+                              leaving_,
+                              !address_is_used_,
+                              given_up_,
+                              successor_.has_value(),
+                              blind_since_};
   const LeadershipStep next = step(cluster_, settings_.self, facts, settings_.times);
-  if (next.resign && term_ != 0) given_up_ = term_;
-  if (next.state != step_.state)
-    owner_.say("watchdog: this member was " + std::string(member_state_text(step_.state)) +
-               " and is now " + std::string(member_state_text(next.state)));
-  step_ = next;
+  if (next.resign != Resignation::None && term_ != 0) given_up_ = term_;
+  if (next.resign != Resignation::Begun) resignation_ = next.resign;
+  const WatchdogState before = std::exchange(step_, next).state;
+  if (next.state == before) return;
+  owner_.say(fmt::format(
+      "watchdog: this member was {} and is now {}{}", member_state_text(before),
+      member_state_text(next.state),
+      before == WatchdogState::Leader ? fmt::format(", because {}", why_it_yields()) : ""));
+}
+
+std::string_view Participant::why_it_yields() const {
+  if (leaving_) return resignation_text(Resignation::Stop, unfit_);
+  if (successor_) return resignation_text(Resignation::Handover, unfit_);
+  return resignation_text(own_.reached ? resignation_ : Resignation::Unfit, unfit_);
 }
 
 // A clock that jumps ahead, or a machine that was frozen, has not waited all that time.
@@ -227,7 +247,7 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
   if (step_.act == LeadershipAct::Release)
     return release(settings_.keys, cluster_.leader->term, settings_.self,
                    address_wait_ == Milliseconds::zero());
-  if (farewell_) return farewell();
+  if (farewell_) return farewell(now);
   if (pause_stamp_ > cluster_.pause_stamp) {
     const std::string key = settings_.keys.pause();
     return Transaction{{{key, Compare::What::Modified, cluster_.pause_modified}},
@@ -243,11 +263,15 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
                      {}};
 }
 
-std::optional<Transaction> Participant::farewell() {
+std::optional<Transaction> Participant::farewell(Monotonic now) {
   if (address_is_used_ || (cluster_.leader && cluster_.leader->lease == lease_.id()))
     return std::nullopt;
   const Member* mine = cluster_.member(settings_.self);
   if (mine == nullptr || mine->lease != lease_.id()) {
+    // The last member must read that this one has left, before its etcd takes the quorum along.
+    if (!said_farewell_) said_farewell_ = now;
+    if (settings_.membership.remove_shutdown && now - *said_farewell_ < kFarewellIsRead)
+      return std::nullopt;
     left_ = true;
     if (lease_.id() != 0) kv_.revoke(lease_.id(), kWithin, [](const KvAnswer&) {});
     return std::nullopt;
@@ -260,7 +284,8 @@ std::optional<Transaction> Participant::farewell() {
 
 MemberRecord Participant::record() const {
   MemberRecord made = own_;
-  made.stands = !leaving_;
+  made.stands = !leaving_ && !successor_;
+  made.successor = successor_.value_or(-1);
   made.synchronous_version = synchronous_.version;
   made.overrules_synchronous = synchronous_.overrules;
   if (!wishes_.empty()) made.wish = wishes_.front().wish;
@@ -325,7 +350,7 @@ bool Participant::asks(const std::string& token) const {
 }
 
 bool Participant::leads() const {
-  return step_.state == WatchdogState::Leader && term_ != 0 && term_ != given_up_ && !leaving_ &&
+  return step_.state == WatchdogState::Leader && term_ != 0 && term_ != given_up_ && !yields() &&
          owner_.now() < lease_until_;
 }
 
@@ -364,6 +389,7 @@ void Participant::say(const std::string& text) {
 
 void Participant::come_back() {
   leaving_ = farewell_ = left_ = false;
+  said_farewell_.reset();
   lease_.restart();
   lease_until_ = {};
   stale_ = true;

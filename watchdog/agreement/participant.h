@@ -61,7 +61,11 @@ public:
   // What this pgweir's health sees, and which node it takes for the primary.
   void see(std::vector<NodeSight> nodes, int primary);
   // Whether this machine has a network; one without leads only where nobody has.
-  void reached(bool reached) { own_.reached = reached; }
+  // `why_not` is for the log, and must outlive this object.
+  void reached(bool reached, std::string_view why_not = {}) {
+    own_.reached = reached;
+    if (!reached) unfit_ = why_not;
+  }
   // All decisions up to SERIAL are in effect in this pgweir.
   void applied(std::int64_t serial) { own_.knows = serial; }
   // These are published in this member's record.
@@ -70,6 +74,8 @@ public:
   void list_drains(std::vector<NodeDrain> drains) { own_.drains = std::move(drains); }
   void relay(PeerCommand command, std::vector<PeerReply> replies);
   void etcd_works(bool works) { own_.etcd_works = works; }
+  void vip_is_set(bool is_set) { own_.vip_is_set = is_set; }
+  void disk_space(shmem::DiskSpace space) { own_.disk = space; }
   // Stores the stamp of PAUSE or RESUME FAILOVER unless etcd has a later one.
   void pause(std::int64_t stamp) { pause_stamp_ = stamp; }
   void offer(const shmem::SynchronousOffer& synchronous) { synchronous_ = synchronous; }
@@ -82,6 +88,9 @@ public:
   // A planned stop begins: leadership is handed over once the address is gone. Clients may go on
   // here.
   void hand_over() { leaving_ = true; }
+  // The same for an operator's handover, until stand_again(). `successor` may be -1.
+  void step_aside(int successor) { successor_ = successor; }
+  void stand_again() { successor_.reset(); }
   // It ends: nobody uses this pgweir any more, and the others are told. left(): they were.
   void leave() { leaving_ = farewell_ = true; }
   bool left() const { return left_; }
@@ -97,7 +106,9 @@ public:
   // Until when the lease allows renewing the VIP; {}: it does not.
   Monotonic address_until() const;
   // It is stopping or resigning, and must remove the VIP.
-  bool yields() const { return leaving_ || step_.resign; }
+  bool yields() const { return leaving_ || successor_ || step_.resign != Resignation::None; }
+  // For the log: why it yields, or why it has lost the lead otherwise.
+  std::string_view why_it_yields() const;
   // When the last answered read was sent; contact() counts keep-alives too. {}: never.
   Monotonic heard() const { return heard_; }
   Monotonic contact() const { return std::max(heard_, acknowledged_); }
@@ -137,7 +148,7 @@ private:
   void look_at_leadership(Monotonic now);
   void write(Monotonic now);
   std::optional<Transaction> next_write(Monotonic now);
-  std::optional<Transaction> farewell();
+  std::optional<Transaction> farewell(Monotonic now);
   std::optional<Transaction> own_record();
   std::optional<Transaction> decision(Monotonic now);
   void watch();
@@ -174,6 +185,11 @@ private:
   Milliseconds address_wait_{0}; // left of it
   Monotonic waited_{};           // up to then
   Monotonic legacy_seen_{};      // when a member of release 0.1.0 was last present
+  Monotonic blind_since_{};
+  Resignation resignation_ = Resignation::None; // the first reason in this term
+  std::string_view unfit_;
+  std::optional<int> successor_;
+  std::optional<Monotonic> said_farewell_;
   bool address_is_used_ = false;
   bool leaving_ = false;
   bool farewell_ = false;

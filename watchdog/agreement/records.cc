@@ -179,6 +179,18 @@ void write_format_2(const MemberRecord& member, json::object& out) {
   if (member.overrules_synchronous) out["overrules"] = true;
 }
 
+void write_format_3(const MemberRecord& member, json::object& out) {
+  if (member.vip_is_set) out["vip_set"] = true;
+  if (member.successor >= 0) out["successor"] = member.successor;
+  if (member.disk != shmem::DiskSpace::Enough) out["disk"] = enum_name(member.disk);
+}
+
+void read_format_3(RecordFields& fields, MemberRecord& member) {
+  fields.flag("vip_set", member.vip_is_set);
+  fields.number("successor", member.successor, -1, kMaxMembers - 1);
+  fields.word("disk", member.disk);
+}
+
 void read_format_2(RecordFields& fields, MemberRecord& member) {
   fields.number("format", member.format, 1, std::numeric_limits<int>::max());
   fields.flag("pair", member.pair);
@@ -289,6 +301,7 @@ std::string to_text(const MemberRecord& member) {
   for (const NodeSight& node : member.nodes) {
     json::object made{{"sees", enum_name(node.seen)}};
     if (node.reports != 1) made["reports"] = node.reports;
+    if (!node.address.empty()) made["at"] = short_text(node.address);
     nodes.push_back(std::move(made));
   }
   json::object made{{"name", short_text(member.name)},
@@ -309,6 +322,7 @@ std::string to_text(const MemberRecord& member) {
                                 {"who", short_text(member.wish.who)}};
   }
   write_format_2(member, made);
+  write_format_3(member, made);
   return json::serialize(made);
 }
 
@@ -330,6 +344,7 @@ std::optional<MemberRecord> member_in(std::string_view text) {
     NodeSight node;
     one.word("sees", node.seen);
     one.number("reports", node.reports, 1, kMaxReports);
+    one.text("at", node.address);
     member.nodes.push_back(node);
   });
   if (const json::value* found = fields.find("wish")) {
@@ -342,6 +357,7 @@ std::optional<MemberRecord> member_in(std::string_view text) {
     if (!wish.good()) fields.spoil();
   }
   read_format_2(fields, member);
+  read_format_3(fields, member);
   if (!fields.good()) return std::nullopt;
   return member;
 }

@@ -9,6 +9,7 @@
 //
 // PREFIX pause holds the stamp of the last PAUSE or RESUME FAILOVER, in decimal.
 // PREFIX synchronous holds the text of cluster/synchronous_set.h.
+// PREFIX vip_clients/all and PREFIX vip_clients/new hold the text of vip/client_list.h.
 // Release 0.1.0 ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
 #pragma once
 
@@ -23,6 +24,7 @@
 #include "common/base/enum_text.h"
 #include "common/etcd/kv.h"
 #include "common/shmem/node_request.h"
+#include "common/shmem/warnings.h"
 #include "watchdog/etcd_names.h"
 
 namespace weir::watchdog {
@@ -40,6 +42,7 @@ struct NodeSight {
   Seen seen = Seen::Unknown;
   // how often that pgweir has reported the failure: allow_multiple_failover_requests_from_node
   int reports = 1;
+  std::string address{}; // host:port in that member's configuration; empty: it has no such node
   bool operator==(const NodeSight&) const = default;
 };
 
@@ -152,6 +155,9 @@ struct NodeDrain {
 // Release 0.1.0 writes format 1. Such a member renews the VIP until its lease ends, takes no
 // advisory lock and executes no PeerCommand.
 inline constexpr int kMemberFormat = 2;
+// From this format on, a member executes HandOver, and reports `vip_is_set`, `disk` and the nodes'
+// addresses.
+inline constexpr int kHandoverFormat = 3;
 inline constexpr std::size_t kMaxBackendPids = 8192;
 
 struct MemberRecord {
@@ -176,6 +182,9 @@ struct MemberRecord {
   std::vector<NodeDrain> drains;         // of the nodes that were ever drained
   std::int64_t synchronous_version = -1; // see shmem::SynchronousOffer
   bool overrules_synchronous = false;
+  bool vip_is_set = false; // `vip.held` is only the right to set it
+  int successor = -1;      // that an operator has named, during a handover
+  shmem::DiskSpace disk = shmem::DiskSpace::Enough;
   Seen sees(int node) const {
     return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
                ? nodes[static_cast<std::size_t>(node)].seen
@@ -202,6 +211,9 @@ std::optional<LeaderRecord> leader_in(std::string_view text);
 struct Keys {
   std::string prefix;
   int members = 0; // pgweirs that there may be: ids from 0. Others do not count
+  // All keys but those of the VIP's clients, which are large and change often.
+  KeyRange state() const { return {prefix, prefix + "v"}; }
+  std::string vip_clients() const { return prefix + "vip_clients/"; }
   std::string leader() const { return prefix + "leader"; }
   std::string released() const { return prefix + "released"; }
   std::string agreed() const { return prefix + "agreed"; }

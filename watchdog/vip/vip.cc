@@ -19,6 +19,7 @@
 
 #include "common/base/log.h"
 #include "watchdog/vip/announcement.h"
+#include "watchdog/vip/client_list.h"
 
 namespace weir::watchdog {
 namespace {
@@ -36,20 +37,7 @@ constexpr std::chrono::minutes kUnable{10};
 constexpr std::array kAnnouncements{Milliseconds{0}, Milliseconds{500}, Milliseconds{2000},
                                     Milliseconds{5000}};
 
-using Address = std::array<unsigned char, 16>;
-struct Parsed {
-  int family = AF_UNSPEC;
-  std::size_t size = 0;
-  Address bytes{};
-};
-
-Parsed parse_address(const std::string& text) {
-  Parsed parsed;
-  if (inet_pton(AF_INET, text.c_str(), parsed.bytes.data()) == 1) return {AF_INET, 4, parsed.bytes};
-  if (inet_pton(AF_INET6, text.c_str(), parsed.bytes.data()) == 1)
-    return {AF_INET6, 16, parsed.bytes};
-  return {};
-}
+using Address = decltype(InetAddress::bytes);
 
 std::optional<Address> bytes_of(const sockaddr* address, int family) {
   if (address == nullptr || address->sa_family != family) return std::nullopt;
@@ -87,7 +75,7 @@ bool may_set_addresses() {
 }
 
 std::string interface_for(const std::string& address) {
-  const Parsed wanted = parse_address(address);
+  const InetAddress wanted = InetAddress::parse(address).value_or(InetAddress{});
   std::string best;
   int longest = -1;
   each_address([&](const ifaddrs& each) {
@@ -95,7 +83,7 @@ std::string interface_for(const std::string& address) {
     const auto mask = bytes_of(each.ifa_netmask, wanted.family);
     if (!own || !mask || (each.ifa_flags & IFF_UP) == 0 || *own == wanted.bytes) return;
     int length = 0;
-    for (std::size_t i = 0; i < wanted.size; ++i) {
+    for (std::size_t i = 0; i < wanted.size(); ++i) {
       if (((*own)[i] & (*mask)[i]) != (wanted.bytes[i] & (*mask)[i])) return;
       length += std::popcount((*mask)[i]);
     }
@@ -107,7 +95,7 @@ std::string interface_for(const std::string& address) {
 }
 
 std::string interface_with(const std::string& address) {
-  const Parsed wanted = parse_address(address);
+  const InetAddress wanted = InetAddress::parse(address).value_or(InetAddress{});
   std::string found;
   each_address([&](const ifaddrs& each) {
     if (bytes_of(each.ifa_addr, wanted.family) == wanted.bytes) found = each.ifa_name;
@@ -320,7 +308,10 @@ void Vip::complain(const std::string& problem) {
   if (!held_) ++failures_;
   failed_at_ = monotonic_now();
   if (complaints_.happened(monotonic_now()))
-    log::warning("could not acquire the virtual IP {}: {}", settings_.delegate_ip, problem);
+    log::warning("could not acquire the virtual IP {}: {}{}", settings_.delegate_ip, problem,
+                 settings_.if_up_cmd.empty() && !is_privileged()
+                     ? " (pgweir tried sudo, because it lacks the capability CAP_NET_ADMIN)"
+                     : "");
 }
 
 bool Vip::write(const std::string& line) {

@@ -37,6 +37,7 @@ public:
   // This machine has the address, or a custom if_up_cmd has succeeded. An elastic IP, for example,
   // is on no local interface.
   bool held() const { return held_; }
+  bool is_on_interface() const { return held_ && evidence_ == Evidence::OnInterface; }
   // It has tried in vain several times in a row, and not long ago: better if another leads.
   bool is_unable() const;
 

@@ -1,5 +1,6 @@
 #include "watchdog/vip/vip_keeper.h"
 
+#include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/shmem/mapping.h"
 #include "common/shmem/recent_writes.h"
@@ -9,8 +10,9 @@
 namespace weir::watchdog {
 namespace {
 
-constexpr Milliseconds kTransactionGrace{200};
-constexpr Milliseconds kLastErrorSent{100};
+// For open transactions when the holder resigns unplanned. The address is not renewed meanwhile.
+constexpr Milliseconds kResignationGrace{200};
+constexpr Milliseconds kLockIsRecent{2000};
 // TCP connections survive if the VIP returns to this machine in time.
 constexpr Milliseconds kClientsSurvive{5000};
 constexpr Milliseconds kSuccessorLimit{2000};
@@ -34,18 +36,20 @@ VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant
       lock_(loop, participant.settings().keys.prefix + context.config->delegate_ip,
             std::move(login),
             [this](const LockHeartbeat& heartbeat) {
+              if (heartbeat.session != 0 && !heartbeat.held) locked_elsewhere_at_ = heartbeat.sent;
               arbiter_.on_heartbeat(heartbeat, lease_clock());
               changed_();
             }),
       escalation_(loop, context.config->wd_escalation_command,
-                  context.config->wd_de_escalation_command, changed_) {
+                  context.config->wd_de_escalation_command, changed_),
+      drain_(context) {
   if (!context.config->delegate_ip.empty())
     vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
   // A restarted member accepts clients on the address that its killed predecessor has left.
   if (vip_ != nullptr && has_address(context.config->delegate_ip)) held_at_ = lease_clock();
 }
 
-void VipKeeper::update(VipFacts facts) {
+void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {
   facts.now = lease_clock();
   facts.in_use = use_ != Use::Free;
   arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
@@ -55,16 +59,20 @@ void VipKeeper::update(VipFacts facts) {
     escalation_.follow(held());
     return participant_.use_address(held() || escalation_.pending());
   }
-  apply();
-  if (held()) {
-    held_at_ = facts.now;
-  } else if (held_at_ != Monotonic{} && facts.now - held_at_ > clients_survive(participant_)) {
-    held_at_ = {};
-    close_clients(Milliseconds::zero());
-  }
+  apply(facts);
+  look_at_clients(facts.now, handover);
 }
 
-void VipKeeper::apply() {
+void VipKeeper::look_at_clients(Monotonic now, std::optional<Milliseconds> handover) {
+  if (held()) held_at_ = now;
+  if (!held() && drain_.is_done()) held_at_ = {};
+  if (held_at_ == Monotonic{}) return drain_.end();
+  if (now - held_at_ > clients_survive(participant_)) return drain_.begin(Milliseconds::zero());
+  if (handover) return drain_.begin(*handover);
+  if (arbiter_.holds()) drain_.end();
+}
+
+void VipKeeper::apply(const VipFacts& facts) {
   if (use_ == Use::Releasing) return;
   if (arbiter_.holds()) {
     // Causal reads: the clients that come now may have written through the previous holder.
@@ -77,12 +85,7 @@ void VipKeeper::apply() {
     escalation_.follow(true);
     if (!escalation_.pending()) vip_->hold(by_monotonic_clock(arbiter_.renew_until()));
   } else if (use_ == Use::Holding) {
-    use_ = Use::Releasing;
-    vip_->release([this] {
-      use_ = Use::DeEscalating;
-      escalation_.follow(false);
-      changed_();
-    });
+    release(facts);
   } else if (use_ == Use::DeEscalating && !escalation_.pending()) {
     // Only now may a successor start, or this command could undo what the successor has set up.
     use_ = Use::Free;
@@ -90,13 +93,27 @@ void VipKeeper::apply() {
   }
 }
 
-bool VipKeeper::drain() {
-  if (held_at_ == Monotonic{}) return true;
-  if (drained_at_ == Monotonic{}) {
-    drained_at_ = lease_clock() + kTransactionGrace + kLastErrorSent;
-    close_clients(kTransactionGrace);
+void VipKeeper::release(const VipFacts& facts) {
+  // A right that has merely expired may return in time for the clients to stay connected.
+  const bool resigns = participant_.yields() || !facts.fit;
+  if (resigns && held() && !has_no_clients()) {
+    vip_->hold(monotonic_now());
+    return drain_.begin(kResignationGrace);
   }
-  return lease_clock() >= drained_at_;
+  if (held())
+    log::info("giving up the virtual IP {}, because {}", context_.config->delegate_ip,
+              resigns ? participant_.why_it_yields()
+                      : "neither the other members nor the primary have confirmed it in time");
+  use_ = Use::Releasing;
+  vip_->release([this] {
+    use_ = Use::DeEscalating;
+    escalation_.follow(false);
+    changed_();
+  });
+}
+
+bool VipKeeper::is_locked_elsewhere() const {
+  return lease_clock() - locked_elsewhere_at_ < kLockIsRecent;
 }
 
 bool VipKeeper::awaits_successor() {
@@ -105,11 +122,6 @@ bool VipKeeper::awaits_successor() {
   const Member* peer = participant_.cluster().member(1 - participant_.settings().self);
   return peer != nullptr && participant_.has_quorum() && peer->record.pair && peer->record.stands &&
          !peer->record.vip.held && lease_clock() < leaves_at_;
-}
-
-void VipKeeper::close_clients(Milliseconds grace) {
-  context_.mapping->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now() + grace);
-  context_.wake_children();
 }
 
 } // namespace weir::watchdog

@@ -4,8 +4,10 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 
 #include "common/process/role_context.h"
+#include "watchdog/vip/client_drain.h"
 #include "watchdog/vip/escalation.h"
 #include "watchdog/vip/primary_lock.h"
 #include "watchdog/vip/vip.h"
@@ -18,22 +20,25 @@ public:
   VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
             PrimaryLock::Login login, std::function<void()> changed);
 
-  // `facts` needs only `primary`, `fit` and `store_down`.
-  void update(VipFacts facts);
+  // `facts` needs only `primary`, `fit` and `store_down`. While `handover` is set, the VIP's
+  // clients are closed, and their open transactions have that long to finish.
+  void update(VipFacts facts, std::optional<Milliseconds> handover);
 
-  // Before a planned handover: closes the VIP's clients while they can still be told. Call it
-  // repeatedly; it returns true when they are gone.
-  bool drain();
+  bool has_no_clients() const { return held_at_ == Monotonic{} || drain_.is_done(); }
+  // Another session has just held the lock on the primary.
+  bool is_locked_elsewhere() const;
   // After a handover in a pair. The successor needs this member's etcd until it has the VIP.
   bool awaits_successor();
 
   // Without delegate_ip: this member would hold the VIP.
   bool held() const { return vip_ != nullptr ? vip_->held() : arbiter_.holds(); }
+  bool is_on_interface() const { return vip_ != nullptr && vip_->is_on_interface(); }
   bool is_unable() const { return vip_ != nullptr && vip_->is_unable(); }
 
 private:
-  void apply();
-  void close_clients(Milliseconds grace);
+  void apply(const VipFacts& facts);
+  void release(const VipFacts& facts);
+  void look_at_clients(Monotonic now, std::optional<Milliseconds> handover);
 
   process::RoleContext& context_;
   Participant& participant_;
@@ -44,7 +49,8 @@ private:
   Escalation escalation_;
   enum class Use : std::uint8_t { Free, Holding, Releasing, DeEscalating } use_ = Use::Free;
   Monotonic held_at_{}; // last seen on this machine; {}: it has no clients
-  Monotonic drained_at_{};
+  ClientDrain drain_;
+  Monotonic locked_elsewhere_at_{};
   Monotonic leaves_at_{};
 };
 

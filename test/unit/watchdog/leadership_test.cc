@@ -49,111 +49,145 @@ void free_for(ClusterState& state, LeadershipFacts& facts, int milliseconds) {
 TEST(leadership, table) {
   using Act = LeadershipAct;
   using State = WatchdogState;
+  using Why = Resignation;
   const Row rows[] = {
-      {"follows", [](auto&, auto&) {}, {State::Follower, Act::None, false}},
+      {"follows", [](auto&, auto&) {}, {State::Follower, Act::None}},
       {"has heard nothing yet",
        [](auto&, auto& facts) { facts.heard = {}; },
-       {State::Joining, Act::None, false}},
+       {State::Joining, Act::None}},
       {"has heard nothing for long",
        [](auto&, auto& facts) { facts.heard = kNow - Milliseconds(3001); },
-       {State::NoQuorum, Act::None, false}},
+       {State::NoQuorum, Act::None}},
       {"nobody leads, and it is first in the line",
        [](auto& state, auto& facts) { free_for(state, facts, 0); },
-       {State::Follower, Act::Campaign, false}},
+       {State::Follower, Act::Campaign}},
       {"there is a better one",
        [](auto& state, auto& facts) {
          free_for(state, facts, 600);
          state.members.at(2).record.priority = 2;
        },
-       {State::Follower, Act::None, false}},
+       {State::Follower, Act::None}},
       {"which does not take it",
        [](auto& state, auto& facts) {
          free_for(state, facts, 700);
          state.members.at(2).record.priority = 2;
        },
-       {State::Follower, Act::Campaign, false}},
+       {State::Follower, Act::Campaign}},
       {"the better one is being stopped",
        [](auto& state, auto& facts) {
          free_for(state, facts, 0);
          state.members.at(2).record.priority = 2;
          state.members.at(2).record.stands = false;
        },
-       {State::Follower, Act::Campaign, false}},
+       {State::Follower, Act::Campaign}},
       {"the better one has no network",
        [](auto& state, auto& facts) {
          free_for(state, facts, 0);
          state.members.at(2).record.priority = 2;
          state.members.at(2).record.reached = false;
        },
-       {State::Follower, Act::Campaign, false}},
+       {State::Follower, Act::Campaign}},
       {"leads, and has no network",
        [](auto& state, auto&) {
          state = led_by(0);
          state.members.at(0).record.reached = false;
        },
-       {State::Follower, Act::Release, true}},
+       {State::Follower, Act::Release, Why::Unfit}},
       {"leads, and nobody has one",
        [](auto& state, auto&) {
          state = led_by(0);
          for (auto& [id, member] : state.members) member.record.reached = false;
        },
-       {State::Leader, Act::None, false}},
+       {State::Leader, Act::None}},
       {"nobody leads, but its own lease is over",
        [](auto& state, auto& facts) {
          free_for(state, facts, 5000);
          facts.lease_until = kNow;
        },
-       {State::Follower, Act::None, false}},
+       {State::Follower, Act::None}},
       {"nobody leads, but it is not in the list yet",
        [](auto& state, auto& facts) {
          free_for(state, facts, 5000);
          state.members.erase(0);
        },
-       {State::Follower, Act::None, false}},
-      {"leads", [](auto& state, auto&) { state = led_by(0); }, {State::Leader, Act::None, false}},
+       {State::Follower, Act::None}},
+      {"leads", [](auto& state, auto&) { state = led_by(0); }, {State::Leader, Act::None}},
       {"a better one comes",
        [](auto& state, auto&) {
          state = led_by(0);
          state.members.at(2).record.priority = 9;
        },
-       {State::Leader, Act::None, false}},
+       {State::Leader, Act::None}},
       {"has the key, but by its own clock the lease is over",
        [](auto& state, auto& facts) {
          state = led_by(0);
          facts.lease_until = kNow;
        },
-       {State::Follower, Act::None, false}},
+       {State::Follower, Act::None}},
       {"has the key under a lease of before",
        [](auto& state, auto& facts) {
          state = led_by(0);
          facts.lease = 99;
        },
-       {State::Follower, Act::None, false}},
+       {State::Follower, Act::None}},
       {"is being stopped and has the address",
        [](auto& state, auto& facts) {
          state = led_by(0);
          facts.leaving = true;
          facts.address_is_free = false;
        },
-       {State::Leaving, Act::None, true}},
+       {State::Leaving, Act::None, Why::Stop}},
       {"is being stopped and has given it up",
        [](auto& state, auto& facts) {
          state = led_by(0);
          facts.leaving = true;
        },
-       {State::Leaving, Act::Release, true}},
+       {State::Leaving, Act::Release, Why::Stop}},
       {"alone does not see the primary",
        [](auto& state, auto&) {
          state = led_by(0);
          state.members.at(0) = member("du");
        },
-       {State::Follower, Act::Release, true}},
+       {State::Follower, Act::Release, Why::Blind}},
+      {"has noticed the loss of the primary a moment before the others",
+       [](auto& state, auto& facts) {
+         state = led_by(0);
+         state.members.at(0) = member("du");
+         facts.blind_since = kNow - Milliseconds(2999);
+       },
+       {State::Leader, Act::None}},
+      {"is the last to notice that the primary is back",
+       [](auto& state, auto& facts) {
+         state = led_by(0);
+         state.members.at(0) = member("du");
+         state.agreed.nodes = {{.down = true}};
+         facts.blind_since = kNow - Milliseconds(11000);
+       },
+       {State::Leader, Act::None}},
+      {"is asked for a handover",
+       [](auto& state, auto& facts) {
+         state = led_by(0);
+         facts.steps_aside = true;
+       },
+       {State::Follower, Act::Release, Why::Handover}},
+      {"has stepped aside, and does not take the free key",
+       [](auto& state, auto& facts) {
+         free_for(state, facts, 5000);
+         facts.steps_aside = true;
+       },
+       {State::Follower, Act::None}},
+      {"is first in the line, but another was named",
+       [](auto& state, auto& facts) {
+         free_for(state, facts, 0);
+         state.members.at(1).record.successor = 2;
+       },
+       {State::Follower, Act::None}},
       {"has begun to give up this term, and sees it again",
        [](auto& state, auto& facts) {
          state = led_by(0);
          facts.given_up = 40;
        },
-       {State::Follower, Act::Release, true}},
+       {State::Follower, Act::Release, Why::Begun}},
   };
   for (const Row& row : rows) {
     ClusterState state = led_by(1);
