@@ -10,6 +10,7 @@
 #include <filesystem>
 
 #include "cli/init_files.h"
+#include "cli/init_members.h"
 #include "cli/init_privileges.h"
 #include "cli/init_rejoin.h"
 #include "cli/init_servers.h"
@@ -68,8 +69,6 @@ Status write_new(const std::string& path, const std::string& text, bool packaged
       fmt::format("cannot create \"{}\": {}; choose another place with -f", path, cause));
 }
 
-using NewFiles = std::vector<std::pair<std::string, std::string>>; // path and text
-
 std::vector<std::string> paths_of(const NewFiles& files) {
   std::vector<std::string> paths;
   for (const auto& [path, text] : files) paths.push_back(path);
@@ -84,6 +83,16 @@ Status write_all_or_none(const NewFiles& files, bool packaged) {
     return written;
   }
   return {};
+}
+
+// Removes the files if the server rolls the transaction back.
+Status apply_sql(const SetupConnection& primary, const std::string& sql, const NewFiles& files) {
+  const Status ran = primary.run(sql.substr(sql.find('\n') + 1)); // the first line is for psql
+  if (ran) return {};
+  if (PQstatus(primary.get()) != CONNECTION_OK)
+    return init_failed("the connection was lost, so the roles may exist; the files are kept");
+  for (const auto& [path, text] : files) ::unlink(path.c_str());
+  return init_failed("the SQL failed, and nothing was changed: " + ran.error().one_line());
 }
 
 // The quoted form takes any name, and gives the prefixes AES and TEXT no meaning.
@@ -133,13 +142,16 @@ void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
 } // namespace
 
 Status run_init(const Options& options) {
+  WEIR_TRY(check_member_options(options));
   const auto conninfo = InitConninfo::create(options.conninfo);
   if (!conninfo) return fail(conninfo.error());
   const SetupConnection primary = conninfo->connect();
   Result<InitPlan> plan = discover(*conninfo, primary, options);
   if (!plan) return fail(plan.error());
-  const auto file = std::filesystem::absolute(options.config_file);
+  const auto file = std::filesystem::absolute(options.config_file).lexically_normal();
   plan->packaged = file.parent_path() == "/etc/pgweir";
+  const Result<NewFiles> member_files = add_members(options, file.parent_path(), *plan);
+  if (!member_files) return fail(member_files.error());
   const RoleSecrets secrets{new_role_password(), new_role_password(), new_role_password()};
   const std::string passwords = file.parent_path() / "pool_passwd";
   const std::string servers = file.parent_path() / kRejoinFile;
@@ -150,21 +162,30 @@ Status run_init(const Options& options) {
   NewFiles files{{file, init_config(*plan)}};
   if (!entries.empty()) files.emplace_back(passwords, entries);
   if (plan->creates_rejoin_role()) files.emplace_back(servers, rejoin_file(*plan, secrets.rejoin));
+  files.insert(files.end(), member_files->begin(), member_files->end());
+  const auto secret = [&](const std::string& password) {
+    return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
+  };
+  const std::string sql =
+      init_sql(*plan, {secret(secrets.monitor), secret(secrets.lookup), secret(secrets.rejoin)});
   WEIR_TRY(write_all_or_none(files, plan->packaged));
+  if (options.apply) WEIR_TRY(apply_sql(primary, sql, files));
   print_nodes(*plan);
   fmt::print(stderr, "Wrote {}.\n", fmt::join(paths_of(files), " and "));
   for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
   print_existing_roles(*plan, passwords);
-  if (plan->prepares_rejoin()) fmt::print(stderr, "\n{}\n", rejoin_steps(*plan, servers));
-  fmt::print(stderr, "Run the SQL on the primary, then: pgweir doctor -f {}\n", file.string());
+  const std::string option = file == "/etc/pgweir/pgweir.conf" ? "" : " -f " + file.string();
+  if (plan->has_members())
+    fmt::print(stderr, "\n{}", member_steps(*plan, file.parent_path(), option));
+  if (plan->prepares_rejoin()) fmt::print(stderr, "\n{}\n", rejoin_steps(*plan, servers, option));
+  fmt::print(stderr, "{}: pgweir doctor -f {}\n",
+             options.apply ? "The SQL has run on the primary. To check the setup"
+                           : "Run the SQL on the primary, then",
+             file.string());
   fmt::print(stderr, "Once pgweir runs, see its nodes with: {} SHOW POOL_NODES\n",
              file == "/etc/pgweir/pgweir.conf" ? "sudo pgweir console"
                                                : "pgweir console -f " + file.string());
-  const auto secret = [&](const std::string& password) {
-    return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
-  };
-  fmt::print("{}", init_sql(*plan, {secret(secrets.monitor), secret(secrets.lookup),
-                                    secret(secrets.rejoin)}));
+  if (!options.apply) fmt::print("{}", sql);
   return {};
 }
 

@@ -57,6 +57,8 @@ std::string authentication_lines(const InitPlan& plan) {
                        "auth_dbname = {}\nauth_query = 'SELECT * FROM pgweir_auth.lookup($1)'\n"
                        "auth_type = scram-sha-256\n",
                        conf_value(plan.database));
+  if (plan.has_members())
+    return "allow_clear_text_frontend_auth = on   # inside TLS; the server checks the passwords\n";
   return R"(
 # Clients send their passwords to pgweir in clear text, and the server checks them.
 # Enable the three client_tls lines before you listen on another address than localhost.
@@ -65,6 +67,34 @@ allow_clear_text_frontend_auth = on
 #client_tls_cert_file = 'pgweir.crt'
 #client_tls_key_file = 'pgweir.key'
 )";
+}
+
+std::string member_lines(const InitMembers& members) {
+  if (members.hosts.empty()) return {};
+  std::string out = fmt::format(R"(
+# The proxies share a virtual IP. Their files differ only in pgpool_node_id.
+use_watchdog = on
+delegate_ip = {}
+wd_authkey = {}
+wd_handover_timeout = 5s          # how long open transactions may delay a planned move of the virtual IP
+)",
+                                conf_value(members.vip), conf_value(members.authkey));
+  for (std::size_t id = 0; id < members.hosts.size(); ++id)
+    out += fmt::format("hostname{} = {}\n", id, conf_value(members.hosts[id]));
+  return out + fmt::format("\nclient_tls_sslmode = require\nclient_tls_cert_file = '{}'\n"
+                           "client_tls_key_file = '{}'\n",
+                           kCertificateFile, kKeyFile);
+}
+
+// Without WAL positions, global would keep every read on the primary.
+const char* causal_reads_lines(const InitPlan& plan) {
+  if (!plan.has_wal_positions)
+    return "causal_reads = session            # a client that has written reads on the primary";
+  if (plan.has_members())
+    return "causal_reads = strict             # a read sees every earlier write; it waits while the primary is down\n"
+           "#causal_reads = global            # faster, and enough if all writes go through the virtual IP";
+  return "causal_reads = global             # a read sees every earlier write through this pgweir\n"
+         "#causal_reads = strict            # also those through other proxies, and direct ones";
 }
 
 std::string server_tls_lines(const InitTls& tls) {
@@ -142,7 +172,7 @@ std::string init_config(const InitPlan& plan) {
   std::string out = fmt::format(
       R"(# Written by "pgweir init". Check it with "pgweir doctor". All parameters: pgweir.conf(5).
 
-listen_addresses = 'localhost'    # '*' for all; set up TLS first
+listen_addresses = {listen}
 port = 9999
 http_port = 9797                  # status page and metrics, on loopback
 http_allowed_hosts = 'localhost'  # the names in its URLs
@@ -164,20 +194,16 @@ recovery_database = {database}
 )",
       plan.children, plan.promotes() ? "on " : "off", plan.manages_standbys() ? "on " : "off",
       conf_value(plan.has_monitor_role() ? "pgweir" : plan.user),
-      // Without WAL positions, global would keep every read on the primary.
-      fmt::arg(
-          "causal_reads",
-          plan.has_wal_positions
-              ? "causal_reads = global             # a read sees every earlier write through this pgweir\n"
-                "#causal_reads = strict            # also those through other proxies, and direct ones"
-              : "causal_reads = session            # a client that has written reads on the primary"),
+      fmt::arg("listen",
+               plan.has_members() ? "'*'" : "'localhost'    # '*' for all; set up TLS first"),
+      fmt::arg("causal_reads", causal_reads_lines(plan)),
       fmt::arg("database", conf_value(plan.database)),
       fmt::arg("authentication", authentication_lines(plan)));
   out += plan.packaged ? "pid_file_name = '/run/pgweir/pgweir.pid'\n"
                          "unix_socket_directories = '/run/pgweir'\npcp_socket_dir = '/run/pgweir'\n"
                          "work_dir = '/var/lib/pgweir'\nlogfile = '/var/log/pgweir/pgweir.log'\n"
                        : "pid_file_name = 'pgweir.pid'\nlogfile = 'pgweir.log'\n";
-  return out + server_tls_lines(plan.tls) +
+  return out + server_tls_lines(plan.tls) + member_lines(plan.members) +
          "\n# Reads are spread by weight. Writes go to whichever node is the primary.\n"
          "primary_weight = 0                # replaces the weight of the current primary\n" +
          node_lines(plan);
@@ -236,6 +262,10 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
   note(
       plan.promotes() && !plan.manages_standbys(),
       "synchronous_mode is off, because your synchronous_standby_names requires more than one standby.");
+  note(
+      plan.has_members() && !plan.tls.sslmode.starts_with("verify"),
+      "pgweir will not verify the servers' certificates. To change that, remove the files and run init\n"
+      "with sslmode=verify-full sslrootcert=FILE in the connection string.");
   note(plan.has_patroni,
        "Patroni manages the servers, so auto_promote is off. pgweir follows Patroni's leader.");
   note(plan.wants_promotion && !plan.promotes() && !plan.has_patroni,

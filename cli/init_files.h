@@ -42,7 +42,20 @@ struct InitTls {
   std::string key_file;
 };
 
+// Proxies that share a VIP.
+struct InitMembers {
+  std::vector<std::string> hosts; // empty: there is one proxy
+  std::string vip;
+  std::string authkey;
+};
+
+// Beside the configuration: the members' certificate and key, and the CA for their clients.
+inline constexpr const char* kCertificateFile = "pgweir.crt";
+inline constexpr const char* kKeyFile = "pgweir.key";
+inline constexpr const char* kClientCaFile = "pgweir-ca.crt";
+
 struct InitPlan {
+  InitMembers members;
   std::vector<InitNode> nodes; // the primary first
   ExistingObjects existing;
   InitPrivileges privileges;
@@ -59,6 +72,7 @@ struct InitPlan {
   std::string synchronous_list; // the primary's synchronous_standby_names
   bool packaged = false;        // use the directories of the systemd unit
 
+  bool has_members() const { return !members.hosts.empty(); }
   // The role pgweir checks the servers. Otherwise `user` does.
   bool has_monitor_role() const;
   // Clients' passwords are looked up with auth_query. Otherwise they are forwarded to the server.

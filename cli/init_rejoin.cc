@@ -46,20 +46,21 @@ std::string on_database_machine(const std::string& file, const char* name) {
   constexpr std::array kPrivate{"/etc/pgweir/", "/var/lib/pgweir/", "/root/", "/home/"};
   const bool is_private = std::ranges::any_of(
       kPrivate, [&file](const char* prefix) { return file.starts_with(prefix); });
-  return is_private ? fmt::format("/etc/postgresql/pgweir-rejoin{}", name) : file;
+  const bool is_beside_configuration = !file.empty() && !file.starts_with('/');
+  return is_private || is_beside_configuration
+             ? fmt::format("/etc/postgresql/pgweir-rejoin{}", name)
+             : file;
 }
 
 struct RejoinTlsFile {
   const char* keyword;
-  std::string on_proxy;
   std::string on_server;
-  const char* mode;
 };
 
 std::vector<RejoinTlsFile> rejoin_tls_files(const InitTls& tls) {
-  return {{"sslrootcert", tls.ca_file, on_database_machine(tls.ca_file, "-ca.crt"), "0644"},
-          {"sslcert", tls.cert_file, on_database_machine(tls.cert_file, ".crt"), "0644"},
-          {"sslkey", tls.key_file, on_database_machine(tls.key_file, ".key"), "0600"}};
+  return {{"sslrootcert", on_database_machine(tls.ca_file, "-ca.crt")},
+          {"sslcert", on_database_machine(tls.cert_file, ".crt")},
+          {"sslkey", on_database_machine(tls.key_file, ".key")}};
 }
 
 } // namespace
@@ -77,9 +78,10 @@ std::string may_rewind_sql(std::string_view role) {
   return fmt::format("{}", fmt::join(terms, " AND "));
 }
 
-std::string rejoin_hba_line(const std::string& role, const std::string& database) {
-  return fmt::format("host replication,{} {} samenet scram-sha-256", hba_name(database),
-                     hba_name(role));
+std::string rejoin_hba_line(const std::string& role, const std::string& database,
+                            std::string_view type, std::string_view network) {
+  return fmt::format("{} replication,{} {} {} scram-sha-256", type, hba_name(database),
+                     hba_name(role), network);
 }
 
 std::string rejoin_role_sql(const InitPlan& plan, std::string_view secret) {
@@ -108,7 +110,7 @@ std::string rejoin_file(const InitPlan& plan, std::string_view password) {
   std::string tls_lines;
   for (const RejoinTlsFile& file : rejoin_tls_files(plan.tls))
     tls_lines += conninfo_line(file.keyword, file.on_server);
-  return "# Written by \"pgweir init\" for \"pgweir rejoin\". Copy it to /etc/pgweir on every database machine.\n"
+  return "# Written by \"pgweir init\" for \"pgweir rejoin\". \"pgweir prepare\" installs it on a database machine.\n"
          "# It is a libpq connection string. List all servers, with addresses that reach them from each other.\n" +
          conninfo_line("host", fmt::format("{}", fmt::join(hosts, ","))) +
          conninfo_line("port", fmt::format("{}", fmt::join(ports, ","))) +
@@ -117,30 +119,18 @@ std::string rejoin_file(const InitPlan& plan, std::string_view password) {
          tls_lines;
 }
 
-std::string rejoin_steps(const InitPlan& plan, const std::string& path) {
+std::string rejoin_steps(const InitPlan& plan, const std::string& path,
+                         std::string_view config_option) {
   if (plan.existing.rejoin_role)
     return fmt::format("The role pgweir_rejoin already exists, and keeps its password.\n"
                        "To let doctor test it, copy rejoin.conf from a database machine to {}.\n",
                        path);
-  std::string copies;
-  for (const RejoinTlsFile& file : rejoin_tls_files(plan.tls)) {
-    if (file.on_proxy.empty() || file.on_proxy == "system") continue;
-    copies +=
-        fmt::format("\n   Copy {} to {} with mode {}. The user postgres must be able to read it.",
-                    file.on_proxy, file.on_server, file.mode);
-  }
   return fmt::format(
-      R"(After a failover, "sudo pgweir rejoin" makes the old primary a standby. Prepare every database machine:
-1. Install pgweir, and copy {} to /etc/pgweir/ with mode 0640.{}
-2. Add this to pg_hba.conf. If the servers are in different subnets, replace samenet with their network.
-     {}
-3. Add this to postgresql.conf, and restart the server. Without it, rejoin copies all data.
-     wal_log_hints = on
-     wal_keep_size = 1GB
-4. On a standby, test the setup: sudo pgweir rejoin --dry-run
-5. Optional: to rejoin at every start, see /usr/share/pgweir/postgresql-rejoin.conf.
+      R"(After a failover, "sudo pgweir rejoin" makes the old primary a standby. Install pgweir on every
+database machine, and prepare it. This edits pg_hba.conf, and --restart restarts that server:
+    pgweir export --server{} | ssh root@SERVER pgweir prepare --restart
 )",
-      path, copies, rejoin_hba_line(kRejoinRole, plan.database));
+      config_option);
 }
 
 } // namespace weir::cli

@@ -16,14 +16,17 @@ inline constexpr const char* kRejoinFile = "rejoin.conf"; // beside the configur
 std::string rewind_grant_sql(std::string_view role);
 // A boolean expression: whether `role`, an SQL expression, may call all of them.
 std::string may_rewind_sql(std::string_view role);
-// Admits `role` for replication and to `database`, from the server's own subnets.
-std::string rejoin_hba_line(const std::string& role, const std::string& database);
+// Admits `role` for replication and to `database`.
+std::string rejoin_hba_line(const std::string& role, const std::string& database,
+                            std::string_view type = "host", std::string_view network = "samenet");
 
 // Creates the role, unless it exists.
 std::string rejoin_role_sql(const InitPlan& plan, std::string_view secret);
 // The text of rejoin.conf.
 std::string rejoin_file(const InitPlan& plan, std::string_view password);
-// For the operator. `path` is this machine's rejoin.conf.
-std::string rejoin_steps(const InitPlan& plan, const std::string& path);
+// For the operator. `path` is this machine's rejoin.conf, and `config_option` is " -f FILE" or
+// empty.
+std::string rejoin_steps(const InitPlan& plan, const std::string& path,
+                         std::string_view config_option = {});
 
 } // namespace weir::cli

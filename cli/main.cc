@@ -19,6 +19,7 @@
 #include "cli/pgbouncer_start.h"
 #include "cli/pgpool_paths.h"
 #include "cli/rejoin/rejoin.h"
+#include "cli/setup/commands.h"
 #include "cli/state_directory.h"
 #include "common/base/cpu_count.h"
 #include "common/base/journal.h"
@@ -230,6 +231,8 @@ int main(int argc, char** argv, char** envp) {
     setproctitle("rejoin"); // an argument may hold a password
     return weir::rejoin::run_rejoin({arguments.begin() + 1, arguments.end()});
   }
+  if (argc > 1 && weir::setup::is_setup_command(arguments.front()))
+    return weir::setup::run_setup_command(arguments);
   if (weir::console_command::is_console_command(arguments)) {
     setproctitle("console"); // SET may hold a password
     return weir::console_command::run_console(arguments);

@@ -11,6 +11,7 @@
 #include "cli/pgbouncer_options.h"
 #include "cli/pgpool_paths.h"
 #include "cli/rejoin/options.h"
+#include "cli/setup/commands.h"
 #include "common/base/version.h"
 #include "common/config/environment.h"
 
@@ -75,11 +76,23 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->check(CLI::IsMember({"pgpool", "pgbouncer"}))
       ->type_name("NAME");
   app.add_flag("--auto-promote", options.auto_promote, "with init: set up automatic failover");
+  app.add_flag("--apply", options.apply, "with init: run the SQL instead of printing it");
+  app.add_option("--members", options.members,
+                 "with init: the proxies that share a virtual IP, including this machine")
+      ->type_name("HOST,HOST")
+      ->allow_extra_args(false)
+      ->delimiter(',');
+  app.add_option("--vip", options.vip, "with init: their virtual IP")->type_name("ADDRESS");
+  app.add_option("--vip-name", options.vip_names,
+                 "with init: a DNS name of the virtual IP, for its certificate")
+      ->type_name("NAME")
+      ->allow_extra_args(false)
+      ->delimiter(',');
   app.add_flag("-v,--version", words.version, "print the version");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
   app.add_option("command", words.commands,
-                 "stop, reload, doctor, init CONNINFO, console [COMMAND] or rejoin; "
-                 "the last two have their own --help")
+                 "stop, reload, doctor or init CONNINFO; or, with their own --help, console, "
+                 "rejoin, export, install, prepare, add-node or remove-node")
       ->type_name("");
 }
 
@@ -156,6 +169,12 @@ std::string options_manual() {
       ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
       "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
       "With \\-\\-auto\\-promote it also writes rejoin.conf, and prints the steps for the database machines.\n"
+      "With \\-\\-members and \\-\\-vip it writes the files of a secure pair.\n"
+      ".TP\n.B export [\\-\\-server]\nPrints this proxy's files for install, or those that prepare needs.\n"
+      ".TP\n.B install\nInstalls the output of export, from standard input, on another proxy.\n"
+      ".TP\n.B prepare\nPrepares a database machine with the output of export \\-\\-server.\n"
+      "Both show their changes, stop there with \\-\\-dry\\-run, and replace a file only with \\-\\-overwrite.\n"
+      ".TP\n.B add\\-node HOST[:PORT], remove\\-node ID\nEdit the nodes in the configuration and in rejoin.conf.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n" +
       std::string(kConsoleManual) + rejoin_manual() +
@@ -220,8 +239,9 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
       parsed.error = "init needs one connection string for the primary";
     if (app.get_option("-f")->count() == 0 && ::access("/etc/pgweir", F_OK) != 0)
       options.config_file = "pgweir.conf";
-  } else if (!given.commands.empty() && given.commands[0] == "rejoin") {
-    parsed.error = "rejoin must be the first argument";
+  } else if (!given.commands.empty() &&
+             (given.commands[0] == "rejoin" || setup::is_setup_command(given.commands[0]))) {
+    parsed.error = given.commands[0] + " must be the first argument";
   } else if (!given.commands.empty() && given.commands[0] == "console") {
     parsed.error = "only -f FILE may precede console";
   } else if (given.commands.size() > 1) {

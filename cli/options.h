@@ -28,6 +28,10 @@ struct Options {
   std::string pool_passwd;
   std::string conninfo; // of init
   bool auto_promote = false;
+  bool apply = false;
+  std::vector<std::string> members;
+  std::string vip;
+  std::vector<std::string> vip_names;
   bool foreground = false;
   bool drain = false; // SIGTERM means SHUTDOWN WAIT_FOR_SERVERS
   bool discard_status = false;

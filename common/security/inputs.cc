@@ -79,6 +79,15 @@ Result<std::string> Inputs::file(const std::string& path) {
   return fetch("file " + path, [&] { return config::read_file(path); });
 }
 
+std::map<std::string, std::string> Inputs::files() const {
+  constexpr std::string_view kFile = "file ";
+  std::map<std::string, std::string> found;
+  for (const auto& [key, value] : values_) {
+    if (key.starts_with(kFile) && value) found.emplace(key.substr(kFile.size()), *value);
+  }
+  return found;
+}
+
 config::ReadFile Inputs::reader() {
   return [this](const std::string& path) { return file(path); };
 }

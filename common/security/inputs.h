@@ -28,6 +28,8 @@ public:
   void allow_fetching() { replaying_ = false; }
 
   Result<std::string> file(const std::string& path);
+  // The files that file() has read: their contents by path.
+  std::map<std::string, std::string> files() const;
   // file() as a function. It must not outlive this object.
   config::ReadFile reader();
   // An environment variable; empty if it is not set.

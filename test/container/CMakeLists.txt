@@ -21,3 +21,6 @@ foreach(name ten_changes_of_primary the_drop_in)
   set_tests_properties(container.${name} PROPERTIES
     FIXTURES_REQUIRED container.machines PROCESSORS 3 TIMEOUT 900 LABELS container SKIP_RETURN_CODE 77)
 endforeach()
+add_test(NAME container.secure_pair COMMAND /usr/bin/python3 -B ${install_tests}/pair_test.py ${machine_root})
+set_tests_properties(container.secure_pair PROPERTIES
+  FIXTURES_REQUIRED container.machines PROCESSORS 3 TIMEOUT 900 LABELS container SKIP_RETURN_CODE 77)

@@ -1,1 +1,2 @@
 fuzz_target(rejoin_formats weir_cli)
+fuzz_target(bundle weir_cli)

@@ -31,7 +31,8 @@ mv "$root"/srv/package/pgweir_*.deb "$root/srv/pgweir.deb"
 rm -rf "$root/srv/package"
 # Only the dependencies stay. Each machine installs the package itself, under its own systemd.
 inside apt-get update -qq
-add_packages postgresql /srv/pgweir.deb
+add_packages postgresql etcd-server /srv/pgweir.deb
 inside dpkg --purge pgweir >/dev/null
+inside systemctl disable --quiet etcd
 rm "$root/usr/sbin/policy-rc.d"
 : >"$root/etc/machine-id"

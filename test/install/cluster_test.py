@@ -2,16 +2,12 @@
 
     cluster_test.py ROOT [UNITTEST-ARGUMENT...]    ROOT is from build_root.sh
 """
-import os
-import shutil
 import sys
-import tempfile
 import time
 import unittest
-from pathlib import Path
 
 from installation import Installation, Load
-from machines import create_network, wait_for
+from machines import run_isolated, wait_for
 
 ENABLE_DROP_IN = """mkdir -p /etc/systemd/system/postgresql@.service.d
 ln -s /usr/share/pgweir/postgresql-rejoin.conf \
@@ -20,8 +16,10 @@ systemctl daemon-reload"""
 
 
 class InstalledTest(unittest.TestCase):
+    root = scratch = None
+
     def setUp(self):
-        self.site = Installation(ROOT, SCRATCH)
+        self.site = Installation(self.root, self.scratch)
         for machine in self.site.machines:
             self.addCleanup(machine.remove)
         self.site.start_servers()
@@ -185,17 +183,4 @@ class InstalledTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if sys.argv[1] != "--isolated":
-        if not (Path(sys.argv[1], "srv/pgweir.deb").exists()
-                and os.geteuid() == 0 and shutil.which("systemd-nspawn")):
-            print("skipped: this needs root, systemd-nspawn and the root")
-            sys.exit(77)
-        os.execvp("unshare", [
-            "unshare", "--net", "--pid", "--fork", "--kill-child",
-            "--mount-proc", sys.executable, "-B", __file__, "--isolated",
-            *sys.argv[1:]])
-    create_network()
-    ROOT = Path(sys.argv[2]).resolve()
-    with tempfile.TemporaryDirectory(prefix="pgweir-machines-") as scratch:
-        SCRATCH = Path(scratch)
-        unittest.main(argv=[sys.argv[0], *sys.argv[3:]], buffer=True)
+    run_isolated(InstalledTest)

@@ -1,6 +1,5 @@
 """Three Debian servers and a proxy, set up as doc/installation.md says."""
 import itertools
-import re
 import threading
 import time
 from collections import Counter
@@ -20,6 +19,9 @@ HBA = """host postgres postgres,pgweir,pgweir_auth 10.0.0.2/32 scram-sha-256
 host app app,pgweir 10.0.0.2/32 scram-sha-256
 host replication replicator samenet scram-sha-256
 """
+# For doctor, which tests that login from the proxy.
+REJOIN_TEST_HBA = ("host replication,postgres pgweir_rejoin 10.0.0.2/32 "
+                   "scram-sha-256\n")
 OBJECTS = """SET synchronous_commit = local;
 ALTER ROLE postgres PASSWORD 'secret';
 CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'replica';
@@ -34,13 +36,13 @@ CREATE INDEX ON written (id);
 
 
 class Server(Machine):
-    def create_cluster(self):
+    def create_cluster(self, settings=SETTINGS, hba=HBA):
         self.version = self.must("ls /usr/lib/postgresql")
         self.unit = f"postgresql@{self.version}-main"
         self.data = f"/var/lib/postgresql/{self.version}/main"
         self.must(f"pg_createcluster {self.version} main -- --no-sync")
-        self.append("postgresql.conf", SETTINGS)
-        self.append("pg_hba.conf", HBA)
+        self.append("postgresql.conf", settings)
+        self.append("pg_hba.conf", hba)
 
     def append(self, file, text):
         self.must(f"cat >> /etc/postgresql/{self.version}/main/{file}", text)
@@ -96,19 +98,15 @@ class Installation:
 
     def follow_init(self):
         """Runs init, and the steps that it prints."""
-        steps = self.proxy.must(
+        self.proxy.must(
             "pgweir init --auto-promote "
             "'host=10.0.0.10 user=postgres password=secret' > roles.sql")
         self.proxy.must(
             "PGPASSWORD=secret psql -h 10.0.0.10 -U postgres -f roles.sql")
-        file = self.proxy.must("cat /etc/pgweir/rejoin.conf")
-        rule, *settings = re.findall(r"^ {5}(.*\n)", steps, re.MULTILINE)
+        files = self.proxy.must("pgweir export --server")
         for server in self.servers:
-            server.must("install -m 640 /dev/stdin /etc/pgweir/rejoin.conf",
-                        file)
-            server.append("pg_hba.conf", rule)
-            server.append("postgresql.conf", "".join(settings))
-            server.systemctl("restart")
+            server.append("pg_hba.conf", REJOIN_TEST_HBA)
+            server.must("pgweir prepare --restart", files)
         self.wait_streaming(self.servers[0])
         self.proxy.must("cat >> /etc/pgweir/pgweir.conf",
                         "listen_addresses = '*'\n")

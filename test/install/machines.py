@@ -7,7 +7,10 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
+import tempfile
 import time
+import unittest
 from pathlib import Path
 
 
@@ -29,6 +32,24 @@ def create_network():
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
     ip("link set lo up", "link add lan type bridge",
        "addr add 10.0.0.1/24 dev lan", "link set lan up")
+
+
+def run_isolated(test):
+    """Runs the calling script's tests, with `root` and `scratch` of `test`."""
+    if sys.argv[1] != "--isolated":
+        if not (Path(sys.argv[1], "srv/pgweir.deb").exists()
+                and os.geteuid() == 0 and shutil.which("systemd-nspawn")):
+            print("skipped: this needs root, systemd-nspawn and the root")
+            sys.exit(77)
+        os.execvp("unshare", [
+            "unshare", "--net", "--pid", "--fork", "--kill-child",
+            "--mount-proc", sys.executable, "-B", sys.argv[0], "--isolated",
+            *sys.argv[1:]])
+    create_network()
+    test.root = Path(sys.argv[2]).resolve()
+    with tempfile.TemporaryDirectory(prefix="pgweir-machines-") as scratch:
+        test.scratch = Path(scratch)
+        unittest.main(argv=[sys.argv[0], *sys.argv[3:]], buffer=True)
 
 
 def own_control_groups():

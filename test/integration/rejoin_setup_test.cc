@@ -59,8 +59,7 @@ protected:
 };
 
 TEST_F(RejoinSetupTest, init_creates_the_role_once_and_also_for_an_earlier_installation) {
-  expect_text(install(first), {"host replication,postgres pgweir_rejoin samenet scram-sha-256",
-                               "wal_log_hints = on"});
+  expect_text(install(first), {"pgweir export --server -f ", "pgweir prepare"});
   expect_text(read_file(first.folder() + "/new.conf"),
               {"primary_weight = 0", "backend_weight0 = 1"});
   expect_text(read_file(first.folder() + "/rejoin.conf"),
@@ -87,6 +86,54 @@ TEST_F(RejoinSetupTest, init_creates_the_role_once_and_also_for_an_earlier_insta
   install(second);
   expect_text(doctor(second), {"ok       pgweir_rejoin: privileges"});
   EXPECT_TRUE(admin.value(query).starts_with(earlier_passwords));
+}
+
+TEST_F(RejoinSetupTest, prepare_shows_its_changes_and_replaces_nothing_unasked) {
+  install(first);
+  const std::string data = cluster.socket_folder() + "/n1";
+  const std::string installed = second.folder() + "/rejoin.conf";
+  const std::string hba = read_file(data + "/pg_hba.conf");
+  const auto prepare = [&](const std::string& option) {
+    return shell(first, R"("$0" export --server -f new.conf | "$0" prepare -D )" + data +
+                            " --servers-file " + installed + " " + option);
+  };
+  const char* rule = "host replication,postgres pgweir_rejoin 127.0.0.1/32 scram-sha-256";
+  expect_text(prepare("--dry-run").out, {"create  ", rule, "wal_log_hints = on"});
+  EXPECT_FALSE(std::filesystem::exists(installed));
+  second.add_file("rejoin.conf", "host=mine");
+  EXPECT_EQ(prepare("").code, 1);
+  EXPECT_EQ(read_file(data + "/pg_hba.conf"), hba);
+
+  const Output done = prepare("--overwrite");
+  EXPECT_EQ(done.code, 0) << done.out;
+  EXPECT_EQ(read_file(installed), read_file(first.folder() + "/rejoin.conf"));
+  EXPECT_EQ(read_file(installed + ".old"), "host=mine");
+  EXPECT_EQ(read_file(data + "/pg_hba.conf"), hba + rule + '\n');
+  cluster.stop(1);
+  cluster.start(1);
+  EXPECT_EQ(Connection(cluster.conninfo(1, "postgres")).value("SHOW wal_log_hints"), "on");
+  const Output again = prepare("");
+  EXPECT_EQ(again.code, 0);
+  EXPECT_FALSE(contains(again.out, "add to") || contains(again.out, "set in")) << again.out;
+}
+
+TEST_F(RejoinSetupTest, a_standby_is_removed_and_added_in_both_files) {
+  install(first);
+  const std::string port = std::to_string(cluster.port(1));
+  const auto edit = [&](const std::string& command) {
+    return shell(first, R"("$0" )" + command + " -f new.conf");
+  };
+  EXPECT_EQ(edit("remove-node 1").code, 0);
+  for (const char* file : {"/new.conf", "/rejoin.conf"})
+    EXPECT_FALSE(contains(read_file(first.folder() + file), port)) << file;
+  for (const char* bad :
+       {"remove-node 1", "add-node \"a'b\"", "add-node db:70000", "add-node db:x"})
+    EXPECT_EQ(edit(bad).code, 1) << bad;
+  expect_text(edit("add-node 127.0.0.1:" + port).out, {"Node 3 is 127.0.0.1"});
+  expect_text(edit("add-node 127.0.0.1:" + port).out, {"already node 3"});
+  const std::string checked = doctor(first);
+  expect_text(checked, {"ok       node 3: streams WAL", "node 3: pg_hba.conf admits"});
+  EXPECT_FALSE(contains(checked, "rejoin.conf lists")) << checked;
 }
 
 TEST_F(RejoinSetupTest, doctor_warns_about_each_missing_part) {

@@ -83,9 +83,6 @@ TEST(RejoinRulesTest, InitWritesOnePortAndReadableTlsFiles) {
   EXPECT_EQ(value_of(file, "port"), "5433");
   EXPECT_EQ(value_of(file, "sslcert"), "/etc/ssl/own.crt");
   EXPECT_EQ(value_of(file, "sslrootcert"), "/etc/postgresql/pgweir-rejoin-ca.crt");
-  EXPECT_NE(
-      cli::rejoin_steps(plan, "f").find("/etc/pgweir/ca.crt to " + value_of(file, "sslrootcert")),
-      std::string::npos);
   EXPECT_EQ(addresses_in({{"host", "a,b,c"}, {"port", "7,7"}}),
             (std::vector<Address>{{"a", "7"}, {"b", "7"}, {"c", "7"}}));
 }

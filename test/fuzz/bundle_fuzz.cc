@@ -1,0 +1,18 @@
+// The input of "pgweir install": refused, or read back alike and without a path that leads outside.
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+
+#include "cli/setup/bundle.h"
+#include "common/base/check.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace weir::setup;
+  const auto bundle = read_bundle({reinterpret_cast<const char*>(data), size});
+  if (!bundle) return 0;
+  WEIR_CHECK(read_bundle(bundle_text(*bundle)).value() == *bundle);
+  for (const auto& [name, text] : bundle->files)
+    WEIR_CHECK(
+        (std::filesystem::path("/top") / name).lexically_normal().string().starts_with("/top/"));
+  return 0;
+}
