@@ -102,7 +102,8 @@ class Machine:
                  f"--machine={self.name}", "--register=no", "--keep-unit",
                  f"--network-namespace-path=/run/netns/{self.name}",
                  "--console=pipe", "--resolv-conf=off", "--timezone=off",
-                 "--link-journal=no"], preexec_fn=join_groups,
+                 "--link-journal=no", "--capability=CAP_NET_ADMIN"],
+                preexec_fn=join_groups,
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         self.plug(True)
         if wait:
