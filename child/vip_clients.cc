@@ -2,9 +2,11 @@
 
 #include <arpa/inet.h>
 #include <linux/filter.h>
+#include <linux/sockios.h>
 #include <netinet/ip.h>
 #include <netinet/ip6.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <cstring>
@@ -15,6 +17,7 @@ namespace weir::child {
 namespace {
 
 constexpr Milliseconds kVipClientsLook{20};
+constexpr Milliseconds kLeftoverLook{1000}; // for an address that is not removed
 
 // The VIP in 32-bit words, if it is of the socket's family.
 struct VipWords {
@@ -68,6 +71,11 @@ void allow_foreign_source(int fd) {
   ::setsockopt(fd, IPPROTO_IP, IP_TRANSPARENT, &on, sizeof on);
 }
 
+bool has_unsent_bytes(int fd) {
+  int bytes = 0;
+  return ::ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
+
 } // namespace
 
 VipClients::VipClients(Runtime& runtime, SessionTable& sessions)
@@ -88,28 +96,36 @@ void VipClients::look() {
       ::setsockopt(socket.fd.get(), SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused);
     }
   }
-  if (requested == 0) return again_.disarm();
-  sessions_.resume_all();
+  if (requested == 0) {
+    sessions_.for_each([](ClientSession& session) { session.end_after_transaction(false); });
+    return again_.disarm();
+  }
   close_due();
 }
 
 void VipClients::close_due() {
   // A connection may still be in the accept queue, or on its way from another child.
-  again_.arm(kVipClientsLook);
-  const bool late = monotonic_milliseconds(runtime_.loop().now()) >= closes_at_ms_;
+  const Milliseconds overdue(monotonic_milliseconds(runtime_.loop().now()) - closes_at_ms_);
+  again_.arm(overdue < kLeftoverLook ? kVipClientsLook : kLeftoverLook);
+  const bool late = overdue >= Milliseconds::zero();
+  const auto is_on_vip = [this](int fd) {
+    return VipWords(fd, runtime_.config().delegate_ip).is_local_address();
+  };
+  sessions_.resume_if(
+      [&](const Sleepers::Asleep& client) { return is_on_vip(client.socket.fd()); });
   bool found = false;
   sessions_.for_each([&](ClientSession& session) {
-    if (session.state() == ClientState::Closing ||
-        !VipWords(session.fd(), runtime_.config().delegate_ip).is_local_address())
-      return;
+    if (session.state() == ClientState::Closing || !is_on_vip(session.fd())) return;
     found = true;
     allow_foreign_source(session.fd());
-    late || session.is_console() ? session.shut_down() : session.shut_down_between_transactions();
+    session.end_after_transaction(true);
+    const bool is_busy = session.has_open_work() || has_unsent_bytes(session.fd());
+    if (late || session.is_console() || !is_busy) session.shut_down();
   });
-  // The errors of the last look have been sent by now.
+  // If none was found, the errors of the last look have been sent by now.
   const process::RoleContext& context = runtime_.context();
-  if (!found && context.mapping->child_row(context.slot).vip_closed_for.exchange(closes_at_ms_) !=
-                    closes_at_ms_)
+  const std::int64_t closed_for = found ? 0 : closes_at_ms_;
+  if (context.mapping->child_row(context.slot).vip_closed_for.exchange(closed_for) != closed_for)
     context.wakes->at(process::RoleContext::kWatchdogWake).notify();
 }
 

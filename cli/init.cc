@@ -171,7 +171,8 @@ Status run_init(const Options& options) {
   WEIR_TRY(write_all_or_none(files, plan->packaged));
   if (options.apply) WEIR_TRY(apply_sql(primary, sql, files));
   print_nodes(*plan);
-  fmt::print(stderr, "Wrote {}.\n", fmt::join(paths_of(files), files.size() > 3 ? ",\n      " : " and "));
+  fmt::print(stderr, "Wrote {}.\n",
+             fmt::join(paths_of(files), files.size() > 3 ? ",\n      " : " and "));
   for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
   print_existing_roles(*plan, passwords);
   const std::string option = file == "/etc/pgweir/pgweir.conf" ? "" : " -f " + file.string();

@@ -47,7 +47,8 @@ Status check_member_options(const Options& options) {
     return rejoin::refusal(
         "--vip needs an unused IP address in the members' network, without a prefix length");
   if (!setup::own_host(hosts))
-    return rejoin::refusal("exactly one of --members must have an address of this machine");
+    return rejoin::refusal(
+        "exactly one of --members must have an address of this machine; give the hosts without ports");
   return {};
 }
 
@@ -58,6 +59,8 @@ Result<NewFiles> add_members(const Options& options, const std::filesystem::path
   if (std::ranges::any_of(plan.nodes, is_local))
     return rejoin::refusal("the other members cannot reach a server through localhost or a Unix "
                            "socket; name the servers by their network addresses");
+  if (std::ranges::count(plan.nodes, options.vip, &InitNode::host) > 0)
+    return rejoin::refusal("--vip is the address of a server; it needs an unused one");
   plan.members = {options.members, options.vip, random_key()};
   std::vector<std::string> names = options.vip_names;
   names.push_back(options.vip);

@@ -167,7 +167,7 @@ std::string options_manual() {
       ".SH COMMANDS\n.TP\n.B stop\nStops the instance that uses this configuration, and waits until it has exited.\n.TP\n.B reload\n"
       "Reloads the configuration of that instance. If a file has an error, nothing is changed and the exit status is 1.\n"
       ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
-      "and prints the SQL for the roles that they name. It changes no server and overwrites no file.\n"
+      "and prints the SQL for the roles that they name. It overwrites no file, and changes the primary only with \\-\\-apply.\n"
       "With \\-\\-auto\\-promote it also writes rejoin.conf, and prints the steps for the database machines.\n"
       "With \\-\\-members and \\-\\-vip it writes the files of a secure pair.\n"
       ".TP\n.B export [\\-\\-server]\nPrints this proxy's files for install, or those that prepare needs.\n"

@@ -176,7 +176,10 @@ void EtcdCoordinator::send(const NodeProposal& proposal) {
 }
 
 void EtcdCoordinator::forward(const shmem::NodeRequest& request, const Answer& answer) {
-  if (!has_quorum()) return answer(shmem::refusal("etcd has no quorum"));
+  if (!has_quorum())
+    return answer(shmem::refusal(
+        alone() ? "etcd has no quorum, because the other member of the pair is absent"
+                : "etcd has no quorum"));
   const auto ticket = mapping_.watchdog().to_peers.ask(request);
   if (!ticket)
     return answer(shmem::refusal("too many commands are waiting for other members; try again"));

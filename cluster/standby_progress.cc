@@ -30,9 +30,9 @@ bool has_whole_archive(const Observation& standby, const Observation& primary) {
   return standby.lsn <= boundary && standby.lsn + kUnfinishedRecord >= boundary;
 }
 
-void set_not_following(shmem::Node& node, bool is_behind, shmem::Exclusion kind) {
+void set_not_following(shmem::Node& node, bool is_behind, bool is_stranded) {
   if (is_behind && node.role == shmem::NodeRole::Standby) {
-    node.exclusion = kind;
+    node.exclusion = is_stranded ? shmem::Exclusion::Stranded : shmem::Exclusion::NotFollowing;
   } else if (node.not_following()) {
     node.exclusion = shmem::Exclusion::None;
   }
@@ -145,9 +145,7 @@ void StandbyProgress::apply(shmem::NodeView& view, const std::vector<Observation
     const State state = standbys_.at(id).state;
     // Without a primary a standby can prove nothing, and serves reads unless another has more.
     const bool excused = state == State::Unproven && primary_is_lost && seen[id].lsn >= newest_lsn;
-    set_not_following(node, !reason(state).empty() && !excused,
-                      state == State::OtherTimeline ? shmem::Exclusion::Stranded
-                                                    : shmem::Exclusion::NotFollowing);
+    set_not_following(node, !reason(state).empty() && !excused, state == State::OtherTimeline);
     // A check that fails altogether is the cause, and keeps its own reason.
     if (node.not_following() && node.usable() && seen[id].answer == shmem::Answer::Ok)
       node.reason.assign(reason(state));

@@ -31,9 +31,11 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
                                const security::Settings* running);
 
 // "file:line: message".
-std::string restart_notice(const std::string& parameters);
 std::string conf_error_text(const config::ConfError& error);
 void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings);
+
+// For the operator. `parameters` is Reloader::pending_restart().
+std::string restart_notice(const std::string& parameters);
 
 class Reloader : public cluster::DiscoveredNodeOwner {
 public:

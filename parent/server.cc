@@ -17,6 +17,7 @@
 #include "common/process/descriptors.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
+#include "watchdog/vip/vip.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
@@ -127,6 +128,9 @@ Status Server::prepare(const security::Inputs& inputs) {
       std::make_unique<ledger::Ledger>(ledger::Ledger::create(mapping_->ledger_region(), leases));
   mapping_->status().started_at = epoch_seconds(wall_now());
   mapping_->status().parent_pid = getpid();
+  // After a crash, the VIP stays on this machine for a moment. Its new clients would be stranded.
+  if (config_->use_watchdog && watchdog::has_address(config_->delegate_ip))
+    mapping_->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now());
   mapping_->status().instance_id = secure_random_u64();
   wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake +
                              static_cast<std::size_t>(plan.children));

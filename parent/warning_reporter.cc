@@ -63,10 +63,13 @@ shmem::Warnings find_warnings(const WarningFacts& facts) {
   if (facts.disk && facts.disk->space() != DiskSpace::Enough)
     add(facts.disk->space() == DiskSpace::Full ? Warning::DiskFull : Warning::DiskLow,
         facts.disk->shortage() + '.');
-  if (cluster.low_disk_member >= 0)
-    add(Warning::MemberDisk,
-        fmt::format("The disk of member {} is {}full.", cluster.low_disk_member,
-                    cluster.full_disk_member == cluster.low_disk_member ? "" : "nearly "));
+  if (cluster.full_disk_member >= 0) {
+    add(Warning::MemberDiskFull,
+        fmt::format("The disk of member {} is full.", cluster.full_disk_member));
+  } else if (cluster.low_disk_member >= 0) {
+    add(Warning::MemberDiskLow,
+        fmt::format("The disk of member {} is nearly full.", cluster.low_disk_member));
+  }
   if (cluster.etcd_is_full)
     add(Warning::EtcdFull,
         "etcd has reached its space quota and refuses writes, so no standby is promoted and no "

@@ -86,9 +86,9 @@ bool ClientSession::server_is_full() const {
 [[gnu::always_inline]] inline ClientSession::Step ClientSession::read() {
   using Event = BatchReader::Event;
   if (client_.login == nullptr) return read_raw();
-  if (ends_after_transaction_) [[unlikely]] {
-    shut_down_between_transactions();
-    if (closing()) return Step::Wait;
+  if (ends_after_transaction_ && !has_open_work()) [[unlikely]] {
+    shut_down();
+    return Step::Wait;
   }
   switch (const Event event = core_.reader.next()) {
   case Event::NeedMore: return core_.reader.has_open_batch() ? await_sync() : Step::Wait;

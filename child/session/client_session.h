@@ -61,8 +61,12 @@ public:
   // Enforces the time limits. Returns when to call it again.
   Monotonic check_times(Monotonic now);
   void shut_down();
-  // At once if it is idle, and otherwise before its next transaction starts.
-  void shut_down_between_transactions();
+  // While this is set, the session is shut down instead of starting another transaction.
+  void end_after_transaction(bool ends) { ends_after_transaction_ = ends; }
+  // A transaction, a batch that waits for its turn, or a reply that the socket has not taken yet.
+  bool has_open_work() const {
+    return !between_transactions() || core_.reader.has_batch() || stream_.pending() > 0;
+  }
   // Cancels what the client runs, and disconnects it with this message.
   void kill(std::string_view why);
   StateSize state_size() const;

@@ -235,12 +235,6 @@ void ClientSession::shut_down() {
   kill("terminating connection due to administrator command");
 }
 
-void ClientSession::shut_down_between_transactions() {
-  ends_after_transaction_ = true;
-  // A batch that has been read is waiting for its turn, and belongs to the open work.
-  if (between_transactions() && !core_.reader.has_batch()) shut_down();
-}
-
 void ClientSession::kill(std::string_view why) {
   kill(make_fatal(sqlstate::kAdminShutdown, std::string(why)));
 }
@@ -312,7 +306,8 @@ bool ClientSession::can_sleep() const {
   if (!between_transactions() || !quiet || client_.login == nullptr) return false;
   const bool is_idle = core_.connections.empty() && scheduler_.idle() && core_.reader.idle() &&
                        !core_.cancel.in_progress();
-  const bool is_ordinary = !identity().is_replication() && client_.overrides.config() == nullptr;
+  const bool is_ordinary = !identity().is_replication() && client_.overrides.config() == nullptr &&
+                           !ends_after_transaction_;
   const bool fits_snapshot =
       local_.commands.idle() && tracking_.can_save() && prepared_.statements.can_save();
   return is_idle && is_ordinary && fits_snapshot;

@@ -28,7 +28,7 @@ bool stays_below(const std::string& name) {
 // Throws for a missing field or a wrong type.
 Result<Bundle> read_bundle_fields(const json::object& fields) {
   if (fields.at("pgweir_export") != kBundleFormat)
-    return rejoin::refusal("the input comes from a later release of pgweir");
+    return rejoin::refusal("the input has an unknown format; it may come from a later release");
   Bundle bundle;
   bundle.target = fields.at("for") == "server" ? Bundle::For::Server : Bundle::For::Proxy;
   for (const json::value& member : fields.at("members").as_array()) {

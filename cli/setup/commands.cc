@@ -45,7 +45,8 @@ void declare_command(std::string_view command, CLI::App& app, Options& options) 
     app.add_option("--bindir", options.server.bindir, "directory of PostgreSQL's programs");
     app.add_option("--servers-file", options.server.servers_file, "where to put rejoin.conf")
         ->capture_default_str();
-    app.add_flag("--restart", options.restart, "restart the server afterwards");
+    app.add_flag("--restart", options.restart,
+                 "restart the server afterwards, unless it is a primary that does not need that");
   } else if (command == "add-node") {
     app.description("Adds a server to this proxy's configuration and rejoin.conf.");
     app.add_option("address", options.node, "HOST or HOST:PORT")->required();

@@ -18,6 +18,13 @@ namespace {
   throw fs::filesystem_error(what, path, std::error_code(number, std::generic_category()));
 }
 
+fs::path unused_backup_name(const fs::path& file) {
+  fs::path name = file.string() + ".old";
+  for (int number = 1; fs::exists(fs::symlink_status(name)); ++number)
+    name = fmt::format("{}.old.{}", file.string(), number);
+  return name;
+}
+
 } // namespace
 
 fs::perms private_permissions(const fs::path& file) {
@@ -35,6 +42,13 @@ FileChange::FileChange(fs::path path, std::string text, fs::perms permissions)
   if (fs::exists(path_)) kind_ = read_existing(path_) == text_ ? Kind::Keep : Kind::Replace;
 }
 
+Status FileChange::check_access() const {
+  if (kind_ == Kind::Keep || ::eaccess(path_.parent_path().c_str(), W_OK) == 0) return {};
+  return rejoin::refusal(
+      fmt::format("the server's user cannot write {}, so nothing was changed", path_.string()),
+      "Put that file in place yourself, or name another path in the proxy's rejoin.conf.");
+}
+
 void FileChange::show() const {
   const char* verb = kind_ == Kind::Keep ? "keep" : replaces() ? "replace" : "create";
   rejoin::say("{:<8}{}", verb, path_.string());
@@ -46,7 +60,8 @@ void FileChange::apply() const {
   fs::create_directories(target.parent_path());
   struct stat old {};
   const bool exists = ::stat(target.c_str(), &old) == 0;
-  const mode_t mode = exists ? old.st_mode & ALLPERMS : static_cast<mode_t>(permissions_);
+  const auto wanted = static_cast<mode_t>(permissions_);
+  const mode_t mode = exists ? old.st_mode & (S_IRWXU | S_IRWXG | (wanted & S_IRWXO)) : wanted;
   std::string temporary = target.string() + ".XXXXXX";
   const UniqueFd file(::mkostemp(temporary.data(), O_CLOEXEC));
   if (!file.valid()) throw_errno("could not create the file", target, errno);
@@ -58,11 +73,7 @@ void FileChange::apply() const {
     ::unlink(temporary.c_str());
     throw_errno("could not write the file", target, cause);
   }
-  if (exists) {
-    const fs::path backup = target.string() + ".old";
-    fs::remove(backup);
-    fs::create_hard_link(target, backup);
-  }
+  if (exists) fs::create_hard_link(target, unused_backup_name(target));
   rejoin::rename_durably(temporary, target);
 }
 

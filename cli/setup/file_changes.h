@@ -20,12 +20,15 @@ fs::perms private_permissions(const fs::path& file);
 
 class FileChange {
 public:
-  // `permissions` apply to a new file. One that is replaced keeps its owner and permissions.
+  // `permissions` apply to a new file. One that is replaced keeps its owner and its owner's and
+  // group's permissions.
   FileChange(fs::path path, std::string text, fs::perms permissions);
 
   bool replaces() const { return kind_ == Kind::Replace; }
   void show() const;
-  // Atomic. The previous contents stay in PATH.old.
+  // For a file in an existing directory, which the effective user must be able to write.
+  Status check_access() const;
+  // Atomic. The previous contents stay in PATH.old, or PATH.old.N if that exists.
   void apply() const;
 
 private:

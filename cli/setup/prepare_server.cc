@@ -104,15 +104,17 @@ Status apply_as_real_user(const FileChange& change) {
 
 Status activate(LocalServer& server, const Options& options, bool has_new_hints) {
   const pid_t postmaster = server.pid();
-  if (postmaster != 0 && options.restart) {
+  if (postmaster == 0) return {};
+  const bool is_primary = !fs::exists(server.directory() / "standby.signal");
+  const bool is_ready = allows_rewind(server);
+  if (options.restart && !(is_primary && is_ready)) {
     WEIR_TRY(server.stop());
     return server.start();
   }
-  if (postmaster == 0) return {};
   ::kill(postmaster, SIGHUP);
-  say("The server has been told to reload its configuration.");
-  const bool is_primary = !fs::exists(server.directory() / "standby.signal");
-  if ((has_new_hints || is_primary) && !allows_rewind(server))
+  say("The server is reloading its configuration.{}",
+      options.restart ? " It needs no restart." : "");
+  if ((has_new_hints || is_primary) && !is_ready)
     say("wal_log_hints takes effect at its next restart. Until then, pgweir rejoin copies all data.");
   return {};
 }
@@ -141,9 +143,10 @@ Status prepare_server(const Options& options, const Bundle& bundle) {
 
   std::vector<FileChange> changes = tls_files(*conninfo, bundle);
   changes.push_back(servers_file);
-  const Status allowed = review(changes, options.overwrite || options.dry_run);
+  Status allowed = review(changes, options.overwrite || options.dry_run);
   changes.pop_back();
-  changes.emplace_back(hba, with_rules(hba, *rules), kOwnerOnly);
+  changes.emplace_back(hba, with_rules(hba, *rules), kOwnerOnly | fs::perms::others_read);
+  for (const FileChange& change : changes) WEIR_TRY(change.check_access());
   const fs::path auto_conf = server->directory() / "postgresql.auto.conf";
   const Settings settings = missing_settings(*server);
   for (const auto& [name, value] : settings)

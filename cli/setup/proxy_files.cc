@@ -64,10 +64,10 @@ Status add_proxy_files(const config::Config& config, security::Inputs& inputs, B
 Result<std::size_t> member_number(const Options& options, const Bundle& bundle) {
   const auto number = options.member ? options.member : own_host(bundle.members);
   if (number && *number < bundle.members.size()) return *number;
-  return rejoin::refusal(options.member
-                             ? "the configuration has no member of that number"
-                             : "could not tell from this machine's addresses which member it is",
-                         "Give --member N, where hostnameN in the configuration is this machine.");
+  return rejoin::refusal(
+      options.member ? "the configuration has no member of that number"
+                     : "could not determine from this machine's addresses which member it is",
+      "Give --member N, where hostnameN in the configuration is this machine.");
 }
 
 } // namespace

@@ -19,8 +19,9 @@ enum class Warning : std::uint8_t {
   DiskFull,
   EtcdFull,
   NoVipHolder,
+  MemberDiskFull,
   DiskLow,
-  MemberDisk,
+  MemberDiskLow,
   NodeListsDiffer,
   RestartPending
 };
@@ -30,9 +31,10 @@ struct WarningKind {
   bool critical;
 };
 // In the order of Warning.
-inline constexpr std::array<WarningKind, 7> kWarningKinds{{{"disk_full", true},
+inline constexpr std::array<WarningKind, 8> kWarningKinds{{{"disk_full", true},
                                                            {"etcd_full", true},
                                                            {"no_vip_holder", true},
+                                                           {"member_disk_full", true},
                                                            {"disk_low", false},
                                                            {"member_disk_low", false},
                                                            {"node_lists_differ", false},

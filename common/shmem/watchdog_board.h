@@ -142,8 +142,9 @@ struct WatchdogBoard {
   // write to a primary that was replaced meanwhile.
   std::atomic<std::int64_t> in_touch_until_ms{0};
   std::atomic<Passage> passage{Passage::All};
-  // Writer: the watchdog. While it is not 0, the children accept no clients on the VIP and close
-  // those that they have: each between two transactions, and at this monotonic time at the latest.
+  // Writer: the watchdog, and the parent before the start. While it is not 0, the children accept
+  // no clients on the VIP and close those that they have: each between two transactions, and at
+  // this monotonic time at the latest.
   std::atomic<std::int64_t> vip_closes_at_ms{0};
   NodeRequestDesk to_peers;   // the parent asks, the watchdog answers
   NodeRequestDesk from_peers; // the watchdog asks, the parent answers

@@ -6,9 +6,10 @@ import re
 import select
 import subprocess
 import sys
+import threading
 import time
 import unittest
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import psycopg2
@@ -123,6 +124,7 @@ class SecurePairTest(unittest.TestCase):
         self.expect_healthy()
         self.assertNotIn("PROBLEM", self.type("pgweir doctor"))
         self.the_holder_hands_over_and_then_loses_power()
+        self.systemd_restarts_a_killed_holder()
         self.the_primary_fails_and_rejoins()
         self.a_standby_is_added_and_removed()
         self.assertGreaterEqual(int(self.servers[1].sql(
@@ -143,6 +145,27 @@ class SecurePairTest(unittest.TestCase):
                   file=sys.__stdout__)
         second.power_on()
         self.expect_healthy()
+
+    def systemd_restarts_a_killed_holder(self):
+        """Its address stays for a moment, and must attract no client."""
+        def work(until):
+            while time.monotonic() < until:
+                with suppress(psycopg2.Error), closing(self.connect()) as one:
+                    while time.monotonic() < until:
+                        one.cursor().execute("SELECT pg_sleep(0.2)")
+                time.sleep(0.02)
+
+        for _ in range(3):
+            clients = [threading.Thread(target=work, daemon=True,
+                                        args=[time.monotonic() + 5])
+                       for _ in range(4)]
+            self.holder().must("systemctl kill --kill-who=main -s KILL pgweir")
+            for client in clients:
+                client.start()
+            for client in clients:
+                client.join(20)
+                self.assertFalse(client.is_alive())
+            self.expect_healthy()
 
     def the_primary_fails_and_rejoins(self):
         old = self.servers[0]

@@ -80,11 +80,10 @@ TEST_F(WarningsTest, a_full_etcd_blocks_promotion) {
   weir_ = start_member(0, with_etcd({}));
   expect_promotion("armed");
   const auto alarm = [this](const std::string& action) {
+    const char* post = "import sys, urllib.request as r; "
+                       "r.build_opener(r.ProxyHandler({})).open(sys.argv[1], sys.argv[2].encode())";
     SpawnOptions how;
-    how.argv = {"/usr/bin/python3", "-c",
-                "import sys, urllib.request as r; "
-                "r.build_opener(r.ProxyHandler({})).open(sys.argv[1], sys.argv[2].encode())",
-                etcd_.url() + "/v3/maintenance/alarm",
+    how.argv = {"/usr/bin/python3", "-c", post, etcd_.url() + "/v3/maintenance/alarm",
                 R"({"memberID":"1","alarm":"NOSPACE","action":")" + action + "\"}"};
     EXPECT_EQ(run(how).code, 0);
   };

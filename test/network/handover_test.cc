@@ -111,6 +111,39 @@ TEST_F(HandoverTest, open_transactions_finish_and_new_clients_wait) {
   expect_served("two handovers");
 }
 
+TEST_F(HandoverTest, slow_a_reply_that_is_read_late_is_complete) {
+  make_patient(2);
+  Connection idle(plain_conninfo());
+  Connection reader(plain_conninfo());
+  const Pending read(reader, "/*NO LOAD BALANCE*/ SELECT repeat('x', 250000)");
+  expect_soon("the server has sent it", [this] {
+    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE query ~ 'SELECT repeat' AND "
+                  "state = 'idle'") == "1";
+  });
+  Connection admin(conninfo(Network::address(0), "pgweir"));
+  const Pending handover(admin, "HANDOVER");
+  expect_soon("the idle client is closed", [&] { return is_closed(idle); });
+  EXPECT_FALSE(wait_until([&] { return !handover.running(); }, seconds(2)));
+  EXPECT_EQ(to_answer(ResultPtr(PQgetResult(reader.raw())).get()).value().size(), 250000U);
+  EXPECT_TRUE(handover.answer().ok());
+}
+
+TEST_F(HandoverTest, slow_a_canceled_handover_leaves_the_busy_clients) {
+  make_patient(2);
+  const int first = holder();
+  Connection idle(plain_conninfo());
+  Connection busy(plain_conninfo());
+  busy.must("BEGIN");
+  Connection admin(conninfo(Network::address(first), "pgweir"));
+  const Pending handover(admin, "HANDOVER");
+  expect_soon("the idle client is closed", [&] { return is_closed(idle); });
+  weir(1 - first).stop();
+  EXPECT_TRUE(handover.answer().message.starts_with("the handover is canceled"));
+  expect_served("a canceled handover");
+  busy.must("COMMIT");
+  busy.must("SELECT 1");
+}
+
 TEST_F(HandoverTest, slow_the_named_member_gets_the_vip) {
   make_patient(3);
   for (int round = 0; round < 3; ++round) {

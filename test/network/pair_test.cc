@@ -71,7 +71,7 @@ TEST_F(PairTest, TheHolderFreezes) {
 }
 
 // The address outlives a killed holder for a moment. Here it is on the loopback interface instead.
-TEST_F(PairTest, ARestartedMemberClosesTheClientsOfALeftoverAddress) {
+TEST_F(PairTest, ARestartedMemberServesNoClientOnALeftoverAddress) {
   make(2);
   const int other = 1 - holder();
   observer_.reset();
@@ -80,8 +80,9 @@ TEST_F(PairTest, ARestartedMemberClosesTheClientsOfALeftoverAddress) {
   start(other);
   ASSERT_TRUE(weir(other).wait_ready());
   const InNetwork inside(network_->fd(other));
-  Connection client(conninfo(vip_));
-  expect_soon("the client is closed", [&] { return !client.exec("SELECT 1").ok(); });
+  expect_soon("its own address serves",
+              [&] { return Connection(conninfo(Network::address(other))).exec("SELECT 1").ok(); });
+  EXPECT_FALSE(Connection(conninfo(vip_)).ok());
 }
 
 TEST_F(PairTest, LinksAreCut) {

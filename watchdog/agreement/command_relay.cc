@@ -27,6 +27,19 @@ bool is_relayed_signal(int signal) {
          signal == SIGUSR1;
 }
 
+// -1: all members, or the one that is needed is missing.
+int addressee(const ClusterState& cluster, NodeAction action) {
+  if (action == NodeAction::SignalPeers) return -1;
+  if (action == NodeAction::HandOver) return vip_holder(cluster);
+  return cluster.leader ? cluster.leader->member : -1;
+}
+
+std::string older_release_text(int member, NodeAction action) {
+  return fmt::format("member {} runs an older release: {}", member,
+                     action == NodeAction::HandOver ? "stop it to move the virtual IP"
+                                                    : "run the command there");
+}
+
 const PeerReply* reply_to(const std::string& id, const Member* member) {
   if (member == nullptr) return nullptr;
   const auto found = std::ranges::find(member->record.replies, id, &PeerReply::id);
@@ -51,28 +64,26 @@ void CommandRelay::send(const ClusterState& cluster, bool quorum, Monotonic now)
   if (!asked) return;
   const shmem::NodeRequest& request = asked->request;
   const bool to_all = request.action == NodeAction::SignalPeers;
-  const bool is_handover = request.action == NodeAction::HandOver;
-  const int leader = cluster.leader ? cluster.leader->member : -1;
-  const int to = to_all ? -1 : is_handover ? vip_holder(cluster) : leader;
+  const int to = addressee(cluster, request.action);
   sent_ = Sent{asked->ticket,
                {fmt::format("{}-{}", instance_, ++count_), to, request.action, request.node,
                 request.timeout, std::string(request.asked_by.view())},
                {},
                now};
   if (!quorum) return finish(false, "the other members cannot be reached: etcd has no quorum");
-  if (is_handover && to < 0) return finish(false, "no member holds the virtual IP");
+  const bool is_handover = request.action == NodeAction::HandOver;
+  // A pair whose other member has just stopped could not even store the command.
+  if (is_handover && cluster.members.size() < 2) return finish(false, "no other proxy is running");
   for (const auto& [id, member] : cluster.members) {
-    if (to_all ? id == self_ : id != to || (id == self_ && !is_handover)) continue;
-    if (is_handover && member.record.format < kHandoverFormat)
-      return finish(
-          false,
-          fmt::format("member {} runs an older release: stop it to move the virtual IP", id));
-    if (member.record.format < kMemberFormat)
-      return finish(false,
-                    fmt::format("member {} runs an older release: run the command there", id));
+    const bool is_addressed = to_all || id == to;
+    if (!is_addressed || (id == self_ && !is_handover)) continue;
+    if (member.record.format < (is_handover ? kHandoverFormat : kMemberFormat))
+      return finish(false, older_release_text(id, request.action));
     sent_->awaited.insert(id);
   }
-  if (!to_all && sent_->awaited.empty()) finish(false, "a leader is being elected: try again");
+  if (to_all || !sent_->awaited.empty()) return;
+  finish(false, is_handover ? "no member holds the virtual IP now; it may be moving"
+                            : "a leader is being elected: try again");
 }
 
 void CommandRelay::collect(const ClusterState& cluster, bool quorum, Monotonic now) {
@@ -86,7 +97,10 @@ void CommandRelay::collect(const ClusterState& cluster, bool quorum, Monotonic n
       sent_->awaited.erase(id);
     } else if (!quorum || cluster.member(id) == nullptr ||
                (to_all && now - sent_->at > kSignalReplyLimit)) {
-      return finish(false, fmt::format("member {} has not replied, so the outcome is unknown", id));
+      return finish(false,
+                    id == self_
+                        ? "etcd has lost its quorum; see SHOW POOL_WATCHDOG"
+                        : fmt::format("member {} has not replied, so the outcome is unknown", id));
     }
   }
   if (sent_->awaited.empty()) finish(true, text);

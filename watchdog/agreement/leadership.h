@@ -43,9 +43,9 @@ Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times);
 // removed it. LEGACY: it may have run release 0.1.0, which renews until its lease ends.
 Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times);
 
-// How many of those that are there should rather lead than SELF: who is not being stopped, who has
-// a network, who sees the primary, who holds the VIP, who was named in a handover, then by
-// wd_priority, then the lower id.
+// How many present members should rather lead than SELF. A member is preferred if, in this order,
+// it is not being stopped, has a network, sees the primary, holds the VIP, was named in a handover,
+// has a higher wd_priority, or has a lower id.
 int rank(const ClusterState& state, int self);
 
 struct LeadershipFacts {

@@ -10,9 +10,8 @@ constexpr std::int64_t kChildPatienceMs = 1000;
 
 } // namespace
 
-ClientDrain::ClientDrain(process::RoleContext& context) : context_(context) {
-  if (context_.mapping->watchdog().vip_closes_at_ms != 0) publish(0);
-}
+ClientDrain::ClientDrain(process::RoleContext& context)
+    : context_(context), closes_at_ms_(context.mapping->watchdog().vip_closes_at_ms) {}
 
 void ClientDrain::begin(Milliseconds grace) {
   const std::int64_t deadline = monotonic_milliseconds(monotonic_now() + grace);

@@ -1,4 +1,4 @@
-// Makes the children close their clients of the VIP (child/vip_clients.h), and tells when they
+// Makes the children close their clients of the VIP (child/vip_clients.h), and reports when they
 // have.
 #pragma once
 
@@ -9,11 +9,12 @@ namespace weir::watchdog {
 
 class ClientDrain {
 public:
-  // Ends a drain that an earlier watchdog process has left.
+  // Continues a drain that the parent or an earlier watchdog process has begun.
   explicit ClientDrain(process::RoleContext& context);
 
   // Open transactions have `grace` to finish. A later call can only shorten that time.
   void begin(Milliseconds grace);
+  bool is_active() const { return closes_at_ms_ != 0; }
   // False without a drain. A child that does not respond is not awaited for long.
   bool is_done() const;
   // The children accept clients on the VIP again.
@@ -23,7 +24,7 @@ private:
   void publish(std::int64_t closes_at_ms);
 
   process::RoleContext& context_;
-  std::int64_t closes_at_ms_ = 0;
+  std::int64_t closes_at_ms_;
 };
 
 } // namespace weir::watchdog

@@ -41,8 +41,12 @@ void Handover::update(bool drained, Monotonic now) {
     return finish(is_wanted, fmt::format("member {} holds the virtual IP{}", holder,
                                          is_wanted ? "" : ", and not the member that was named"));
   }
+  // This member must be able to take the address back at once.
   if (const std::string why = obstacle(running_->successor); !why.empty())
-    return finish(false, "the handover is canceled: " + why);
+    return finish(false, (running_->stepped_aside
+                              ? "the virtual IP was released, and any member may take it: "
+                              : "the handover is canceled: ") +
+                             why);
   if (running_->stepped_aside) {
     if (now - *running_->stepped_aside >= kSuccessorPatience)
       finish(false, "no other member has taken the virtual IP: see their logs");

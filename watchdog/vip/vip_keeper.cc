@@ -45,8 +45,9 @@ VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant
       drain_(context) {
   if (!context.config->delegate_ip.empty())
     vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
-  // A restarted member accepts clients on the address that its killed predecessor has left.
-  if (vip_ != nullptr && has_address(context.config->delegate_ip)) held_at_ = lease_clock();
+  // A killed predecessor may have left the address, and clients on it.
+  if (vip_ != nullptr && (drain_.is_active() || has_address(context.config->delegate_ip)))
+    held_at_ = lease_clock();
 }
 
 void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {
@@ -65,7 +66,8 @@ void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {
 
 void VipKeeper::look_at_clients(Monotonic now, std::optional<Milliseconds> handover) {
   if (held()) held_at_ = now;
-  if (!held() && drain_.is_done()) held_at_ = {};
+  // An address that is left over must attract no clients: it is about to expire.
+  if (!held() && drain_.is_done() && !has_address(context_.config->delegate_ip)) held_at_ = {};
   if (held_at_ == Monotonic{}) return drain_.end();
   if (now - held_at_ > clients_survive(participant_)) return drain_.begin(Milliseconds::zero());
   if (handover) return drain_.begin(*handover);
