@@ -64,10 +64,8 @@ public:
       if (at(i).kind == TokenKind::Symbol) on_symbol(i);
     }
     if (out_.code.has(Effect::WritesAnywhere)) out_.written_relations = out_.relations;
-    const bool query =
-        at(0).is("(") || at(0).is_any(" select with values table insert update delete merge ");
     const auto end = std::ranges::find_if(words_, [](const Word& word) { return word.is(";"); });
-    out_.opaque_effects = !query || words_.back().kind == TokenKind::Broken ||
+    out_.opaque_effects = !is_query() || words_.back().kind == TokenKind::Broken ||
                           words_.end() - end > 1 || !out_.code.is_quiet();
     out_.mentions_temp = out_.opaque_effects;
     return std::move(out_);
@@ -109,8 +107,15 @@ private:
     outer_lists_.pop_back();
   }
 
+  // A body in PL/pgSQL never begins like that.
+  bool is_query() const {
+    return at(0).is("(") || at(0).is_any(" select with values table insert update delete merge ");
+  }
+
+  // In SQL, THEN and ELSE belong to a CASE or a MERGE.
   bool starts_statement(std::size_t i) const {
-    return i == 0 || at(i - 1).is(";") || at(i - 1).is_any(" begin then else loop ");
+    if (i == 0 || at(i - 1).is(";")) return true;
+    return at(i - 1).is_any(" begin then else loop ") && !is_query();
   }
 
   void on_keyword(std::size_t i) {

@@ -136,6 +136,14 @@ TEST(Routine, RejectedBodiesAreGuessed) {
   EXPECT_EQ(shown(trigger("r t%ROWTYPE;", "r.x := 1; EXECUTE v").code), "?");
 }
 
+TEST(Guess, AWordAfterThenIsACommandOnlyInPlpgsql) {
+  for (const char* text : {"MERGE INTO t USING u ON true WHEN MATCHED THEN DO NOTHING RETURNING id",
+                           "SELECT CASE WHEN i > 0 THEN load ELSE comment END FROM (TABLE t)"})
+    EXPECT_FALSE(guess_code(text).opaque_effects) << text;
+  for (const char* text : {"BEGIN IF 0x1F THEN LOAD 'x'; END IF; END", "SELECT 0x1F; LOAD 'x'"})
+    EXPECT_TRUE(guess_code(text).code.has(Effect::OutlivesReset)) << text;
+}
+
 TEST(Guess, NewerSyntaxHasNoEffectOfItsOwn) {
   const Statement read =
       guess_code("SELECT f(a), 1_000 FROM (SELECT 1 FROM s.t, u JOIN v ON x IN (1))");
