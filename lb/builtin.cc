@@ -6,7 +6,7 @@
 namespace weir::lb {
 namespace {
 
-constexpr std::array<std::string_view, 1612> kHarmless = {
+constexpr std::array<std::string_view, 1621> kHarmless = {
 #include "lb/harmless_functions.inc"
 };
 

@@ -140,9 +140,9 @@ void read_function(const CatalogRow& row, std::string_view traits, const Policy&
   const auto mentions = [text = lower(source)](std::string_view word) {
     return text.find(word) != text.npos;
   };
-  static constexpr std::string_view kSettingWords[] = {"current_setting", "pg_settings",
-                                                       "current_user",    "current_role",
-                                                       "session_user",    "current_schema"};
+  static constexpr std::string_view kSettingWords[] = {
+      "current_setting", "pg_settings",    "current_user", "current_role",
+      "session_user",    "current_schema", "system_user"};
   object.reads_setting = std::ranges::any_of(kSettingWords, mentions);
   object.has_false = mentions("false");
   object.varies = may_vary(function) || effects.body.guessed;
