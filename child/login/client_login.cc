@@ -142,6 +142,12 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
   switch (result.kind) {
   case wire::StartupResult::Kind::NeedMore: return 0;
   case wire::StartupResult::Kind::Violation:
+    // node-postgres sends Terminate if it gives up before its startup packet, and dies of an error.
+    if (as_text(bytes).starts_with(std::string_view("X\0\0\0", 4))) {
+      phase_ = Phase::Over;
+      session_.end("the client ended the session before its login");
+      return bytes.size();
+    }
     fail(startup_violation(bytes, result.error, identity_));
     return bytes.size();
   case wire::StartupResult::Kind::SslRequest:

@@ -109,6 +109,13 @@ TEST_F(HostileTest, malformed_bodies) {
   }
 }
 
+TEST_F(HostileTest, a_terminate_instead_of_the_startup_packet_gets_no_error) {
+  RawClient client(weir_.port());
+  client.send(tagged('X', ""));
+  EXPECT_FALSE(client.read());
+  EXPECT_TRUE(client.closed());
+}
+
 TEST_F(HostileTest, half_a_message_and_silence_or_the_end) {
   RawClient silent(weir_.port());
   silent.login();
