@@ -1,6 +1,7 @@
 #include "common/shmem/mapping.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -18,14 +19,15 @@
 namespace weir::shmem {
 namespace {
 
-constexpr std::size_t kPage = 4096;
 constexpr int kMaxChildren = 65536;
 constexpr int kMaxRows = 1 << 20;
 constexpr std::size_t kMaxCatalogBytes = std::size_t{1} << 31U;
 constexpr std::size_t kMaxLedgerBytes = std::size_t{1} << 40U;
 
+// ReportDesk::forget() returns whole pages to the kernel, and those of arm64 can have 64 kB.
 std::size_t whole_pages(std::size_t value) {
-  return (value + kPage - 1) / kPage * kPage;
+  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+  return (value + page - 1) / page * page;
 }
 
 // Room for a line about each client and each server connection.
