@@ -342,8 +342,8 @@ void Worker::tick() {
   // Without a successor, nobody might be left to accept clients.
   if (many && sessions_.size() > 0 && !rows_.has_spare_slot()) {
     if (postponed_retirements_.happened(now)) {
-      log::info("child_max_connections is reached, but this child keeps serving until a retired "
-                "child has exited");
+      log::info("child_max_connections is reached, but this process cannot be replaced yet, "
+                "because too many replaced ones are still waiting for their clients to leave");
     }
     return;
   }

@@ -93,9 +93,8 @@ private:
 
   // A query that pgweir also runs has failed. The checks that need its answer are left out.
   void query_failed(int id, const char* what, const Error& error) {
-    report_.problem(
-        fmt::format("node {}: could not read {}: {}", id, what, error.message),
-        "see the server's log, and the privileges and settings of the role and database");
+    report_.problem(fmt::format("node {}: could not read {}: {}", id, what, error.message),
+                    "run that query on the server as the same role. The server's log has its text");
   }
   // The same for a query that only doctor runs.
   static void not_checked(int id, const char* what, const Error& error) {
@@ -173,8 +172,8 @@ private:
     const bool may_be_pgweir = !opened && config_.pid_file_name.empty() &&
                                opened.error().message.ends_with(std::strerror(EADDRINUSE));
     if (may_be_pgweir)
-      return warn("a port is in use, as it is while pgweir runs. Without a pid file, doctor cannot "
-                  "tell which program uses it: " +
+      return warn("a port is in use. That is expected if pgweir is running, which doctor cannot "
+                  "check without a pid file: " +
                   opened.error().message);
     check(opened.has_value(), opened ? "the ports are free" : opened.error().message,
           "stop the program that uses it, or change port, pcp_port or http_port");

@@ -65,7 +65,9 @@ void check_replication_room(int id, const SetupConnection& server, long nodes) {
         fmt::format("node {}: could not check its free WAL senders: {}", id, rows.error().message));
   for (const SqlRow& row : *rows)
     DoctorReport::warn(
-        fmt::format("node {}: {} leaves no room for pgweir rejoin", id, row.at(0).value_or("")),
+        fmt::format(
+            "node {}: {} is too low for the replication connection and slot of pgweir rejoin", id,
+            row.at(0).value_or("")),
         fmt::format("raise it to {} or more on all servers, and restart them, the standbys first",
                     row.at(1).value_or("")));
 }

@@ -179,7 +179,8 @@ void LookupMonitor::end_round(const std::string& problem) {
   shmem::LoginProblem text;
   published.read(text);
   if (text.view().empty() && !problem.empty()) log::warning("clients cannot log in: {}", problem);
-  if (!text.view().empty() && problem.empty()) log::info("auth_query no longer blocks logins");
+  if (!text.view().empty() && problem.empty())
+    log::info("auth_query works again, so clients can log in");
   text.assign(problem);
   published.publish(text);
 }

@@ -209,7 +209,7 @@ ClientSession::Step ClientSession::make_plan(Batch& batch, RoutePlan& plan) {
     return refuse(make_error(
         sqlstate::kFeatureNotSupported,
         "cannot restore the settings that the session had before this transaction",
-        "The server rejects those settings, and the request continues after the end of the transaction, in the same message or with AND CHAIN."));
+        "The server rejects those settings. Send COMMIT or ROLLBACK as a separate request, without AND CHAIN."));
   return tracking_.sync.resets_startup_midway(batch) ? use_startup_packet(batch) : Step::Next;
 }
 

@@ -74,7 +74,7 @@ Status Rejoin::run() {
   if (options_.mode == Mode::BeforeStart) return before_start();
   WEIR_TRY(prepare());
   if (listed_.empty() && options_.primary.empty()) {
-    return refusal("the other servers are unknown",
+    return refusal("no list of the cluster's servers was given",
                    fmt::format("Pass a connection string that lists them, or put it in {}.",
                                kDefaultServersFile));
   }
@@ -136,7 +136,7 @@ Status Rejoin::start_only() {
 
 Status Rejoin::before_start() {
   const auto unchanged = [](const std::string& reason) {
-    say("{}; the server may start", reason);
+    say("{}; nothing is changed, and the start continues", reason);
     return Status{};
   };
   // This comes before the lock, which a rejoin that is starting the unit still holds.
@@ -252,7 +252,8 @@ Verdict Rejoin::survey() {
 
 // Repeats the survey, for at most --wait seconds, while its verdict may still change.
 Verdict Rejoin::survey_until_settled() {
-  Verdict verdict{Verdict::Kind::NoAnswer, 0, refusal("the other servers are unknown").value()};
+  Verdict verdict{Verdict::Kind::NoAnswer, 0,
+                  refusal("no list of the cluster's servers was given").value()};
   const Monotonic limit = monotonic_now() + std::chrono::seconds(options_.wait_seconds);
   while (!listed_.empty() || !options_.primary.empty()) {
     verdict = survey();

@@ -47,7 +47,9 @@ Result<std::string> ScramClient::keys_for(const std::string& salt, int iteration
     return keys.client_key;
   }
   if (secret_.kind() != Secret::Kind::Scram || secret_.client_key().empty()) {
-    return fail(make_fatal(sqlstate::kInvalidPassword, "there is no password for SCRAM-SHA-256"));
+    return fail(make_fatal(
+        sqlstate::kInvalidPassword,
+        "the server requires a password (SCRAM-SHA-256), but pgweir has none for this user"));
   }
   if (secret_.scram().salt != salt || secret_.scram().iterations != iterations) {
     return fail(make_fatal(

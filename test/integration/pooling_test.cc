@@ -314,7 +314,7 @@ TEST_F(PoolingTest, a_child_keeps_serving_while_no_successor_can_start) {
   expect_soon("a successor", [&] { return weir.processes_named("child").size() == 2; });
   const auto both = weir.processes_named("child");
   const auto second = connect(weir);
-  ASSERT_TRUE(expect_soon("the limit", [&] { return weir.logged("this child keeps serving"); }));
+  ASSERT_TRUE(expect_soon("the limit", [&] { return weir.logged("cannot be replaced yet"); }));
   EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
   first.reset();
   expect_soon("the postponed successor", [&] {

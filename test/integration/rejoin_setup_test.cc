@@ -154,7 +154,7 @@ TEST_F(RejoinSetupTest, doctor_warns_about_each_missing_part) {
               {"ok       node 1: pg_hba.conf admits", "ok       node 1: settings for pg_rewind",
                "warning  node 2: pgweir_rejoin cannot log in",
                "warning  node 2: pg_rewind may not work",
-               "warning  node 2: max_replication_slots leaves no room",
+               "warning  node 2: max_replication_slots is too low",
                "warning  pgweir_rejoin may not use pg_rewind"});
 
   first.add_file("rejoin.conf", "host=localhost,db1 user=pgweir_rejoin password=wrong");

@@ -95,7 +95,7 @@ TEST(ScramExchange, PassThroughOfAStoredVerifier) {
   ASSERT_TRUE(login.client_accepted);
   Secret stored = Secret::from_stored(format_scram_verifier(verifier));
   EXPECT_EQ(exchange(stored, verifier, cache).error.message,
-            "there is no password for SCRAM-SHA-256");
+            "the server requires a password (SCRAM-SHA-256), but pgweir has none for this user");
   stored.set_client_key(login.client_key);
   KeyCache other;
   const Outcome onward = exchange(stored, verifier, other);
