@@ -2,7 +2,7 @@
 // the loop
 //   read, route, admit, acquire, check, set up, send, relay, finish, release.
 // The loop is in client_session.cc. client_session_events.cc handles what interrupts it, and
-// client_session_lifecycle.cc the login, suspension and end. See doc/architecture.md.
+// client_session_lifecycle.cc the login, suspension and end. See doc/internals/architecture.md.
 #pragma once
 
 #include "child/session/core/half_close.h"
