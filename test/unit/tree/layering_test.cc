@@ -63,7 +63,7 @@ void add_parts(std::map<std::string, Rule>& table, const std::string& folder,
 }
 
 std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
-  add_parts(table, "cli", {"console", "rejoin"});
+  add_parts(table, "cli", {"console", "rejoin", "setup"});
   add_parts(table, "lb", {"catalog"});
   add_parts(table, "watchdog", {"agreement", "etcd_member", "vip"});
   return with_child_folders(std::move(table));
@@ -166,7 +166,8 @@ const std::map<std::string, Rule>& rules() {
         {"health/check_queries.h", "watchdog/vip/vip.h", "common/auth/service_password.h",
          "watchdog/watchdog_main.h", "watchdog/settings.h", "watchdog/witness.h",
          "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
-         "lb/catalog/catalog_query.h"},
+         "lb/catalog/catalog_query.h", "common/etcd/trust.h", "common/etcd/etcd_answers.h",
+         "watchdog/surroundings.h", "watchdog/vip/client_list.h"},
         {"CLI/", "boost/algorithm/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
   };
   static const auto all = with_subfolders(table);
