@@ -208,7 +208,10 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
   const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
   if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
   const bool reuses = services_.runtime.loop().now() < group.reuse_only_until;
-  const bool reuses_own = reuses && group.total > connector_.jobs_of(group);
+  // This child's own connections may all be in long transactions while a sibling's are idle.
+  const bool turns_to_siblings = services_.runtime.loop().now() - since >= kSaturatedPause &&
+                                 leases_->can_hand_over(group.key.node);
+  const bool reuses_own = reuses && group.total > connector_.jobs_of(group) && !turns_to_siblings;
   if (reuses_own || (group.total >= limit() && !make_room(group))) {
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;

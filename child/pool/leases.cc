@@ -152,6 +152,11 @@ void Leases::read_overrides() {
 // -----------------------------------------------------------------------------------------------------
 // asking and giving
 
+bool Leases::can_hand_over(int node) const {
+  return !services_.runtime.security().server_tls.enabled() ||
+         plain_nodes_[static_cast<std::size_t>(node)];
+}
+
 Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
                            ledger::LeaseId& lease) {
   for (int i = 0; i < kAsks; ++i) {
@@ -159,8 +164,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     request.pool = group.ledger_name();
     request.limits = limits(group);
     request.overrides_epoch = epoch_;
-    request.limits.tls = services_.runtime.security().server_tls.enabled() &&
-                         !plain_nodes_[static_cast<std::size_t>(group.key.node)];
+    request.limits.tls = !can_hand_over(group.key.node);
     if (services_.runtime.loop().now() < group.reuse_only_until) {
       // The pool counts as full, so a sibling hands over a connection.
       request.limits.pool_size = std::min(request.limits.pool_size, 1);

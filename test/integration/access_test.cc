@@ -47,6 +47,20 @@ TEST_F(AccessTest, a_change_through_pgweir_applies_at_once) {
   EXPECT_FALSE(weir->logged("'other'"));
 }
 
+// The login may arrive at the child whose only connection is in the transaction.
+TEST_F(AccessTest, a_login_check_does_not_wait_for_a_long_transaction) {
+  start({{"num_init_children", "2"}, {"authentication_timeout", "20"}});
+  Connection operator_session(weir->conninfo("postgres"));
+  Connection connected(as_ann());
+  connected.must("BEGIN; SELECT txid_current()");
+  for (int i = 0; i < 8; ++i) {
+    ASSERT_EQ(login(as_ann()), kAdmitted);
+    operator_session.must("ALTER ROLE ann CONNECTION LIMIT 0");
+    ASSERT_TRUE(mentions(login(as_ann()), "too many connections"));
+    operator_session.must("ALTER ROLE ann CONNECTION LIMIT -1");
+  }
+}
+
 TEST_F(AccessTest, the_first_call_of_a_function_counts_as_a_change) {
   admin.must("CREATE FUNCTION offboard() RETURNS void LANGUAGE sql AS 'ALTER ROLE ann NOLOGIN'");
   start({{"pool_mode", "session"}, {"num_init_children", "1"}});
