@@ -302,6 +302,10 @@ void Worker::tick() {
     session.publish_phase();
     if (session.tls() != nullptr && session.idle_for(now, kTick)) session.trim_buffers();
   });
+  // The children count their running calls one after the other when a limit is set, so this one
+  // may have admitted a waiting call too early.
+  if (statement_limits_.any_is_exceeded())
+    sessions_.for_each([](ClientSession& session) { session.limits_changed(); });
   read_channels_.sweep(now);
   query_cache_.sweep();
   backends_.sweep(now);

@@ -34,6 +34,11 @@ public:
   std::int32_t calls(std::uint64_t fingerprint) const {
     return usage_.sum(key_of(fingerprint)).count;
   }
+  bool any_is_exceeded() const {
+    return std::ranges::any_of(limits_, [this](const admin::EffectiveLimit& one) {
+      return calls(one.fingerprint) > one.calls;
+    });
+  }
 
 private:
   std::uint64_t key_of(std::uint64_t fingerprint) const { return usage_.key_of(0, fingerprint); }

@@ -80,7 +80,7 @@ void ClientSession::limits_changed() {
   statistics_.meter.each_running(
       [this](const FactsPtr& facts) { routing_.limits.on_running(digest_of(facts).fingerprint); });
   const bool is_queued = core_.connections.acquiring() && !recovery_.commit.pending();
-  if (!is_queued || !routing_.limits.applies_to(core_.reader.batch())) return;
+  if (!is_queued || !routing_.limits.needs_review(core_.reader.batch())) return;
   core_.connections.withdraw();
   serve_again_soon();
 }

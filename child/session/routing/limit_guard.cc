@@ -51,9 +51,12 @@ std::optional<Error> LimitGuard::admit(const Batch& batch) {
   return std::nullopt;
 }
 
-bool LimitGuard::applies_to(const Batch& batch) const {
+bool LimitGuard::needs_review(const Batch& batch) const {
   return batch.any([this](const BatchItem& item) {
-    return is_call(item) && limits_.limit_of(digest_of(metered_facts(item)).fingerprint);
+    if (!is_call(item)) return false;
+    const std::uint64_t fingerprint = digest_of(metered_facts(item)).fingerprint;
+    const std::optional<std::int32_t> limit = limits_.limit_of(fingerprint);
+    return limit && (!counts(fingerprint) || limits_.calls(fingerprint) > *limit);
   });
 }
 
