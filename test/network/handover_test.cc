@@ -116,9 +116,11 @@ TEST_F(HandoverTest, slow_a_reply_that_is_read_late_is_complete) {
   Connection idle(plain_conninfo());
   Connection reader(plain_conninfo());
   const Pending read(reader, "/*NO LOAD BALANCE*/ SELECT repeat('x', 250000)");
-  expect_soon("the server has sent it", [this] {
-    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE query ~ 'SELECT repeat' AND "
-                  "state = 'idle'") == "1";
+  expect_soon("the server has sent it", [&] {
+    pollfd reply{PQsocket(reader.raw()), POLLIN, 0};
+    return ::poll(&reply, 1, 0) == 1 &&
+           sql(0, "SELECT count(*) FROM pg_stat_activity WHERE query ~ '250000' AND "
+                  "state = 'active' AND pid <> pg_backend_pid()") == "0";
   });
   Connection admin(conninfo(Network::address(0), "pgweir"));
   const Pending handover(admin, "HANDOVER");
