@@ -20,7 +20,8 @@ public:
   // Counts the batch's limited statements. Returns the error if one is over its limit. A batch that
   // ends a transaction before that statement is never refused. It may be called again.
   std::optional<Error> admit(const Batch& batch);
-  // True if a batch that was admitted has a statement that is not counted yet, or is over its limit.
+  // True if a batch that was admitted has a statement that is not counted yet, or is over its
+  // limit.
   bool needs_review(const Batch& batch) const;
   // Counts a statement that was sent before it had a limit.
   void on_running(std::uint64_t fingerprint);

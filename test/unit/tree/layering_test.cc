@@ -168,7 +168,8 @@ const std::map<std::string, Rule>& rules() {
          "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
          "lb/catalog/catalog_query.h", "common/etcd/trust.h", "common/etcd/etcd_answers.h",
          "watchdog/surroundings.h", "watchdog/vip/client_list.h"},
-        {"CLI/", "boost/algorithm/", "openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
+        {"CLI/", "boost/algorithm/", "boost/json", "openssl/crypto.h", "libpq-fe.h", "event2/",
+         "fmt/", "bsd/"}}},
   };
   static const auto all = with_subfolders(table);
   return all;
