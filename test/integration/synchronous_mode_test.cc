@@ -193,6 +193,9 @@ TEST_F(SynchronousTest, namesakes_are_renamed_and_turning_the_mode_off_removes_t
                "2");
   start({{"synchronous_mode", "on"}});
   expect_stored("pgweir_node_1 pgweir_node_2");
+  // The set is stored before the list is changed, and that change would overwrite this one.
+  expect_value(0, "SHOW synchronous_standby_names",
+               R"(ANY 1 ( "pgweir_node_1", "pgweir_node_2" ))");
   configure(0, "synchronous_standby_names", "other");
   expect_logged("changed synchronous_standby_names from 'other'");
   expect_stored("pgweir_node_1 pgweir_node_2");
