@@ -12,6 +12,7 @@ step "Clone and ./quickstart"
 git clone --quiet file:///srv/pgweir.git /srv/pgweir
 cd /srv/pgweir
 ./quickstart
+./quickstart failover
 ./quickstart clean
 
 step "Install the package beside pgbouncer and pgpool2"
