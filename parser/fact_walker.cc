@@ -127,7 +127,7 @@ void FactWalker::statement(const Message& message) {
   }
   statement_.temp_use = temp_use(message, statement_);
   if (const auto* insert = as<PgQuery__InsertStmt>(message))
-    statement_.returning = insert->n_returning_list > 0;
+    statement_.returning = has_returning(*insert);
   statement_.on_commit_drop = drops_on_commit(message);
   if (too_deep_) return;
   if (statement_.kind == StatementKind::Ddl || statement_.select_into)

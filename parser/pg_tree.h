@@ -149,6 +149,14 @@ inline const PgQuery__AConst* constant_of(const PgQuery__Node* node) {
                                                                             : nullptr;
 }
 
+inline bool has_returning(const PgQuery__InsertStmt& insert) {
+#if PG_VERSION_NUM >= 180000
+  return insert.returning_clause != nullptr;
+#else
+  return insert.n_returning_list > 0;
+#endif
+}
+
 inline const PgQuery__DefElem* option_of(const PgQuery__Node* node) {
   return node != nullptr && node->node_case == PG_QUERY__NODE__NODE_DEF_ELEM ? node->def_elem
                                                                              : nullptr;

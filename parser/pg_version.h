@@ -1,5 +1,5 @@
-// What differs between the libpg_query versions that we build with: Debian 12 has the grammar of
-// PostgreSQL 15, Debian 13 that of 17. Numbers of enumerators and of node cases differ too: they
+// What differs between the libpg_query versions that we build with: those with the grammars of
+// PostgreSQL 15 to 18. Numbers of enumerators and of node cases differ too: they
 // are never stored, only named. Messages and fields used elsewhere are those that both have.
 #pragma once
 
