@@ -27,6 +27,7 @@
 #include "parent/listen_sockets.h"
 #include "parent/log_rotation.h"
 #include "parent/pid_file.h"
+#include "parser/pg_version.h"
 #include "watchdog/vip/vip.h"
 
 namespace weir::cli {
@@ -181,9 +182,10 @@ private:
 
   void check_watchdog() {
     if (config_.wd_etcd == "managed")
-      check(has_program("etcd"), "the program etcd", "apt install etcd-server");
+      check(has_program("etcd"), "the program etcd",
+            "install etcd 3.4 or later (Debian: etcd-server; RHEL: see doc/installation.md)");
     if (config_.delegate_ip.empty() || config_.sources.contains("if_up_cmd")) return;
-    check(has_program("ip"), "the program ip", "apt install iproute2");
+    check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
     check(!watchdog::interface_for(config_.delegate_ip).empty(),
           "an interface in the network of " + config_.delegate_ip,
           "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
@@ -245,11 +247,22 @@ private:
     }
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
+    if (!standby) check_grammar(id, *server);
     if (!standby) check_catalogs(login, *server);
     if (!standby && !config_.auth_user.empty()) check_auth_query(id, login);
     if (standby && config_.auto_promote && config_.failover_command.empty() &&
         config_.primary_failover_command.empty())
       check_promotion(id);
+  }
+
+  // A newer server is no problem: few statements use the syntax that a version adds.
+  static void check_grammar(int id, const SetupConnection& server) {
+    const int version = PQserverVersion(server.get()) / 10000;
+    DoctorReport::ok(fmt::format(
+        "node {} runs PostgreSQL {}, and pgweir has the SQL grammar of {}{}", id, version,
+        parser::kGrammarVersion,
+        version > parser::kGrammarVersion ? ", so statements with newer syntax run on the primary"
+                                          : ""));
   }
 
   // Pgpool-II's samples for managed services turn both checks off, and name a role that does not

@@ -245,6 +245,8 @@ int main(int argc, char** argv, char** envp) {
   const Options& options = parsed.options;
   if (options.action == Options::Action::Help || options.action == Options::Action::Version) {
     std::fputs(parsed.text.c_str(), stdout);
+    std::fflush(stdout);
+    std::fputs(parsed.note.c_str(), stderr);
     return 0;
   }
   if (options.action == Options::Action::Init) return exit_status(weir::cli::run_init(options));

@@ -14,6 +14,7 @@
 #include "cli/setup/commands.h"
 #include "common/base/version.h"
 #include "common/config/environment.h"
+#include "parser/pg_version.h"
 
 namespace weir::cli {
 namespace {
@@ -88,7 +89,7 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->type_name("NAME")
       ->allow_extra_args(false)
       ->delimiter(',');
-  app.add_flag("-v,--version", words.version, "print the version");
+  app.add_flag("-v,--version", words.version, "print the version, and the SQL grammar on stderr");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
   app.add_option("command", words.commands,
                  "stop, reload, doctor or init CONNINFO; or, with their own --help, console, "
@@ -226,6 +227,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
   } else if (given.version) {
     options.action = Options::Action::Version;
     parsed.text = "pgweir version " + std::string(release_version()) + "\n";
+    parsed.note = fmt::format("SQL grammar: PostgreSQL {}\n", parser::kGrammarVersion);
   } else if (!given.check.empty()) {
     options.action = Options::Action::CheckConfig;
     options.config_file = given.check;

@@ -49,6 +49,7 @@ struct ParsedOptions {
   Options options;
   std::string error; // not empty: exit 1 with it
   std::string text;  // Help and Version: what to print
+  std::string note;  // goes to stderr, because scripts parse `text`
 };
 
 // The manual page pgweir(1), made from the options.

@@ -167,7 +167,7 @@ const std::map<std::string, Rule>& rules() {
          "watchdog/watchdog_main.h", "watchdog/settings.h", "watchdog/witness.h",
          "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
          "lb/catalog/catalog_query.h", "common/etcd/trust.h", "common/etcd/etcd_answers.h",
-         "watchdog/surroundings.h", "watchdog/vip/client_list.h"},
+         "watchdog/surroundings.h", "watchdog/vip/client_list.h", "parser/pg_version.h"},
         {"CLI/", "boost/algorithm/", "boost/json", "openssl/crypto.h", "libpq-fe.h", "event2/",
          "fmt/", "bsd/"}}},
   };
