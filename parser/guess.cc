@@ -109,7 +109,8 @@ private:
 
   // A body in PL/pgSQL never begins like that.
   bool is_query() const {
-    return at(0).is("(") || at(0).is_any(" select with values table insert update delete merge ");
+    return at(0).is("(") ||
+           at(0).is_any(" select with values table insert update delete merge wait ");
   }
 
   // In SQL, THEN and ELSE belong to a CASE or a MERGE.
@@ -124,6 +125,10 @@ private:
     CodeEffects& code = out_.code;
     lists_tables_ = word.is_any(" from using truncate ") ||
                     (lists_tables_ && !word.is_any(" order group returning "));
+    // In PL/pgSQL, OPEN cursor FOR UPDATE ... writes.
+    const bool locks_rows = word.is("update") && is_query() &&
+                            (at(i - 1).is("for") || (at(i - 2).is("no") && at(i - 1).is("key")));
+    if (locks_rows) return code.add(NeedsPrimary);
     if (word.is_any(" insert update delete merge copy call "))
       code.add(NeedsPrimary, WritesAnywhere);
     if (word.is_any(" share notify lock commit rollback ")) code.add(NeedsPrimary);
@@ -133,13 +138,25 @@ private:
     if (word.is("set") && !std::exchange(updates_, false)) on_set(i + 1);
     if (word.is("set_config")) on_set_config(i);
     const bool defines = word.is("execute") && at(i + 1).is_any(" function procedure on ");
-    if ((word.is("execute") && !defines) || runs_query_text(word.text) ||
-        (word.is("do") && starts_statement(i)))
+    if (word.is("execute") && !defines) on_execute(i + 1);
+    if (runs_query_text(word.text) || (word.is("do") && starts_statement(i)))
       code.add(CodeEffects::unknown_sql());
     // In PL/pgSQL, the statements begin after a BEGIN or DECLARE, and INTO names a variable.
     if (word.is("into") && at(0).is_any(" select with ") && !at(i - 1).is_any(" insert merge "))
       code.add(NeedsPrimary, WritesAnywhere, RunsDdl, ChangesSession);
     if (starts_statement(i)) on_command(word);
+  }
+
+  // Each level of nested constants doubles the quotes, so the recursion is shallow.
+  void on_execute(std::size_t i) {
+    const std::string& text = at(i).text;
+    const bool is_constant = at(i).kind == TokenKind::String && text.starts_with('\'') &&
+                             text.find('\\') == text.npos &&
+                             text.find(kPlaceholderPrefix) == text.npos &&
+                             (at(i + 1).is(";") || at(i + 1).is_any(" into using loop "));
+    if (!is_constant) return out_.code.add(CodeEffects::unknown_sql());
+    merge_code(guess_code(boost::replace_all_copy(text.substr(1, text.size() - 2), "''", "'")),
+               out_);
   }
 
   void on_command(const Word& word) {

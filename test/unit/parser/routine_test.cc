@@ -144,6 +144,26 @@ TEST(Guess, AWordAfterThenIsACommandOnlyInPlpgsql) {
     EXPECT_TRUE(guess_code(text).code.has(Effect::OutlivesReset)) << text;
 }
 
+TEST(Guess, ALockingClauseIsNoWrite) {
+  for (const char* text : {"SELECT 1 FROM t FOR UPDATE", "SELECT 1 FROM t FOR NO KEY UPDATE"}) {
+    EXPECT_TRUE(guess_code(text).code.has(Effect::NeedsPrimary)) << text;
+    EXPECT_FALSE(guess_code(text).code.has(Effect::WritesAnywhere)) << text;
+  }
+  EXPECT_TRUE(guess_code("BEGIN OPEN c FOR UPDATE t SET a = 1 RETURNING a; END")
+                  .code.has(Effect::WritesAnywhere));
+}
+
+TEST(Guess, AnExecutedConstantIsGuessedToo) {
+  const auto executed = [](const std::string& rest) {
+    return guess_code("BEGIN EXECUTE " + rest + "; END");
+  };
+  EXPECT_EQ(shown(executed("'SELECT f(''x'')' INTO n").code), "");
+  EXPECT_EQ(names(executed("'SELECT f(''x'')' INTO n").functions), "f");
+  EXPECT_EQ(shown(executed("'SET a.b = 1'").code), "PS a.b");
+  for (const char* rest : {"'SELECT ' || v", "'SELECT 1'\n'; LOAD x'", "'EXECUTE p'", "E'\\x53'"})
+    EXPECT_EQ(shown(executed(rest).code), "?") << rest;
+}
+
 TEST(Guess, NewerSyntaxHasNoEffectOfItsOwn) {
   const Statement read =
       guess_code("SELECT f(a), 1_000 FROM (SELECT 1 FROM s.t, u JOIN v ON x IN (1))");
