@@ -34,6 +34,12 @@ public:
     const bool is_word = token_.kind == TokenKind::Word && token_.text.size() <= kLongest;
     return is_word ? lower_word(token_.text) : std::string();
   }
+  // Moves on if the next token is this word or symbol.
+  bool take(std::string_view wanted) {
+    if (token_.kind == TokenKind::Symbol ? token_.text != wanted : word() != wanted) return false;
+    next();
+    return true;
+  }
   bool is_semicolon() const { return token_.kind == TokenKind::Symbol && token_.text == ";"; }
   bool at_end() {
     while (is_semicolon()) next();
@@ -154,6 +160,47 @@ std::optional<Statement> read_pgpool(Reader& reader) {
   return own("pgpool", std::move(argument));
 }
 
+// The value of an option in lower case, or "true" if it has none.
+std::optional<std::string> read_option_value(Reader& reader) {
+  const Token token = reader.token();
+  if (token.kind == TokenKind::Symbol) return "true";
+  reader.next();
+  return token.kind == TokenKind::String ? value_of(lower_word(token.text))
+                                         : lower_word(token.text);
+}
+
+// The other modes wait for durability, which only a server can confirm. TIMEOUT is ignored, because
+// pgweir does not wait.
+std::optional<Statement> read_wait(Reader& reader) {
+  if (!reader.take("for") || !reader.take("lsn") || reader.token().kind != TokenKind::String)
+    return std::nullopt;
+  auto lsn = value_of(reader.token().text);
+  reader.next();
+  bool throws = true;
+  if (reader.take("with")) {
+    if (!reader.take("(")) return std::nullopt;
+    do {
+      const std::string name = reader.word();
+      reader.next();
+      const std::string value = read_option_value(reader).value_or("");
+      const bool is_on = value == "true" || value == "on" || value == "1";
+      const bool is_off = value == "false" || value == "off" || value == "0";
+      if (name == "no_throw" && (is_on || is_off)) {
+        throws = is_off;
+      } else if (name != "timeout" && (name != "mode" || value != "standby_replay")) {
+        return std::nullopt;
+      }
+    } while (reader.take(","));
+    if (!reader.take(")")) return std::nullopt;
+  }
+  if (!lsn || !reader.at_end()) return std::nullopt;
+  return own(std::string(throws ? kWaitForLsn : kWaitForLsnNoThrow), std::move(*lsn));
+}
+
+bool is_own_verb(std::string_view word) {
+  return word == "show" || word == "pgpool" || word == "wait";
+}
+
 bool is_plain(std::string_view text) {
   return std::all_of(text.begin(), text.end(),
                      [](char c) { return c != '\\' && static_cast<unsigned char>(c) < 0x80; });
@@ -163,15 +210,16 @@ bool is_plain(std::string_view text) {
 
 bool begins_own_command(std::string_view text) {
   const std::string first = Reader(text).word();
-  return first == "show" || first == "pgpool";
+  return is_own_verb(first);
 }
 
 std::optional<Statement> read_own_command(std::string_view text, bool plain_only) {
   Reader reader(text);
   const std::string first = reader.word();
-  if (first != "show" && first != "pgpool") return std::nullopt;
+  if (!is_own_verb(first)) return std::nullopt;
   if (plain_only && !is_plain(text)) return std::nullopt;
   reader.next();
+  if (first == "wait") return read_wait(reader);
   return first == "show" ? read_own_show(reader) : read_pgpool(reader);
 }
 

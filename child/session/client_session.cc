@@ -221,6 +221,8 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
     if (!core_.exchange.idle()) return await_replies();
     if (local_.commands.awaits_sample(batch) && !core_.has_waited(kSamplePatience))
       return await_replay();
+    if (auto error = local_.commands.refusal(batch); error && core_.exchange.at_sync_point())
+      return reject(std::move(*error));
     // The server needs the Sync to commit the earlier part of the batch.
     if (!core_.exchange.at_sync_point() && batch.extended() && batch.complete())
       core_.reader.split_sync();

@@ -90,6 +90,7 @@ struct SessionSnapshot {
   std::int64_t last_read_us = 0;   // see CausalReads
   std::int32_t last_read_node = 0; // plus one, so that none takes no space
   std::int64_t last_read_server = 0;
+  std::uint64_t awaited_lsn = 0;
 
   bool operator==(const SessionSnapshot&) const = default;
 };

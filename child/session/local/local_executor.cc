@@ -10,6 +10,7 @@
 #include "common/config/sensitive.h"
 #include "common/wire/encode.h"
 #include "common/wire/frontend.h"
+#include "parser/own_command.h"
 
 namespace weir::child {
 namespace {
@@ -46,12 +47,18 @@ bool LocalExecutor::handles(const Batch& batch) const {
     if (is_one_of(item.what, Sent::Sync, Sent::Close) && item.statement == nullptr) continue;
     const parser::Statement* only = only_statement(item.text_facts());
     if (only == nullptr || only->kind != parser::StatementKind::PoolShow) return false;
+    // A server of its own may be a standby, and can wait itself.
+    if (parser::waits_for_lsn(*only) && !client_.servers->replicates()) return false;
     any = true;
   }
   return any && batch.end != Batch::End::Oversize;
 }
 
 bool LocalExecutor::awaits_sample(const Batch& batch) const {
+  if (batch.any_executed(parser::waits_for_lsn) && causal_.primary_lsn() == 0) {
+    const Cluster& cluster = client_.services.cluster;
+    return !cluster.lacks_check_login() && !cluster.positions().unavailable();
+  }
   return batch.any_executed([](auto& one) { return one.identifier == CausalReads::kLastLsn; }) &&
          client_.servers->knows_roles() && !causal_.last_lsn();
 }
@@ -64,6 +71,48 @@ Result<LocalAnswer> LocalExecutor::show_last_lsn() const {
                            "This requires streaming replication and a working sr_check_user."));
   return LocalAnswer{
       {{{std::string(CausalReads::kLastLsn)}}, {admin::Row{format_lsn(*lsn)}}}, "SHOW", {}};
+}
+
+std::optional<Error> LocalExecutor::refusal(const Batch& batch) const {
+  std::optional<Error> error;
+  batch.any_executed([&](const parser::Statement& command) {
+    if (!parser::waits_for_lsn(command) || transaction_.status() == 'E') return false;
+    if (const auto lsn = awaited_lsn(command); !lsn) error = lsn.error();
+    return error.has_value();
+  });
+  return error;
+}
+
+// Nothing for NO_THROW with a position that the primary has not reached.
+Result<std::optional<std::uint64_t>>
+LocalExecutor::awaited_lsn(const parser::Statement& command) const {
+  constexpr std::size_t kLongestShown = 64;
+  // pg_current_wal_insert_lsn() can point past the header of a page that is still empty.
+  constexpr std::uint64_t kLongestPageHeader = 40;
+  const std::optional<std::uint64_t> lsn = parse_lsn(command.argument);
+  if (!lsn)
+    return fail(make_error("22P02", fmt::format("invalid input syntax for type pg_lsn: \"{}\"",
+                                                command.argument.substr(0, kLongestShown))));
+  if (!transaction_.idle() && !transaction_.deferred() && !router_.takes_new_snapshot())
+    return fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
+                           "WAIT FOR LSN cannot run in a transaction that may have a snapshot", {},
+                           "Run it before BEGIN."));
+  const std::uint64_t primary = causal_.primary_lsn();
+  if (primary == 0) return lsn;
+  if (*lsn <= primary + kLongestPageHeader) return std::min(*lsn, primary);
+  if (command.identifier == parser::kWaitForLsnNoThrow) return std::nullopt;
+  return fail(make_error(sqlstate::kQueryCanceled,
+                         fmt::format("the primary has not reached LSN {}", format_lsn(*lsn)),
+                         fmt::format("Its WAL ends at {}.", format_lsn(primary)),
+                         "The position may be of another cluster, or lost in a failover."));
+}
+
+// It returns without waiting for a standby: each later read waits for one or runs on the primary.
+Result<LocalAnswer> LocalExecutor::wait_for_lsn(const parser::Statement& command) {
+  const auto lsn = awaited_lsn(command);
+  if (!lsn) return fail(lsn.error());
+  causal_.require_lsn(lsn->value_or(0));
+  return LocalAnswer{{{{"status"}}, {admin::Row{*lsn ? "success" : "timeout"}}}, "WAIT", {}};
 }
 
 // With the value of causal_reads for the session's database and user.
@@ -152,6 +201,7 @@ int LocalExecutor::load_balance_node(std::string_view command) {
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
+  if (parser::waits_for_lsn(command)) return wait_for_lsn(command);
   Result<admin::Rowset> rows =
       command.identifier == "route"
           ? explain(batch, command.argument)
@@ -163,6 +213,7 @@ Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Stateme
 
 Result<std::vector<admin::Column>> LocalExecutor::describe(const parser::Statement& command) const {
   if (command.identifier == "route") return route_columns();
+  if (parser::waits_for_lsn(command)) return std::vector<admin::Column>{{"status"}};
   if (command.identifier == CausalReads::kLastLsn)
     return std::vector<admin::Column>{{command.identifier}};
   if (command.identifier != "pgpool")

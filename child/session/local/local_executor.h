@@ -1,4 +1,4 @@
-// Executes pgweir's own commands in a session: SHOW POOL_*, SHOW ROUTE and PGPOOL.
+// Executes pgweir's own commands in a session: SHOW POOL_*, SHOW ROUTE, PGPOOL and WAIT FOR LSN.
 #pragma once
 
 #include "child/console/console.h"
@@ -16,16 +16,18 @@ namespace weir::child {
 
 class LocalExecutor {
 public:
-  LocalExecutor(const ClientContext& client, const Transaction& transaction,
-                const CausalReads& causal, ReadBalancer& balancer, const Router& router,
-                const CacheAccess& cache, ClientStatements& statements, SessionSettings& overrides)
+  LocalExecutor(const ClientContext& client, const Transaction& transaction, CausalReads& causal,
+                ReadBalancer& balancer, const Router& router, const CacheAccess& cache,
+                ClientStatements& statements, SessionSettings& overrides)
       : client_(client), transaction_(transaction), causal_(causal), balancer_(balancer),
         router_(router), cache_(cache), statements_(statements), overrides_(overrides) {}
 
   // All statements of the batch are such commands.
   bool handles(const Batch& batch) const;
-  // The batch shows pgweir.last_lsn, which is not known yet.
+  // The batch needs the primary's WAL position, which is not known yet.
   bool awaits_sample(const Batch& batch) const;
+  // The error of a WAIT FOR LSN. Unlike those of execute(), it must abort the transaction.
+  std::optional<Error> refusal(const Batch& batch) const;
   // Runs at most one command, so that the caller can yield.  Does not append ReadyForQuery.
   LocalReply execute(const Batch& batch, std::string& out);
   void on_transaction_end() {
@@ -44,6 +46,8 @@ private:
   Status fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
   Result<LocalAnswer> run(const Batch& batch, const parser::Statement& command);
   Result<LocalAnswer> show_last_lsn() const;
+  Result<std::optional<std::uint64_t>> awaited_lsn(const parser::Statement& command) const;
+  Result<LocalAnswer> wait_for_lsn(const parser::Statement& command);
   config::Config shown_config() const;
   admin::Rowset explain(const Batch& batch, std::string_view text) const;
   LocalAnswer delete_cached(std::string_view text) const;
@@ -52,7 +56,7 @@ private:
 
   const ClientContext& client_;
   const Transaction& transaction_;
-  const CausalReads& causal_;
+  CausalReads& causal_;
   ReadBalancer& balancer_;
   const Router& router_;
   const CacheAccess& cache_;

@@ -24,10 +24,14 @@ bool may_read_anything(const Resolution& text) {
 
 // Code can set any value. No standby satisfies an invalid one.
 std::uint64_t CausalReads::min_lsn() const {
-  if (core_.state.is_pristine()) return 0;
+  if (core_.state.is_pristine()) return awaited_lsn_;
   const SessionState::Current setting = core_.state.current(kMinLsn);
-  if (setting.known && setting.value.value_or("").empty()) return 0;
-  return parse_lsn(setting.value.value_or("")).value_or(UINT64_MAX);
+  if (setting.known && setting.value.value_or("").empty()) return awaited_lsn_;
+  return std::max(awaited_lsn_, parse_lsn(setting.value.value_or("")).value_or(UINT64_MAX));
+}
+
+std::uint64_t CausalReads::primary_lsn() const {
+  return client_.services.cluster.primary_lsn_after(arrival_us() / kMicrosecondsPerMillisecond);
 }
 
 std::int64_t CausalReads::arrival_us() const {
@@ -292,12 +296,14 @@ void CausalReads::save(SessionSnapshot& snapshot) const {
   snapshot.last_read_us = read_is_running_ ? monotonic_microseconds(monotonic_now()) : read_at_us_;
   snapshot.last_read_node = read_node_ + 1;
   snapshot.last_read_server = read_server_;
+  snapshot.awaited_lsn = awaited_lsn_;
   snapshot.last_write = std::max(writes_.last_write(), cached_write_);
 }
 
 void CausalReads::restore(const SessionSnapshot& snapshot) {
   read_at_us_ = snapshot.last_read_us;
   read_server_ = snapshot.last_read_server;
+  awaited_lsn_ = snapshot.awaited_lsn;
   read_node_ = std::clamp(snapshot.last_read_node, 0, shmem::kMaxNodes) - 1;
 }
 

@@ -20,7 +20,12 @@ public:
 
   // The mode that takes effect for this session now.
   config::CausalMode mode() const { return client_.effective_causal_mode(); }
-  std::uint64_t min_lsn() const; // 0 if it is not set
+  // The later of pgweir.min_lsn and the positions of WAIT FOR LSN. 0 if there is neither.
+  std::uint64_t min_lsn() const;
+  // WAIT FOR LSN: all later reads see this position.
+  void require_lsn(std::uint64_t lsn) { awaited_lsn_ = std::max(awaited_lsn_, lsn); }
+  // The end of the primary's WAL after the current batch arrived. 0 until it has been sampled.
+  std::uint64_t primary_lsn() const;
   // What the read must see, and what a snapshot of the whole database must see.
   lb::Visibility wanted(const Resolution& text) const;
   lb::Visibility wanted_by_snapshot() const;
@@ -92,6 +97,7 @@ private:
   int read_node_ = -1;          // -1 if no single node has all that the session has seen
   ServerId read_server_ = 0;
   std::int64_t cached_write_ = 0; // the last write that a cached result has shown, in milliseconds
+  std::uint64_t awaited_lsn_ = 0;
   bool read_is_running_ = false;
 };
 

@@ -19,6 +19,27 @@ TEST(OwnCommand, whole_texts_only) {
   }
 }
 
+TEST(OwnCommand, WaitForLsn) {
+  const std::pair<const char*, std::string_view> rows[] = {
+      {"", kWaitForLsn},
+      {"WITH (TIMEOUT '1s', MODE 'Standby_Replay');", kWaitForLsn},
+      {"WITH (NO_THROW false, timeout 100)", kWaitForLsn},
+      {"with (no_throw)", kWaitForLsnNoThrow},
+      {"WITH (MODE standby_replay, NO_THROW 'on')", kWaitForLsnNoThrow},
+      {"WITH (MODE 'standby_flush')", ""},
+      {"WITH (NO_THROW maybe)", ""},
+      {"WITH (OTHER 1)", ""},
+      {"WITH ()", ""},
+      {"WITH (NO_THROW", ""},
+      {"; SELECT 1", ""}};
+  for (const auto& [rest, identifier] : rows) {
+    const auto own = read_own_command(std::string("WAIT FOR LSN '1/A' ") + rest);
+    EXPECT_EQ(own ? own->identifier : "", identifier) << rest;
+    EXPECT_EQ(own ? own->argument : "1/A", "1/A") << rest;
+  }
+  EXPECT_TRUE(classify("WAIT FOR LSN '1/A'").exact_text_only);
+}
+
 // A session whose texts may not be parsed still gets its answers, unless the server might read them
 // otherwise.
 TEST(OwnCommand, plain_only) {
@@ -32,7 +53,8 @@ TEST(OwnCommand, plain_only) {
 
 TEST(OwnCommand, cut_anywhere) {
   const std::string texts[] = {"/* x */ SHOW ROUTE E'\\x41\\'' ; -- y", "SHOW ROUTE $a$b$a$",
-                               "PGPOOL SET a = 'b'"};
+                               "PGPOOL SET a = 'b'",
+                               "WAIT FOR LSN '1/A' WITH (TIMEOUT 1, NO_THROW)"};
   for (const std::string& text : texts) {
     for (std::size_t from = 0; from <= text.size(); ++from) {
       for (std::size_t length = 0; from + length <= text.size(); ++length) {
