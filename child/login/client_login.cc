@@ -176,9 +176,10 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
 }
 
 void ClientLogin::on_startup(const wire::StartupMessage& startup) {
-  if (startup.minor > 0 || !startup.unknown_options.empty()) {
+  if (startup.minor > wire::kNewestMinorVersion || !startup.unknown_options.empty()) {
     std::string out;
-    wire::encode_negotiate_protocol_version(out, 0, startup.unknown_options);
+    wire::encode_negotiate_protocol_version(out, std::min(startup.minor, wire::kNewestMinorVersion),
+                                            startup.unknown_options);
     session_.write(out);
   }
   if (!read_parameters(startup) || !admit()) return;

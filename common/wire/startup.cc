@@ -74,7 +74,7 @@ StartupResult parse_startup(Bytes bytes) {
   }
   if (code >> 16U != 3) {
     return violation("unsupported frontend protocol " + std::to_string(code >> 16U) + "." +
-                         std::to_string(code & 0xffffU) + ": server supports 3.0 to 3.0",
+                         std::to_string(code & 0xffffU) + ": server supports 3.0 to 3.2",
                      sqlstate::kFeatureNotSupported);
   }
   return parse_parameters(body, code, length);

@@ -18,6 +18,10 @@ namespace weir::wire {
 // that.
 inline constexpr std::size_t kMaxStartupPacket = 10000 + 4;
 
+// Protocol 3.2 differs from 3.0 only in allowing longer cancel keys. pgweir's have four bytes in
+// both, and its server connections use 3.0.
+inline constexpr int kNewestMinorVersion = 2;
+
 struct StartupMessage {
   int major = 3;
   int minor = 0;

@@ -62,13 +62,28 @@ TEST_F(StartupTest, ssl_and_gss_requests_are_declined) {
   EXPECT_NE(insisting.error().find("does not support SSL"), std::string::npos) << insisting.error();
 }
 
+TEST_F(StartupTest, protocol_3_2_is_accepted_and_can_cancel) {
+  RawClient client(weir_.port());
+  const auto answer = client.ask(startup(kApp, 196610));
+  ASSERT_FALSE(answer.empty());
+  EXPECT_EQ(answer[0].tag, 'R') << outline(answer);
+  const auto key = std::ranges::find(answer, 'K', &Message::tag);
+  ASSERT_NE(key, answer.end());
+  client.send(query("SELECT pg_sleep(60)"));
+  expect_soon("the cancel", [&] {
+    RawClient(weir_.port()).send(int32(8 + std::ssize(key->body)) + int32(80877102) + key->body);
+    return !client.silent(std::chrono::milliseconds(100));
+  });
+  EXPECT_EQ(outline(client.read_to_ready()), "T E:57014 Z:I");
+}
+
 TEST_F(StartupTest, newer_minor_version_is_negotiated_down) {
   RawClient client(weir_.port());
-  client.send(startup(kApp, 196610)); // 3.2
+  client.send(startup(kApp, 196608 + 9999));
   auto answer = client.read_to_ready();
   ASSERT_FALSE(answer.empty());
   ASSERT_EQ(answer[0].tag, 'v') << outline(answer);
-  EXPECT_EQ(answer[0].body.substr(0, 4), int32(196608));
+  EXPECT_EQ(answer[0].body.substr(0, 4), int32(196610));
   EXPECT_EQ(answer.back().tag, 'Z');
   EXPECT_EQ(outline(client.ask(query("SELECT 1"))), "T D:1 C:SELECT 1 Z:I");
 

@@ -66,16 +66,16 @@ TEST(Startup, NewerMinorVersionsAndOptionsAreForNegotiation) {
 
 TEST(Startup, OtherMajorVersionsAreRefused) {
   expect_violation(startup("user\0a\0\0"s, 2U << 16U),
-                   "unsupported frontend protocol 2.0: server supports 3.0 to 3.0", "0A000");
+                   "unsupported frontend protocol 2.0: server supports 3.0 to 3.2", "0A000");
   expect_violation(startup("user\0a\0\0"s, 4U << 16U),
-                   "unsupported frontend protocol 4.0: server supports 3.0 to 3.0", "0A000");
+                   "unsupported frontend protocol 4.0: server supports 3.0 to 3.2", "0A000");
   expect_violation(startup("user\0a\0\0"s, 0xffffffffU),
-                   "unsupported frontend protocol 65535.65535: server supports 3.0 to 3.0",
+                   "unsupported frontend protocol 65535.65535: server supports 3.0 to 3.2",
                    "0A000");
-  expect_violation(startup("", 0), "unsupported frontend protocol 0.0: server supports 3.0 to 3.0",
+  expect_violation(startup("", 0), "unsupported frontend protocol 0.0: server supports 3.0 to 3.2",
                    "0A000");
   expect_violation(startup("\0"s, 80877105),
-                   "unsupported frontend protocol 1234.5681: server supports 3.0 to 3.0", "0A000");
+                   "unsupported frontend protocol 1234.5681: server supports 3.0 to 3.2", "0A000");
 }
 
 TEST(Startup, EncryptionRequests) {
