@@ -52,6 +52,16 @@ void encode_console_parameters(std::string& out, const config::Config& config) {
   for (const auto& [name, value] : kFixed) wire::encode_parameter_status(out, name, value);
 }
 
+// Drivers read them to adapt to a pooler.
+void encode_pgbouncer_parameters(std::string& out, const config::Config& config,
+                                 config::PoolMode mode) {
+  const std::string_view release = admin::kPgBouncerRelease;
+  wire::encode_parameter_status(out, "pgbouncer.version", release.substr(release.find(' ') + 1));
+  wire::encode_parameter_status(out, "pgbouncer.max_prepared_statements",
+                                std::to_string(config.max_prepared_statements));
+  wire::encode_parameter_status(out, "pgbouncer.pool_mode", config::pool_mode_text(mode));
+}
+
 } // namespace
 
 ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd fd,
@@ -145,6 +155,8 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
   if (closing()) return false;
   core_.state.set_startup_parameters(std::move(login.startup));
   core_.parameters.on_login(std::move(login.reported), out);
+  if (client_.modes().pgbouncer.reports_pooler_parameters)
+    encode_pgbouncer_parameters(out, client_.config(), client_.pool_mode);
   tracking_.effects.on_settings_changed();
   core_.timers.schedule();
   if (client_.shares_connections()) reads_.judge_session();

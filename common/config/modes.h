@@ -23,6 +23,7 @@ struct Compatibility {
   bool first_logins_outlast_outage = false; // unless server_login_wait is set
   bool serial_ids = false;                  // in SHOW CLIENTS and SHOW SERVERS
   bool lists_users_without_clients = false;
+  bool reports_pooler_parameters = false; // pgbouncer.version and others, at login
 };
 
 struct Modes {

@@ -16,6 +16,22 @@ protected:
   Cluster& cluster = Cluster::shared();
 };
 
+TEST_F(IniTest, a_login_reports_the_poolers_parameters) {
+  const IniPgweir weir(cluster, "app = @0\nkept = @0 dbname=app pool_mode=session",
+                       "max_prepared_statements = 7");
+  const auto reported = [](const Connection& client, const char* name) {
+    const char* value = PQparameterStatus(client.raw(), name);
+    return std::string(value != nullptr ? value : "none");
+  };
+  const Connection client(weir.conninfo());
+  EXPECT_EQ(reported(client, "pgbouncer.version"), "1.25.2");
+  EXPECT_EQ(reported(client, "pgbouncer.max_prepared_statements"), "7");
+  EXPECT_EQ(reported(client, "pgbouncer.pool_mode"), "transaction");
+  EXPECT_EQ(reported(Connection(weir.conninfo("app", "kept")), "pgbouncer.pool_mode"), "session");
+  const Pgweir native(cluster);
+  EXPECT_EQ(reported(Connection(native.conninfo()), "pgbouncer.version"), "none");
+}
+
 TEST_F(IniTest, aliases_lead_to_their_own_servers_and_hide_other_databases) {
   const IniPgweir weir(cluster,
                        "rw = @0 dbname=app\nro = @1 dbname=app timezone=Asia/Tokyo\nlocal = host=" +
