@@ -13,9 +13,10 @@ from pathlib import Path
 # tree, whatever PGWEIR_TEST_BINARY says. Their other run then has the label
 # "repeated", and is left to ./check --long.
 SANITIZED_FILES = {
-    "access_test", "authentication_test", "hostile_test", "interleaving_test",
-    "lending_test", "libpq_test", "login_test", "protocol_test",
-    "read_pipelining_stress_test", "startup_test", "struggling_server_test",
+    "access_test", "authentication_test", "bad_login_test", "hostile_test",
+    "interleaving_test", "lending_test", "libpq_test", "login_test",
+    "protocol_test", "read_pipelining_stress_test", "startup_test",
+    "struggling_server_test",
 }
 
 # For these it is the sanitized run that is left to ./check --long.

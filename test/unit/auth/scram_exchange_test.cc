@@ -233,6 +233,9 @@ TEST(ScramClient, HostileServersFirstMessage) {
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + " x,s=" + salt + ",i=1"; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "m=x,r=" + n + "x,s=" + salt + ",i=1"; }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=,i=1"; }));
+  EXPECT_FALSE(answer([&](const std::string& n) {
+    return "r=" + n + std::string(100000, 'x') + ",s=" + salt + ",i=1";
+  }));
   EXPECT_FALSE(answer([&](const std::string& n) { return "r=" + n + "x,s=***,i=1"; }));
   EXPECT_FALSE(answer(
       [&](const std::string& n) { return "r=" + n + "x,s=" + std::string(2000, 'A') + ",i=1"; }));
