@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -38,17 +39,28 @@ std::string conninfo_line(std::string_view keyword, const std::string& value) {
   return fmt::format("{}={}\n", keyword, cluster::conninfo_value(on_one_line(value)));
 }
 
+// The database machines are assumed to run the same distribution as this one.
+std::string system_ca_bundle() {
+  constexpr std::array kBundles{"/etc/ssl/certs/ca-certificates.crt",                // Debian
+                                "/etc/pki/tls/certs/ca-bundle.crt",                  // RHEL 9
+                                "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", // RHEL 10
+                                "/etc/ssl/ca-bundle.pem"};                           // SUSE
+  const auto* found =
+      std::ranges::find_if(kBundles, [](const char* path) { return ::access(path, F_OK) == 0; });
+  return found != kBundles.end() ? *found : kBundles.front();
+}
+
 // Where the database machines have a TLS file of the proxy. PostgreSQL reads it there as its own
 // user, which cannot enter the proxy's directory or a home directory.
 std::string on_database_machine(const std::string& file, const char* name) {
   // libpq knows the value "system" only from version 16 on.
-  if (file == "system") return "/etc/ssl/certs/ca-certificates.crt";
+  if (file == "system") return system_ca_bundle();
   constexpr std::array kPrivate{"/etc/pgweir/", "/var/lib/pgweir/", "/root/", "/home/"};
   const bool is_private = std::ranges::any_of(
       kPrivate, [&file](const char* prefix) { return file.starts_with(prefix); });
   const bool is_beside_configuration = !file.empty() && !file.starts_with('/');
   return is_private || is_beside_configuration
-             ? fmt::format("/etc/postgresql/pgweir-rejoin{}", name)
+             ? fmt::format("{}/pgweir-rejoin{}", kRejoinTlsDirectory, name)
              : file;
 }
 

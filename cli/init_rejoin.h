@@ -11,6 +11,8 @@ namespace weir::cli {
 
 inline constexpr const char* kRejoinRole = "pgweir_rejoin";
 inline constexpr const char* kRejoinFile = "rejoin.conf"; // beside the configuration
+// On the database machines. Debian's PostgreSQL creates it; elsewhere "pgweir prepare" does.
+inline constexpr const char* kRejoinTlsDirectory = "/etc/postgresql";
 
 // Lets `role`, an SQL identifier, call the functions that pg_rewind needs.
 std::string rewind_grant_sql(std::string_view role);

@@ -24,6 +24,7 @@ public:
   // group's permissions.
   FileChange(fs::path path, std::string text, fs::perms permissions);
 
+  const std::filesystem::path& path() const { return path_; }
   bool replaces() const { return kind_ == Kind::Replace; }
   void show() const;
   // For a file in an existing directory, which the effective user must be able to write.

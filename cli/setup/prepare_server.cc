@@ -1,4 +1,5 @@
 // "pgweir prepare".
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -91,14 +92,33 @@ std::vector<FileChange> tls_files(const Settings& conninfo, const Bundle& bundle
 }
 
 // LocalServer has made the server's user the effective one.
-Status apply_as_real_user(const FileChange& change) {
+template <typename Action> Status as_real_user(const Action& action) {
   const uid_t user = ::geteuid();
   const gid_t group = ::getegid();
   if (::seteuid(::getuid()) != 0 || ::setegid(::getgid()) != 0)
     return rejoin::failure("could not become root again");
-  change.apply();
+  action();
   if (::setegid(group) != 0 || ::seteuid(user) != 0)
     return rejoin::failure("could not become the server's user again");
+  return {};
+}
+
+// Root creates only this fixed directory, never one that the input names.
+bool needs_tls_directory(const FileChange& change) {
+  return ::getuid() == 0 && change.path().parent_path() == cli::kRejoinTlsDirectory &&
+         !fs::exists(cli::kRejoinTlsDirectory);
+}
+
+Status create_tls_directory() {
+  const uid_t user = ::geteuid();
+  const gid_t group = ::getegid();
+  bool created = false;
+  WEIR_TRY(as_real_user([&] {
+    created = ::mkdir(cli::kRejoinTlsDirectory, S_IRWXU) == 0 &&
+              ::chown(cli::kRejoinTlsDirectory, user, group) == 0;
+  }));
+  if (!created)
+    return rejoin::failure(fmt::format("could not create {}", cli::kRejoinTlsDirectory));
   return {};
 }
 
@@ -146,14 +166,17 @@ Status prepare_server(const Options& options, const Bundle& bundle) {
   Status allowed = review(changes, options.overwrite || options.dry_run);
   changes.pop_back();
   changes.emplace_back(hba, with_rules(hba, *rules), kOwnerOnly | fs::perms::others_read);
-  for (const FileChange& change : changes) WEIR_TRY(change.check_access());
+  for (const FileChange& change : changes) {
+    if (!needs_tls_directory(change)) WEIR_TRY(change.check_access());
+  }
   const fs::path auto_conf = server->directory() / "postgresql.auto.conf";
   const Settings settings = missing_settings(*server);
   for (const auto& [name, value] : settings)
     say("{:<8}{}: {} = {}", "set in", auto_conf.string(), name, value);
   if (!allowed || options.dry_run) return allowed;
 
-  WEIR_TRY(apply_as_real_user(servers_file));
+  WEIR_TRY(as_real_user([&] { servers_file.apply(); }));
+  if (std::ranges::any_of(changes, needs_tls_directory)) WEIR_TRY(create_tls_directory());
   for (const FileChange& change : changes) change.apply();
   if (!settings.empty())
     rejoin::write_text(auto_conf, rejoin::with_settings(rejoin::read_text(auto_conf), settings));
