@@ -53,6 +53,7 @@ Result<Inputs> ReloadChannel::accepted_inputs() const {
   for (;;) {
     const std::uint64_t version = shared_->version;
     const Result<std::string> record = records_[version % 2].read();
+    std::atomic_thread_fence(std::memory_order_acquire);
     if (shared_->version != version) continue; // the parent may have begun to overwrite it
     if (!record) return fail(record.error());
     return Inputs::replay(*record);

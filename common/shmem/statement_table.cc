@@ -29,6 +29,8 @@ std::uint64_t with_reason(std::uint64_t value, std::uint8_t reason) {
 }
 
 Obstacle read_obstacle(const Published<Obstacle>& published) {
+  // The caller has loaded the relaxed word which says that the value is of this statement.
+  std::atomic_thread_fence(std::memory_order_acquire);
   Obstacle obstacle;
   published.read(obstacle);
   return obstacle;
@@ -119,6 +121,7 @@ void StatementRow::add_pin(std::uint8_t pin, const Obstacle& cause) {
   Obstacle stored = cause;
   stored.reason = pin;
   pin_cause_.publish(stored);
+  std::atomic_thread_fence(std::memory_order_release);
   add(StatementSum::Pins, 1);
 }
 
@@ -134,6 +137,7 @@ bool StatementRow::needs_obstacle(std::uint8_t reason, std::uint64_t epoch) cons
 
 void StatementRow::set_obstacle(const Obstacle& obstacle) {
   obstacle_.publish(obstacle);
+  std::atomic_thread_fence(std::memory_order_release);
   store_relaxed(obstacle_stamp_, with_reason(obstacle.epoch + 1, obstacle.reason));
 }
 
