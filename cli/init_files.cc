@@ -91,7 +91,7 @@ const char* causal_reads_lines(const InitPlan& plan) {
   if (!plan.has_wal_positions)
     return "causal_reads = session            # a client that has written reads on the primary";
   if (plan.has_members())
-    return "causal_reads = strict             # a read sees every earlier write; it waits while the primary is down\n"
+    return "causal_reads = strict             # a read sees every earlier write, through any proxy\n"
            "#causal_reads = global            # faster, and enough if all writes go through the virtual IP";
   return "causal_reads = global             # a read sees every earlier write through this pgweir\n"
          "#causal_reads = strict            # also those through other proxies, and direct ones";
