@@ -1,7 +1,6 @@
 #include "common/auth/ldap.h"
 
 #include <fcntl.h>
-#include <ldap.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -10,6 +9,7 @@
 #include <mutex>
 #include <thread>
 
+#include "common/auth/ldap_library.h"
 #include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
 
@@ -93,18 +93,18 @@ public:
     if (code <= LDAP_SUCCESS || code == LDAP_BUSY || code == LDAP_UNAVAILABLE)
       return check(code, "bind");
     return ldap_refusal("LDAP server " + url_ + " refused \"" + *dn +
-                        "\": " + ldap_err2string(code));
+                        "\": " + libldap().err2string(code));
   }
 
 private:
   struct Unbind {
-    void operator()(LDAP* handle) const { ldap_unbind_ext(handle, nullptr, nullptr); }
+    void operator()(LDAP* handle) const { libldap().unbind_ext(handle, nullptr, nullptr); }
   };
 
   static int on_connect(LDAP*, Sockbuf* buffer, LDAPURLDesc*, sockaddr*, ldap_conncb* callbacks) {
     auto& self = *static_cast<LdapAttempt*>(callbacks->lc_arg);
     int fd = -1;
-    ber_sockbuf_ctrl(buffer, LBER_SB_OPT_GET_FD, &fd);
+    libldap().sockbuf_ctrl(buffer, LBER_SB_OPT_GET_FD, &fd);
     // A duplicate, because libldap may close its descriptor before the deadline.
     UniqueFd socket(::fcntl(fd, F_DUPFD_CLOEXEC, 0));
     if (!socket.valid()) return -1;
@@ -119,7 +119,7 @@ private:
   }
 
   bool set(int option, const void* value) {
-    return ldap_set_option(handle_.get(), option, value) == LDAP_OPT_SUCCESS;
+    return libldap().set_option(handle_.get(), option, value) == LDAP_OPT_SUCCESS;
   }
 
   bool uses_tls() const { return options_.start_tls || url_.starts_with("ldaps:"); }
@@ -132,7 +132,7 @@ private:
     return fail(make_error(
         sqlstate::kConnectionFailure,
         "LDAP " + action + " failed on " + url_ + ": " +
-            ldap_err2string(late ? LDAP_TIMEOUT : code),
+            libldap().err2string(late ? LDAP_TIMEOUT : code),
         {},
         maybe_tls ? "The server's certificate must match its host name and be signed by a CA in "
                     "ldapcacert or in TLS_CACERT of ldap.conf."
@@ -146,8 +146,8 @@ private:
          {LDAP_OPT_X_TLS_CACERTFILE, LDAP_OPT_X_TLS_CACERTDIR, LDAP_OPT_X_TLS_CERTFILE,
           LDAP_OPT_X_TLS_KEYFILE, LDAP_OPT_X_TLS_CRLFILE, LDAP_OPT_X_TLS_CIPHER_SUITE}) {
       char* value = nullptr;
-      ldap_get_option(nullptr, option, static_cast<void*>(&value));
-      const LdapString owner(value, &ldap_memfree);
+      libldap().get_option(nullptr, option, static_cast<void*>(&value));
+      const LdapString owner(value, libldap().memfree);
       if (value != nullptr && !set(option, value)) return false;
     }
     if (!options_.ca_file.empty() && !(set(LDAP_OPT_X_TLS_CACERTFILE, options_.ca_file.c_str()) &&
@@ -166,23 +166,23 @@ private:
         std::chrono::ceil<std::chrono::milliseconds>(deadline_ - SteadyClock::now()).count();
     if (left <= 0) return check(LDAP_TIMEOUT, "connection");
     LDAP* handle = nullptr;
-    WEIR_TRY(check(ldap_initialize(&handle, url_.c_str()), "setup"));
+    WEIR_TRY(check(libldap().initialize(&handle, url_.c_str()), "setup"));
     handle_.reset(handle);
     const int version = LDAP_VERSION3;
     const timeval timeout{left / 1000, left % 1000 * 1000};
     if (!set(LDAP_OPT_PROTOCOL_VERSION, &version) || !set(LDAP_OPT_REFERRALS, LDAP_OPT_OFF) ||
-        !set(LDAP_OPT_RESTART, LDAP_OPT_ON) || !set(LDAP_OPT_NETWORK_TIMEOUT, &timeout) ||
+        !set(LDAP_OPT_RESTART, libldap().option_on) || !set(LDAP_OPT_NETWORK_TIMEOUT, &timeout) ||
         !set(LDAP_OPT_CONNECT_CB, &callbacks_))
       return check(LDAP_LOCAL_ERROR, "setup");
     if (uses_tls() && !configure_tls()) return check(LDAP_LOCAL_ERROR, "certificate loading");
     if (!options_.start_tls) return {};
-    return check(ldap_start_tls_s(handle, nullptr, nullptr), "StartTLS");
+    return check(libldap().start_tls_s(handle, nullptr, nullptr), "StartTLS");
   }
 
   int bind(const std::string& dn, std::string password) {
     berval credentials{password.size(), password.data()};
-    return ldap_sasl_bind_s(handle_.get(), dn.c_str(), LDAP_SASL_SIMPLE, &credentials, nullptr,
-                            nullptr, nullptr);
+    return libldap().sasl_bind_s(handle_.get(), dn.c_str(), LDAP_SASL_SIMPLE, &credentials, nullptr,
+                                 nullptr, nullptr);
   }
 
   // The DN of the only entry that matches.
@@ -193,15 +193,16 @@ private:
     std::array<char*, 2> attributes{no_attributes.data(), nullptr};
     LDAP* const handle = handle_.get();
     LDAPMessage* reply = nullptr;
-    const int code = ldap_search_ext_s(
+    const int code = libldap().search_ext_s(
         handle, options_.base_dn.c_str(), library_scope(options_.scope), filter.c_str(),
         attributes.data(), 0, nullptr, nullptr, nullptr, /*sizelimit=*/2, &reply);
-    const std::unique_ptr<LDAPMessage, decltype(&ldap_msgfree)> owner(reply, &ldap_msgfree);
-    const int count = ldap_count_entries(handle, reply);
+    const std::unique_ptr<LDAPMessage, decltype(&ldap_msgfree)> owner(reply, libldap().msgfree);
+    const int count = libldap().count_entries(handle, reply);
     if (count > 1) return ldap_refusal("LDAP search for " + filter + " found several entries");
     WEIR_TRY(check(code, "search"));
-    const LdapString dn(count == 1 ? ldap_get_dn(handle, ldap_first_entry(handle, reply)) : nullptr,
-                        &ldap_memfree);
+    const LdapString dn(count == 1 ? libldap().get_dn(handle, libldap().first_entry(handle, reply))
+                                   : nullptr,
+                        libldap().memfree);
     if (!dn || *dn == '\0') return ldap_refusal("LDAP search for " + filter + " found no entry");
     return std::string(dn.get());
   }
@@ -220,11 +221,12 @@ Status check_ldap(const LdapOptions& options, const std::string& user, const std
                   std::chrono::milliseconds timeout) {
   // A server may treat either as an anonymous bind, which succeeds.
   if (user.empty() || password.empty()) return ldap_refusal("empty user name or password");
+  WEIR_TRY(load_ldap());
   // The first call into libldap reads ldap.conf and must not run concurrently.
   static std::once_flag initialized;
   std::call_once(initialized, [] {
     int version = 0;
-    ldap_get_option(nullptr, LDAP_OPT_PROTOCOL_VERSION, &version);
+    libldap().get_option(nullptr, LDAP_OPT_PROTOCOL_VERSION, &version);
   });
   const auto deadline = SteadyClock::now() + timeout;
   Status result = fail(make_error(sqlstate::kConnectionFailure, "no LDAP server is configured"));

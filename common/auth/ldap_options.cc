@@ -1,5 +1,3 @@
-#include <ldap.h>
-
 #include <algorithm>
 #include <charconv>
 #include <map>
@@ -9,6 +7,7 @@
 #include "common/auth/auth_lexer.h"
 #include "common/auth/ip_network.h"
 #include "common/auth/ldap.h"
+#include "common/auth/ldap_library.h"
 
 namespace weir::auth {
 namespace {
@@ -45,8 +44,8 @@ Result<Values> collect_values(const AuthOptions& options) {
 
 ParsedUrl parse_url(const std::string& text) {
   LDAPURLDesc* url = nullptr;
-  const bool parsed = ldap_url_parse(text.c_str(), &url) == LDAP_URL_SUCCESS;
-  return {parsed ? url : nullptr, &ldap_free_urldesc};
+  const bool parsed = libldap().url_parse(text.c_str(), &url) == LDAP_URL_SUCCESS;
+  return {parsed ? url : nullptr, libldap().free_urldesc};
 }
 
 // Adds the options that ldapurl stands for.
@@ -150,6 +149,7 @@ Status set_search(const Values& values, LdapOptions& out) {
 Result<LdapOptions> make_ldap_options(const AuthOptions& options) {
   auto values = collect_values(options);
   if (!values) return fail(values.error());
+  WEIR_TRY(load_ldap());
   LdapOptions out;
   WEIR_TRY(expand_url(*values, out));
   WEIR_TRY(set_servers(*values, out));
