@@ -1,10 +1,9 @@
 #include "health/outage_positions.h"
 
-#include <libpq-fe.h>
-
 #include <algorithm>
-#include <memory>
 #include <string_view>
+
+#include "common/pgclient/server_conninfo.h"
 
 namespace weir::health {
 namespace {
@@ -66,15 +65,10 @@ OutagePositions judge_outage(std::span<const OutageStandby> standbys,
 
 std::string receiver_name(const std::string& conninfo) {
   constexpr std::size_t kLongestName = 63;
-  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> options(
-      PQconninfoParse(conninfo.c_str(), nullptr), PQconninfoFree);
   std::string name;
-  for (const PQconninfoOption* one = options.get(); one != nullptr && one->keyword != nullptr;
-       ++one) {
-    const std::string_view keyword = one->keyword;
-    if (one->val == nullptr) continue;
+  for (const auto& [keyword, value] : parse_server_conninfo(conninfo).value_or(ConninfoOptions{})) {
     if (keyword == "application_name" || (keyword == "fallback_application_name" && name.empty()))
-      name = one->val;
+      name = value;
   }
   return name.substr(0, kLongestName);
 }

@@ -11,6 +11,7 @@
 #include "cli/rejoin/report.h"
 #include "cluster/conninfo.h"
 #include "common/base/text_lines.h"
+#include "common/pgclient/server_conninfo.h"
 
 namespace weir::rejoin {
 namespace {
@@ -94,6 +95,13 @@ Result<Settings> parse_conninfo(std::string_view text) {
   for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
     if (option->val != nullptr) settings[option->keyword] = option->val;
   }
+  return settings;
+}
+
+Settings primary_conninfo_in(std::string_view text) {
+  Settings settings;
+  for (const auto& [keyword, value] : parse_server_conninfo(text).value_or(ConninfoOptions{}))
+    settings[keyword] = value;
   return settings;
 }
 

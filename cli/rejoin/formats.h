@@ -20,6 +20,8 @@ std::uint64_t number_in(std::string_view text);
 
 // A libpq connection string. Lines that start with # are comments. The error never quotes `text`.
 Result<Settings> parse_conninfo(std::string_view text);
+// A server's primary_conninfo, also with keywords that this libpq lacks. Empty if it is malformed.
+Settings primary_conninfo_in(std::string_view text);
 std::string format_conninfo(const Settings& settings);
 // The servers that `conninfo` lists.
 Result<std::vector<Address>> addresses_in(const Settings& conninfo);

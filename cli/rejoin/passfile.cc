@@ -12,7 +12,7 @@ constexpr const char* kPassfileName = "pgweir_rejoin.pgpass";
 // Rejoin writes only this file, and leaves a primary_conninfo elsewhere to its author.
 Settings written_conninfo(const LocalServer& server) {
   const std::string text = read_text(server.directory() / "postgresql.auto.conf");
-  return parse_conninfo(setting_in(text, "primary_conninfo")).value_or(Settings{});
+  return primary_conninfo_in(setting_in(text, "primary_conninfo"));
 }
 
 } // namespace

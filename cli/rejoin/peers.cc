@@ -233,7 +233,7 @@ Settings upstream_of(const SetupConnection& server) {
         "SELECT convert_from(pg_read_binary_file('postgresql.auto.conf'), 'SQL_ASCII')");
     text = setting_in(file.value_or(""), "primary_conninfo");
   }
-  return parse_conninfo(text).value_or(Settings{});
+  return primary_conninfo_in(text);
 }
 
 std::vector<Peer> survey_peers(const Settings& login, std::vector<Address> listed,

@@ -99,7 +99,7 @@ Status StandbySetup::choose_names(bool must_be_free) {
     return failure(fmt::format("slot \"{}\" is in use on the primary", slots.back()),
                    "If another standby uses it, choose a name with --slot.");
   }
-  const auto own = parse_conninfo(server_.setting("primary_conninfo")).value_or(Settings{});
+  const auto own = primary_conninfo_in(server_.setting("primary_conninfo"));
   const auto synchronous = synchronous_names(primary_.setting("synchronous_standby_names"));
   name_ = choose_name({options_.name.empty() ? value_of(own, "application_name") : options_.name,
                        server_.setting("cluster_name"), host_name(), synchronous,

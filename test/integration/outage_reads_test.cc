@@ -20,7 +20,8 @@ protected:
   void await_survey() {
     expect_soon("two surveys", [&] {
       const std::string log = cluster_.log(0);
-      return log.find("sync_priority > 0") != log.rfind("sync_priority > 0");
+      const char* survey = "SELECT application_name FROM pg_catalog.pg_stat_replication";
+      return log.find(survey) != log.rfind(survey);
     });
   }
   static Settings impatient(Settings more = {}) {

@@ -270,6 +270,8 @@ TEST(RejoinFormatsTest, ConnectionStrings) {
   EXPECT_EQ(addresses_in(*login), listed);
   EXPECT_EQ(format_conninfo(at_address(*login, listed[1])), "host=b password='x y' port=2");
   EXPECT_FALSE(addresses_in({{"host", "a,b,c"}, {"port", "1,2"}}));
+  EXPECT_EQ(primary_conninfo_in("of_a_newer_libpq=1 application_name=n1")["application_name"],
+            "n1");
   EXPECT_EQ(parse_conninfo("password=my secret").error().one_line().find("secret"),
             std::string::npos);
   EXPECT_EQ(parse_address("b", listed), listed[1]);

@@ -175,6 +175,7 @@ TEST(OutagePositions, AllCommitsAreKnownOnlyIfNoStandbyCanHaveMore) {
 TEST(OutagePositions, AReceiverHasItsApplicationNameOrTheFallback) {
   EXPECT_EQ(receiver_name("fallback_application_name=15/main application_name='s 1'"), "s 1");
   EXPECT_EQ(receiver_name("host=a fallback_application_name=walreceiver"), "walreceiver");
+  EXPECT_EQ(receiver_name("of_a_newer_libpq=1 application_name=n1"), "n1");
   EXPECT_EQ(receiver_name("not a connection string"), "");
 }
 
