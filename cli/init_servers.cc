@@ -181,7 +181,9 @@ Result<InitConninfo> InitConninfo::create(std::string text) {
 SetupConnection InitConninfo::connect(std::map<std::string, std::string> changes) const {
   if (system_authorities_)
     changes.insert({{"sslrootcert", system_authorities_->path()}, {"sslmode", "verify-full"}});
-  if (!listed_hosts_.empty()) changes.emplace("target_session_attrs", "primary");
+  // RHEL 9 has libpq 13, which does not know "primary".
+  const char* const primary = PQlibVersion() >= 140000 ? "primary" : "read-write";
+  if (!listed_hosts_.empty()) changes.emplace("target_session_attrs", primary);
   return SetupConnection(text_, changes);
 }
 
