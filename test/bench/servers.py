@@ -33,6 +33,8 @@ class Failure(Exception):
 
 def find_bin():
     """The newest PostgreSQL's folder of programs."""
+    if "PGWEIR_TEST_PG_BIN" in os.environ:
+        return os.environ["PGWEIR_TEST_PG_BIN"]
     folders = [f for f in glob.glob("/usr/lib/postgresql/*/bin") if os.path.exists(f + "/postgres") and os.path.exists(f + "/pgbench")]
     if not folders:
         raise Failure("no PostgreSQL servers under /usr/lib/postgresql")

@@ -17,6 +17,9 @@ add_custom_target(integration_test_list ALL DEPENDS ${test_list})
 file(CONFIGURE OUTPUT include_tests.cmake CONTENT "include(\"${test_list}\" OPTIONAL)")
 set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/include_tests.cmake)
 
+add_test(NAME integration.postgresql_18 COMMAND ${PROJECT_SOURCE_DIR}/test/scripts/postgresql_18_test.sh $<TARGET_FILE:integration>)
+set_tests_properties(integration.postgresql_18 PROPERTIES LABELS integration TIMEOUT 900 SKIP_RETURN_CODE 77)
+
 # Clients that vanish at random points, for ten minutes: cmake --build build/dev --target soak
 add_custom_target(soak
   COMMAND test_cluster start

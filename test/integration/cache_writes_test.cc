@@ -78,7 +78,10 @@ TEST_F(CacheWritesTest, every_path_of_a_write) {
       {"SELECT count(*) FROM p", "TRUNCATE p1"},
       {"SELECT count(*) FROM v", "CREATE OR REPLACE VIEW v AS SELECT id FROM t WHERE false"},
   };
-  for (const auto& [read, write] : cases) expect_change(reader, writer, read, write);
+  const bool has_merge = PQserverVersion(writer.raw()) >= 150000;
+  for (const auto& [read, write] : cases) {
+    if (has_merge || !write.starts_with("MERGE")) expect_change(reader, writer, read, write);
+  }
 }
 
 TEST_F(CacheWritesTest, a_write_to_another_table_keeps_the_result) {

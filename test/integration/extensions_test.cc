@@ -30,6 +30,8 @@ protected:
 };
 
 TEST_F(ExtensionsTest, postgis_with_its_usual_extensions) {
+  if (sql(0, "SELECT count(*) FROM pg_available_extensions WHERE name = 'postgis'") == "0")
+    GTEST_SKIP() << "this server has no PostGIS";
   expect_routes(
       "CREATE EXTENSION postgis; CREATE EXTENSION postgis_topology; CREATE EXTENSION postgis_raster;"
       "CREATE EXTENSION tsm_system_rows; CREATE TABLE places AS SELECT 1 id, ST_Point(1, 2) g;"

@@ -255,6 +255,7 @@ TEST_F(FailoverTest, rights_that_are_missing_are_told_at_the_start) {
 }
 
 TEST_F(FailoverTest, no_superuser_is_needed) {
+  if (std::stoi(sql(0, "SHOW server_version_num")) < 150000) GTEST_SKIP() << "needs PostgreSQL 15";
   sql(0,
       "GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer) TO weir_check; GRANT EXECUTE ON FUNCTION pg_reload_conf() TO weir_check; "
       "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO weir_check; ALTER ROLE weir_check REPLICATION");

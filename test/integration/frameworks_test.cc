@@ -162,6 +162,7 @@ ReadCounts count_reads(const std::vector<NodeStatement>& statements, std::size_t
   const std::regex read("(Execute: )?SELECT ", std::regex::icase);
   const std::regex reason(R"( \(([A-Z]\w+( by \w+)?): )");
   ReadCounts counts;
+  bool follows_lookup = false; // a transaction stays on the node of its first read
   for (std::size_t i = first; i < statements.size(); ++i) {
     const std::string& text = statements[i].text;
     if (!std::regex_search(text, read, std::regex_constants::match_continuous)) continue;
@@ -169,10 +170,13 @@ ReadCounts count_reads(const std::vector<NodeStatement>& statements, std::size_t
     std::smatch match;
     if (statements[i].node > 0) {
       ++counts.on_standbys;
+      follows_lookup = false;
     } else {
       const std::string why = std::regex_search(text, match, reason) ? match.str(1) : "?";
       ++counts.on_primary_by_reason[why];
-      if (why == "CatalogPending" || why.starts_with("Unverified")) ++counts.during_lookups;
+      follows_lookup = why == "CatalogPending" || why.starts_with("Unverified") ||
+                       (why == "InTransaction" && follows_lookup);
+      if (follows_lookup) ++counts.during_lookups;
     }
   }
   return counts;

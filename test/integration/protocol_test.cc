@@ -22,8 +22,12 @@ protected:
     RawClient through(weir_.port());
     through.login();
     EXPECT_EQ(outline(through.ask(bytes)), expected);
-    // The connection is as usable as before.
-    EXPECT_EQ(outline(through.ask(query("SELECT 'still here'"))), "T D:still here C:SELECT 1 Z:I");
+    // The connection is as usable as before. Since 18, a Query after an Execute leaves it in a
+    // transaction.
+    const std::string next = query("SELECT 'still here'");
+    const std::string usable = outline(through.ask(next));
+    EXPECT_TRUE(usable.starts_with("T D:still here C:SELECT 1 Z:")) << usable;
+    EXPECT_EQ(usable, outline(direct.ask(next)));
   }
   // Several exchanges on one connection.
   void same_dialogue(const std::vector<std::string>& steps, int readies_each = 1) {

@@ -225,10 +225,12 @@ protected:
     all["uncertain_pin_timeout"] = "60s"; // a busy machine must not make a pin give way
     all.insert(settings.begin(), settings.end());
     const Pgweir weir(cluster_, all);
+    const bool has_merge = PQserverVersion(Connection(cluster_.conninfo(0)).raw()) >= 150000;
     int served = 0;
     for (const Case& one : read_cases()) {
       if (only != nullptr && !one.name.starts_with(only)) continue;
       if (repeated != (rounds(one) > 1)) continue;
+      if (!has_merge && one.name.ends_with("MERGE")) continue;
       SCOPED_TRACE("session_state.tsv:" + std::to_string(one.line) + ": " + one.name);
       for (int round = 1; round <= rounds(one); ++round) {
         SCOPED_TRACE("round " + std::to_string(round));

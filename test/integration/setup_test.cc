@@ -53,6 +53,7 @@ TEST(SetupTest, doctor_accepts_what_init_writes_once_its_sql_has_run) {
 
   EXPECT_TRUE(has(well.out, "2 standbys stream from the primary")) << well.out;
 
+  admin.must("ALTER ROLE pgweir NOSUPERUSER"); // it is one before PostgreSQL 15
   admin.must("REVOKE EXECUTE ON FUNCTION pg_promote(boolean, integer) FROM pgweir");
   cluster.wait_replayed();
   EXPECT_TRUE(has(command(weir, {"doctor"}).out, "GRANT EXECUTE ON FUNCTION pg_promote"));

@@ -327,6 +327,8 @@ TEST_F(ServerTlsTest, fails_over_after_a_failed_reload) {
 }
 
 TEST_F(ServerTlsTest, switchover_and_commands_use_tls) {
+  if (std::stoi(sql(0, "SHOW server_version_num")) < 150000)
+    GTEST_SKIP() << "this psql does not match an IP address in a certificate";
   const std::string out = files.folder.path("out");
   start(
       {{"failover_command",

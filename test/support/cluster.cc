@@ -190,7 +190,9 @@ const std::string& postgres_bin() {
       if (fs::exists(entry.path() / "bin/initdb"))
         versions.push_back(std::atoi(entry.path().filename().c_str()));
     }
-    if (versions.empty()) throw std::runtime_error("no PostgreSQL server in /usr/lib/postgresql");
+    if (versions.empty())
+      throw std::runtime_error(
+          "no PostgreSQL server in /usr/lib/postgresql; set PGWEIR_TEST_PG_BIN");
     return "/usr/lib/postgresql/" +
            std::to_string(*std::max_element(versions.begin(), versions.end())) + "/bin";
   }();

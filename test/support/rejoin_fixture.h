@@ -25,6 +25,7 @@ inline SpawnOptions rejoin_command(const std::string& directory, const std::stri
   command.argv.insert(command.argv.end(), options.begin(), options.end());
   command.as_server_user = false;
   command.environment["PGPASSWORD"] = "of another role"; // the started server must not inherit it
+  command.environment["PATH"] = postgres_bin() + ":/usr/sbin:/usr/bin";
   // LeakSanitizer fails in a process that has changed its user.
   if (run_as().other) command.environment["LSAN_OPTIONS"] = "detect_leaks=0";
   return command;

@@ -1,0 +1,20 @@
+#!/bin/bash
+# Runs a short set of the integration tests on PostgreSQL 18, which it takes from conda-forge.
+#   test/scripts/postgresql_18_test.sh INTEGRATION_PROGRAM
+set -euo pipefail
+if ! command -v micromamba >/dev/null; then
+  echo "skipped: this needs micromamba, which Debian does not package"
+  exit 77
+fi
+# The servers may run as another user, who cannot enter the build tree.
+folder=$(mktemp -d /var/tmp/pgweir-18.XXXXXX)
+trap 'rm -rf "$folder"' EXIT
+chmod 755 "$folder"
+micromamba create --yes --quiet --prefix "$folder/server" --override-channels --channel conda-forge postgresql=18
+
+tests=(
+  'NewerSyntaxTest.*' 'WaitForLsnTest.*' 'StartupTest.protocol_*' '*.features_of_postgresql_17/*' '*.psql_bind*'
+  '*CausalTest.*/transaction' 'AuthenticationTest.auth_query_*' 'SetupTest.*' 'RejoinTest.*'
+  'SynchronousTest.a_failover_takes_*' 'ReplicationSettingsTest.failover_slots*'
+)
+PGWEIR_TEST_PG_BIN=$folder/server/bin PGWEIR_TEST_DIR=$folder/clusters "$1" --gtest_filter="$(IFS=:; echo "${tests[*]}")"
