@@ -96,6 +96,8 @@ if(NOT WEIR_FUZZ)
   set_tests_properties(${WEIR_TEST_PREFIX}unit.tree.format PROPERTIES LABELS unit SKIP_RETURN_CODE 77)
   add_test(NAME unit.scripts.alerts COMMAND promtool test rules ${CMAKE_CURRENT_SOURCE_DIR}/scripts/alerts_test.yml)
   add_test(NAME unit.scripts.run_tests COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/scripts/run_tests_test.py)
+  add_test(NAME unit.scripts.check_binary
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/scripts/check_binary_test.sh ${PROJECT_SOURCE_DIR}/build/release/pgweir)
   add_test(NAME lint COMMAND ${PROJECT_SOURCE_DIR}/cmake/lint.py --quick)
   add_test(NAME lint.all_checks COMMAND ${PROJECT_SOURCE_DIR}/cmake/lint.py)
   set_tests_properties(lint lint.all_checks PROPERTIES LABELS lint TIMEOUT 2400 COST 1000)

@@ -1,0 +1,10 @@
+# The protections of Debian's own packages, for optimized builds. packaging/check_binary.py tests them.
+if(NOT CMAKE_BUILD_TYPE MATCHES "^(Debug)?$")
+  add_compile_options(-fPIE -fstack-protector-strong -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+  add_link_options(-pie LINKER:-z,relro,-z,now,-z,noexecstack)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    add_compile_options(-fstack-clash-protection -fcf-protection)
+  elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
+    add_compile_options(-mbranch-protection=standard)
+  endif()
+endif()
