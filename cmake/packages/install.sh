@@ -1,4 +1,4 @@
-# Installs missing Debian packages. Sourced by ./check and ./quickstart; works on Debian 12 and 13, as root or with sudo.
+# Installs missing Debian packages. Sourced by ./check and ./quickstart; works on Debian 12 and 13 and their derivatives, as root or with sudo.
 
 say() { printf '\n== %s\n' "$*"; }
 die() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
@@ -42,7 +42,7 @@ missing_packages() {
 
 # install_packages LIST...: lists are files beside this one
 install_packages() {
-  command -v dpkg-query >/dev/null || die "this needs Debian: dpkg-query is not here"
+  command -v dpkg-query >/dev/null || die "this needs Debian or a derivative, such as Ubuntu. For other systems, see doc/installation.md"
   local missing=() line
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0

@@ -24,3 +24,12 @@ endforeach()
 add_test(NAME container.secure_pair COMMAND /usr/bin/python3 -B ${install_tests}/pair_test.py ${machine_root})
 set_tests_properties(container.secure_pair PROPERTIES
   FIXTURES_REQUIRED container.machines PROCESSORS 3 TIMEOUT 900 LABELS container SKIP_RETURN_CODE 77)
+
+# The release packages.
+add_test(NAME container.packages COMMAND ${PROJECT_SOURCE_DIR}/package)
+set_tests_properties(container.packages PROPERTIES FIXTURES_SETUP container.packages RUN_SERIAL ON TIMEOUT 3600 LABELS container)
+foreach(case debian12 debian13 rpm glibc2.34 arm64)
+  add_test(NAME container.package.${case} COMMAND ${install_tests}/packages_test.sh ${case})
+  set_tests_properties(container.package.${case} PROPERTIES
+    FIXTURES_REQUIRED container.packages PROCESSORS 3 TIMEOUT 900 LABELS container SKIP_RETURN_CODE 77)
+endforeach()

@@ -25,7 +25,7 @@ cp /etc/hosts /etc/resolv.conf "$root/etc/"
 printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
 chmod 755 "$root/usr/sbin/policy-rc.d"
 git clone --quiet --bare --no-hardlinks . "$root/srv/pgweir.git"
-cp test/install/as_new_user.sh "$root/srv/"
+cp test/install/{as_new_user,split}.sh "$root/srv/"
 
 # The namespaces take all mounts and processes with them when the script ends. `ip netns` needs / to be a mount point.
 # shellcheck disable=SC2016 # expanded by the inner shell

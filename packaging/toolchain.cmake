@@ -1,0 +1,22 @@
+# The toolchain of ./package: clang, with the libraries of Debian 12 in CMAKE_SYSROOT. WEIR_ARCHITECTURE is amd64 or arm64.
+set(WEIR_PORTABLE ON)
+list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES WEIR_ARCHITECTURE)
+set(CMAKE_SYSTEM_NAME Linux)
+if(WEIR_ARCHITECTURE STREQUAL "arm64")
+  set(CMAKE_SYSTEM_PROCESSOR aarch64)
+else()
+  set(CMAKE_SYSTEM_PROCESSOR x86_64)
+endif()
+set(CMAKE_LIBRARY_ARCHITECTURE ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu)
+set(CMAKE_CXX_COMPILER clang++)
+set(CMAKE_CXX_COMPILER_TARGET ${CMAKE_LIBRARY_ARCHITECTURE})
+set(CMAKE_STRIP llvm-strip CACHE FILEPATH "")
+# With segments aligned to 64 kB, the program loads with every page size.
+set(CMAKE_EXE_LINKER_FLAGS_INIT "-fuse-ld=lld -Wl,--as-needed,--build-id=sha1,-z,max-page-size=65536")
+
+set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
+foreach(kind LIBRARY INCLUDE PACKAGE)
+  set(CMAKE_FIND_ROOT_PATH_MODE_${kind} ONLY)
+endforeach()
+set(ENV{PKG_CONFIG_SYSROOT_DIR} ${CMAKE_SYSROOT})
+set(ENV{PKG_CONFIG_LIBDIR} ${CMAKE_SYSROOT}/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/pkgconfig:${CMAKE_SYSROOT}/usr/share/pkgconfig)
