@@ -10,7 +10,7 @@ fi
 folder=$(mktemp -d /var/tmp/pgweir-18.XXXXXX)
 trap 'rm -rf "$folder"' EXIT
 chmod 755 "$folder"
-micromamba create --yes --quiet --prefix "$folder/server" --override-channels --channel conda-forge postgresql=18
+micromamba create --yes --prefix "$folder/server" --override-channels --channel conda-forge postgresql=18 >/dev/null
 
 tests=(
   'NewerSyntaxTest.*' 'WaitForLsnTest.*' 'StartupTest.protocol_*' '*.features_of_postgresql_17/*' '*.psql_bind*'
