@@ -9,6 +9,7 @@
 #include "child/state/overruled_state.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
+#include "parser/own_command.h"
 
 namespace weir::child {
 namespace {
@@ -219,10 +220,12 @@ ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
   LocalReply reply = LocalReply::NeedsServer;
   if (local_.commands.handles(batch)) {
     if (!core_.exchange.idle()) return await_replies();
+    // Before its Sync, a server does not report whether it has a snapshot. So that server answers.
+    if (!core_.exchange.at_sync_point() && batch.any_executed(parser::waits_for_lsn))
+      return Step::Next;
     if (local_.commands.awaits_sample(batch) && !core_.has_waited(kSamplePatience))
       return await_replay();
-    if (auto error = local_.commands.refusal(batch); error && core_.exchange.at_sync_point())
-      return reject(std::move(*error));
+    if (auto error = local_.commands.refusal(batch)) return reject(std::move(*error));
     // The server needs the Sync to commit the earlier part of the batch.
     if (!core_.exchange.at_sync_point() && batch.extended() && batch.complete())
       core_.reader.split_sync();

@@ -3,6 +3,7 @@
 
 #include "test/support/ini_fixture.h"
 #include "test/support/lagging_reads.h"
+#include "test/support/raw_client.h"
 
 namespace weir::test {
 namespace {
@@ -49,6 +50,32 @@ TEST_F(WaitForLsnTest, it_never_reports_a_false_success) {
     EXPECT_EQ(client.exec("COMMIT").tag, "ROLLBACK");
   }
   EXPECT_TRUE(weir.reaches_standby(client, kRead));
+}
+
+TEST_F(WaitForLsnTest, it_fails_in_a_pipeline_whose_transaction_may_have_a_snapshot) {
+  Pgweir weir(cluster_, with("off"));
+  const auto flushed = [](const std::string& sql) {
+    return msg::parse("", sql) + msg::bind("", "") + msg::execute("") + msg::flush();
+  };
+  RawClient client(weir.port());
+  client.login();
+  client.ask(msg::query("SET default_transaction_isolation = 'repeatable read'"));
+  client.send(flushed("INSERT INTO tally VALUES (-1)"));
+  client.read_to('C');
+  const std::string answer = outline(client.ask(flushed(wait_for_primary()) + msg::sync()));
+  EXPECT_TRUE(contains(answer, "E:") && answer.ends_with("Z:I")) << answer;
+  EXPECT_EQ(direct_.value("SELECT count(*) FROM tally"), "1") << "the error undoes the INSERT";
+}
+
+TEST_F(WaitForLsnTest, it_can_be_prepared) {
+  Pgweir weir(cluster_, with("off"));
+  RawClient client(weir.port());
+  client.login();
+  EXPECT_EQ(outline(client.ask(msg::parse("w", wait_for_primary()) + msg::sync())), "1 Z:I");
+  EXPECT_EQ(outline(client.ask(msg::query("SELECT name FROM pg_prepared_statements"))),
+            "T D:w C:SELECT 1 Z:I");
+  EXPECT_EQ(outline(client.ask(msg::bind("", "w") + msg::execute("") + msg::sync())),
+            "2 D:success C:WAIT Z:I");
 }
 
 TEST_F(WaitForLsnTest, a_server_outside_the_cluster_answers_it_itself) {
