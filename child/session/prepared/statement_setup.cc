@@ -96,7 +96,10 @@ void StatementSetup::add_all_names(const Backend& backend, Work& work) const {
   work.closes_shared = !work.messages.empty();
   if (work.closes_shared) return work.sync();
   for (const auto& [name, statement] : core_.names.known()) {
-    if (!name.empty()) add_name(backend, name, false, work);
+    // The server may not be able to parse a command that pgweir answers.
+    const parser::Statement* only = only_statement(statement->facts);
+    const bool is_local = only != nullptr && only->kind == parser::StatementKind::PoolShow;
+    if (!name.empty()) add_name(backend, name, is_local, work);
   }
 }
 
