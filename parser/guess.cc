@@ -46,9 +46,25 @@ struct Word {
   }
 };
 
+// The value of a quoted or dollar-quoted string. Nothing if it has escapes or computed parts.
+std::optional<std::string> constant_in(const Word& word) {
+  const std::string& text = word.text;
+  if (word.kind != TokenKind::String || text.find(kPlaceholderPrefix) != text.npos)
+    return std::nullopt;
+  if (text.starts_with('$')) {
+    const std::size_t tag = text.find('$', 1) + 1;
+    return text.substr(tag, text.size() - 2 * tag);
+  }
+  if (!text.starts_with('\'') || text.find('\\') != text.npos) return std::nullopt;
+  return boost::replace_all_copy(text.substr(1, text.size() - 2), "''", "'");
+}
+
 class Guesser {
 public:
-  explicit Guesser(std::string_view text) {
+  // Code in a string of an Inner text counts as unknown, which bounds the recursion.
+  enum class Level { Outer, Inner };
+
+  explicit Guesser(std::string_view text, Level level = Level::Outer) : level_(level) {
     Lexer lexer(text);
     for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next())
       add_token(token);
@@ -139,24 +155,30 @@ private:
     if (word.is("set_config")) on_set_config(i);
     const bool defines = word.is("execute") && at(i + 1).is_any(" function procedure on ");
     if (word.is("execute") && !defines) on_execute(i + 1);
-    if (runs_query_text(word.text) || (word.is("do") && starts_statement(i)))
-      code.add(CodeEffects::unknown_sql());
+    if (word.is("do") && starts_statement(i)) on_do(i + 1);
+    if (runs_query_text(word.text)) code.add(CodeEffects::unknown_sql());
     // In PL/pgSQL, the statements begin after a BEGIN or DECLARE, and INTO names a variable.
     if (word.is("into") && at(0).is_any(" select with ") && !at(i - 1).is_any(" insert merge "))
       code.add(NeedsPrimary, WritesAnywhere, RunsDdl, ChangesSession);
     if (starts_statement(i)) on_command(word);
   }
 
-  // Each level of nested constants doubles the quotes, so the recursion is shallow.
   void on_execute(std::size_t i) {
-    const std::string& text = at(i).text;
-    const bool is_constant = at(i).kind == TokenKind::String && text.starts_with('\'') &&
-                             text.find('\\') == text.npos &&
-                             text.find(kPlaceholderPrefix) == text.npos &&
-                             (at(i + 1).is(";") || at(i + 1).is_any(" into using loop "));
-    if (!is_constant) return out_.code.add(CodeEffects::unknown_sql());
-    merge_code(guess_code(boost::replace_all_copy(text.substr(1, text.size() - 2), "''", "'")),
-               out_);
+    add_code_in(at(i), at(i + 1).is(";") || at(i + 1).is_any(" into using loop "));
+  }
+
+  // Without a LANGUAGE clause it is PL/pgSQL.
+  void on_do(std::size_t i) {
+    add_code_in(at(i), at(i + 1).is(";") || at(i + 1).kind == TokenKind::End);
+    out_.code.add(Effect::NeedsPrimary);
+  }
+
+  // `is_whole`: nothing is appended to the string.
+  void add_code_in(const Word& string, bool is_whole) {
+    const std::optional<std::string> code = constant_in(string);
+    if (!is_whole || !code || level_ == Level::Inner)
+      return out_.code.add(CodeEffects::unknown_sql());
+    merge_code(Guesser(*code, Level::Inner).run(), out_);
   }
 
   void on_command(const Word& word) {
@@ -248,6 +270,7 @@ private:
     out_.code.add(CodeEffects::unknown_sql());
   }
 
+  Level level_;
   std::vector<Word> words_;
   Statement out_;
   bool lists_tables_ = false;

@@ -57,7 +57,7 @@ TEST_F(NewerSyntaxTest, syntax_beyond_the_parser_does_not_pin) {
   for (
       const std::string& sql : std::vector<std::string>{
           write, "EXPLAIN " + write, "BEGIN; " + write + "; COMMIT", "SELECT f()",
-          "PREPARE p AS " + write + "; EXECUTE p; DEALLOCATE p",
+          "DO $$BEGIN NULL; END$$; " + write, "PREPARE p AS " + write + "; EXECUTE p; DEALLOCATE p",
           "MERGE INTO t USING t u ON false WHEN NOT MATCHED THEN DO NOTHING RETURNING WITH (NEW AS n) n.i",
           "INSERT INTO t VALUES (1) ON CONFLICT (i) DO SELECT RETURNING *",
           "SELECT CASE WHEN i > 0 THEN load END, lag(i) IGNORE NULLS OVER () FROM t",

@@ -164,6 +164,14 @@ TEST(Guess, AnExecutedConstantIsGuessedToo) {
     EXPECT_EQ(shown(executed(rest).code), "?") << rest;
 }
 
+TEST(Guess, ADoBlockIsGuessedToo) {
+  EXPECT_EQ(shown(guess_code("DO $a$ BEGIN NULL; END $a$; REPACK t").code), "P");
+  EXPECT_EQ(shown(guess_code("REPACK t; DO $$ BEGIN SET a.b = 1; END $$").code), "PS a.b");
+  for (const char* text : {"DO $$ x $$ LANGUAGE plperl", "DO LANGUAGE plperl $$ x $$",
+                           "DO $$ BEGIN EXECUTE 'SELECT 1'; END $$"})
+    EXPECT_EQ(shown(guess_code(text).code), "?") << text;
+}
+
 TEST(Guess, NewerSyntaxHasNoEffectOfItsOwn) {
   const Statement read =
       guess_code("SELECT f(a), 1_000 FROM (SELECT 1 FROM s.t, u JOIN v ON x IN (1))");
