@@ -120,6 +120,10 @@ private:
     if (wait_until([&] { return follows(3); }, 10s)) return;
     run_rejoin(delayed_.data(), "--no-start");
     start_delayed();
+    // A switchover cannot repoint a standby that pgweir has last seen down.
+    expect_soon("the delayed standby is up", [&] {
+      return Connection(weir_->conninfo()).exec("SHOW POOL_NODES").rows.at(3).at(3) == "up";
+    });
   }
   void rejoin(int node, const std::string& option) {
     run_rejoin(cluster_.socket_folder() + "/n" + std::to_string(node), option);
