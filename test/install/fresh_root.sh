@@ -21,6 +21,8 @@ mkdir -p "$root"
 debootstrap --include=git "$1" "$root" ${WEIR_DEBIAN_MIRROR:+"$WEIR_DEBIAN_MIRROR"} >"$root.log" ||
   die "debootstrap failed: see $root.log"
 cp /etc/hosts /etc/resolv.conf "$root/etc/"
+# npm in the root trusts the same CAs as this machine, which may reach its registry through a proxy.
+cp /etc/ssl/certs/ca-certificates.crt "$root/srv/"
 # Packages must not start their services: the root shares this machine's network.
 printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
 chmod 755 "$root/usr/sbin/policy-rc.d"
@@ -38,7 +40,8 @@ unshare --mount --pid --fork --kill-child bash -ec '
   mkdir old-root
   pivot_root . old-root
   umount --lazy /old-root
-  env -i HOME=~root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin bash /srv/as_new_user.sh "$2"
+  env -i HOME=~root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin NODE_EXTRA_CA_CERTS=/srv/ca-certificates.crt \
+    bash /srv/as_new_user.sh "$2"
 ' - "$root" "${2:-}"
 rm -rf --one-file-system "$root" "$root.log"
 say "$1: passed"
