@@ -135,16 +135,19 @@ private:
     return at(i - 1).is_any(" begin then else loop ") && !is_query();
   }
 
+  // FOR UPDATE or FOR NO KEY UPDATE. In PL/pgSQL, OPEN cursor FOR UPDATE ... writes.
+  bool is_locking_update(std::size_t i) const {
+    return at(i).is("update") && is_query() &&
+           (at(i - 1).is("for") || (at(i - 2).is("no") && at(i - 1).is("key")));
+  }
+
   void on_keyword(std::size_t i) {
     using enum Effect;
     const Word& word = at(i);
     CodeEffects& code = out_.code;
     lists_tables_ = word.is_any(" from using truncate ") ||
                     (lists_tables_ && !word.is_any(" order group returning "));
-    // In PL/pgSQL, OPEN cursor FOR UPDATE ... writes.
-    const bool locks_rows = word.is("update") && is_query() &&
-                            (at(i - 1).is("for") || (at(i - 2).is("no") && at(i - 1).is("key")));
-    if (locks_rows) return code.add(NeedsPrimary);
+    if (is_locking_update(i)) return code.add(NeedsPrimary);
     if (word.is_any(" insert update delete merge copy call "))
       code.add(NeedsPrimary, WritesAnywhere);
     if (word.is_any(" share notify lock commit rollback ")) code.add(NeedsPrimary);

@@ -217,29 +217,30 @@ ClientSession::Step ClientSession::make_plan(Batch& batch, RoutePlan& plan) {
 ClientSession::Step ClientSession::answer_locally(const Batch& batch) {
   std::string& out = client_.services.runtime.message_room();
   out.clear();
-  LocalReply reply = LocalReply::NeedsServer;
-  if (local_.commands.handles(batch)) {
-    if (!core_.exchange.idle()) return await_replies();
-    // Before its Sync, a server does not report whether it has a snapshot. So that server answers.
-    if (!core_.exchange.at_sync_point() && batch.any_executed(parser::waits_for_lsn))
-      return Step::Next;
-    if (local_.commands.awaits_sample(batch) && !core_.has_waited(kSamplePatience))
-      return await_replay();
-    if (auto error = local_.commands.refusal(batch)) return reject(std::move(*error));
-    // The server needs the Sync to commit the earlier part of the batch.
-    if (!core_.exchange.at_sync_point() && batch.extended() && batch.complete())
-      core_.reader.split_sync();
-    reply = local_.commands.execute(batch, out);
-    core_.timers.schedule(); // PGPOOL SET may have changed a limit
-    if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
-  } else if (!core_.exchange.at_sync_point()) {
-    return Step::Next;
-  } else if (local_.statements.execute(batch, out) == LocalReply::Done) {
+  if (local_.commands.handles(batch)) return run_own_commands(batch, out);
+  if (!core_.exchange.at_sync_point()) return Step::Next;
+  if (local_.statements.execute(batch, out) == LocalReply::Done)
     return finish_local_statement(batch, out);
-  } else if (local_.transaction.may_handle(batch)) {
-    reply = local_.transaction.execute(batch, out);
-  }
+  if (!local_.transaction.may_handle(batch)) return Step::Next;
+  const LocalReply reply = local_.transaction.execute(batch, out);
   return reply == LocalReply::NeedsServer ? Step::Next : send_local_reply(batch, reply, out);
+}
+
+ClientSession::Step ClientSession::run_own_commands(const Batch& batch, std::string& out) {
+  if (!core_.exchange.idle()) return await_replies();
+  // Before its Sync, a server does not report whether it has a snapshot. So that server answers.
+  if (!core_.exchange.at_sync_point() && batch.any_executed(parser::waits_for_lsn))
+    return Step::Next;
+  if (local_.commands.awaits_sample(batch) && !core_.has_waited(kSamplePatience))
+    return await_replay();
+  if (auto error = local_.commands.refusal(batch)) return reject(std::move(*error));
+  // The server needs the Sync to commit the earlier part of the batch.
+  if (!core_.exchange.at_sync_point() && batch.extended() && batch.complete())
+    core_.reader.split_sync();
+  const LocalReply reply = local_.commands.execute(batch, out);
+  core_.timers.schedule(); // PGPOOL SET may have changed a limit
+  if (batch.more_follows || reply == LocalReply::Partial) scheduler_.yield();
+  return send_local_reply(batch, reply, out);
 }
 
 ClientSession::Step ClientSession::finish_local_statement(const Batch& batch, std::string& out) {

@@ -136,6 +136,7 @@ private:
   Step route(Batch& batch, RoutePlan& plan);
   Step make_plan(Batch& batch, RoutePlan& plan);
   Step answer_locally(const Batch& batch);
+  Step run_own_commands(const Batch& batch, std::string& out);
   Step finish_local_statement(const Batch& batch, std::string& out);
   Step send_local_reply(const Batch& batch, LocalReply reply, std::string& out);
   Step admit(const Batch& batch, const RoutePlan& plan);
