@@ -14,7 +14,12 @@ micromamba create --yes --prefix "$folder/server" --override-channels --channel 
 
 tests=(
   'NewerSyntaxTest.*' 'WaitForLsnTest.*' 'StartupTest.protocol_*' '*.features_of_postgresql_17/*' '*.psql_bind*'
-  '*CausalTest.*/transaction' 'AuthenticationTest.auth_query_*' 'SetupTest.*' 'RejoinTest.*'
+  'OutageReadsTest.a_synchronous_standby_serves_*' 'AuthenticationTest.auth_query_*' 'SetupTest.*' 'RejoinTest.*'
   'SynchronousTest.a_failover_takes_*' 'ReplicationSettingsTest.failover_slots*'
 )
-PGWEIR_TEST_PG_BIN=$folder/server/bin PGWEIR_TEST_DIR=$folder/clusters "$1" --gtest_filter="$(IFS=:; echo "${tests[*]}")"
+export PGWEIR_TEST_PG_BIN=$folder/server/bin PGWEIR_TEST_DIR=$folder/clusters
+# Without the template that this creates, each test would run initdb and make its own base backups.
+cluster=${1%/*}/test_cluster
+trap '"$cluster" stop; rm -rf "$folder"' EXIT
+"$cluster" start
+"$1" --gtest_filter="$(IFS=:; echo "${tests[*]}")"
