@@ -3,7 +3,7 @@
   scale.py clients|pools|children|tls
   scale.py soak [MINUTES]
 
-Run ./bench --quick once before it. The methods are in doc/benchmarks.md.
+Run ./bench --quick once before it. See doc/internals/benchmarks.md.
 """
 
 import os
