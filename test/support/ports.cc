@@ -15,10 +15,9 @@
 namespace weir::test {
 namespace {
 
+// Without SO_REUSEADDR, so that a port with connections in TIME_WAIT does not count as free.
 bool can_bind(int port) {
   const UniqueFd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  const int one = 1;
-  setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
