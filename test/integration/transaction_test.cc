@@ -64,6 +64,8 @@ TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
   int tenant = 0;
   const auto node_of_read = [&](const char* begin, bool writes) {
     const std::string value = std::to_string(++tenant);
+    // A standby is not chosen while it rolls back its part of the last transaction.
+    EXPECT_TRUE(weir_.reaches_standby(client_, kRead));
     client_.must(begin);
     client_.must("SET LOCAL app.tenant = " + value);
     const int node = weir_.node_of(client_, kRead);
@@ -72,17 +74,21 @@ TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
     client_.must("ROLLBACK");
     return node;
   };
+  client_.must("PGPOOL SET predict_writes = on"); // the default also weighs how long reads take
   for (int i = 0; i < 20; ++i) ASSERT_GT(node_of_read("BEGIN", true), 0) << i;
   EXPECT_EQ(node_of_read("BEGIN", true), 0);
   EXPECT_GT(node_of_read("BEGIN READ ONLY", false), 0);
   client_.must("PGPOOL SET predict_writes = off");
   EXPECT_GT(node_of_read("BEGIN", false), 0);
-  client_.must("PGPOOL RESET predict_writes");
+  client_.must("PGPOOL SET predict_writes = on");
   EXPECT_EQ(node_of_read("BEGIN", false), 0);
   EXPECT_GT(node_of_read("BEGIN", false), 0);
+  client_.must("PGPOOL RESET predict_writes");
+  expect_soon("a cheap read is on the primary", [&] { return node_of_read("BEGIN", true) == 0; });
 }
 
 TEST_F(TransactionTest, bound_values_do_not_hide_an_opening_that_leads_to_writes) {
+  client_.must("PGPOOL SET predict_writes = on");
   // Until the function has been looked up, the session's reads need the primary.
   ASSERT_TRUE(client_.exec_params("SELECT set_config('app.tenant', $1, true)", {"0"}).ok());
   ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
