@@ -86,18 +86,24 @@ TEST_F(HandoverTest, open_transactions_finish_and_new_clients_wait) {
   busy.must("BEGIN");
   busy.must("INSERT INTO written(v) VALUES ('handover')");
   Connection admin(conninfo(Network::address(1 - first), "pgweir"));
-  EXPECT_EQ(admin.exec("HANDOVER TO 7").message, "member 7 is not a running proxy");
+  // The other member learns through etcd who has set the address.
+  expect_soon("the holder refuses an unknown member", [&] {
+    return admin.exec("HANDOVER TO 7").message == "member 7 is not a running proxy";
+  });
   const Pending handover(admin, "HANDOVER");
   expect_soon("the idle client is closed", [&] { return is_closed(idle); });
-  bool is_served = false;
-  std::jthread newcomer([&] { is_served = Connection(plain_conninfo()).exec("SELECT 1").ok(); });
+  std::string newcomer_error;
+  std::jthread newcomer([&] {
+    Connection client(plain_conninfo());
+    if (!client.exec("SELECT 1").ok()) newcomer_error = "failed: " + client.error();
+  });
   busy.must("SELECT pg_sleep(0.5)");
   EXPECT_TRUE(handover.running());
   busy.must("COMMIT");
   EXPECT_FALSE(busy.exec("INSERT INTO written(v) VALUES ('handover')").ok());
-  EXPECT_TRUE(handover.answer().ok());
+  EXPECT_EQ(handover.answer().message, "");
   newcomer.join();
-  EXPECT_TRUE(is_served);
+  EXPECT_EQ(newcomer_error, "");
   EXPECT_TRUE(network_->has_address(1 - first, vip_));
   EXPECT_EQ(sql(0, "SELECT count(*) FROM written WHERE v = 'handover'"), "1");
   EXPECT_TRUE(weir(first).logged("because an operator has requested a handover"));
