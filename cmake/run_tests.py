@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Runs ctest for ./check, and reports the slowest and the skipped tests.
 
-The output ends with ctest's summary. If the environment variable CI is set,
-a skip that test/expected_skips.txt does not list is a failure.
+The output ends with ctest's summary and the first failed assertion of each
+test. If the environment variable CI is set, a skip that
+test/expected_skips.txt does not list is a failure.
 """
 import argparse
 import os
@@ -18,6 +19,10 @@ LISTS = Path(__file__).resolve().parent.parent / "test"
 GUARANTEES = LISTS / "guarantee_tests.txt"
 SLOWEST_SHOWN = 20
 SUMMARY_START = re.compile(r"\d+% tests passed")
+# GoogleTest's report, up to the next report or result.
+ASSERTION = re.compile(r"([^/\s]+:\d+): Failure\n(.*?)(?=^[-/\[]|\Z)",
+                       re.DOTALL | re.MULTILINE)
+ASSERTION_WIDTH = 300
 # The user selects tests with these, and gets them even if they are long.
 SELECTORS = ("-R", "-L", "--tests-regex", "--label-regex", "--rerun-failed")
 
@@ -27,6 +32,7 @@ class Result:
     name: str
     seconds: float
     skipped: bool
+    failed_assertion: str
 
 
 def read_patterns(file: Path) -> list[str]:
@@ -44,9 +50,18 @@ def selection(scope: str, labels: str, arguments: list[str]) -> list[str]:
             "-LE", "repeated", *(["-L", labels] if labels else [])]
 
 
+def first_assertion(output: str) -> str:
+    found = ASSERTION.search(output)
+    if not found:
+        return ""
+    return " ".join([found[1], *found[2].split()])[:ASSERTION_WIDTH]
+
+
 def read_results(junit: str) -> list[Result]:
     return [Result(case.get("name", ""), float(case.get("time", "0")),
-                   case.find("skipped") is not None)
+                   case.find("skipped") is not None,
+                   first_assertion(case.findtext("system-out", ""))
+                   if case.find("failure") is not None else "")
             for case in ElementTree.fromstring(junit).iter("testcase")]
 
 
@@ -122,6 +137,9 @@ def main() -> int:
     for pattern in missing:
         print(f"No test matches, in test/guarantee_tests.txt: {pattern}")
     print(summary, end="")
+    for result in results:
+        if result.failed_assertion:
+            print(f"{result.name}: {result.failed_assertion}")
     return status or int(bool(missing or (skips and os.environ.get("CI"))))
 
 

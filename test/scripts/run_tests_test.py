@@ -30,6 +30,13 @@ class RunTestsTest(unittest.TestCase):
         self.assertRegex(result.stdout,
                          r"(?s) 1:01  build\n.*total\n.*100% tests passed")
 
+    def test_the_first_failed_assertion_follows_the_summary(self):
+        report = (r"/src/a_test.cc:7: Failure\\nExpected: 1\\n  Actual: 2\\n"
+                  r"/src/a_test.cc:9: Failure\\nlater\\n")
+        result = run(f"""add_test(bad sh -c "printf '{report}'; false")\n""")
+        self.assertEqual(result.stdout.splitlines()[-1],
+                         "bad: a_test.cc:7 Expected: 1 Actual: 2")
+
     def test_a_long_test_runs_only_on_request(self):
         tests = PASSES + LONG_ONE_FAILS
         self.assertEqual(run(tests).returncode, 0)
