@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "test/support/ini_fixture.h"
+#include "test/support/network.h"
 
 namespace weir::test {
 namespace {
@@ -115,6 +116,33 @@ TEST_F(RejoinSetupTest, prepare_shows_its_changes_and_replaces_nothing_unasked) 
   const Output again = prepare("");
   EXPECT_EQ(again.code, 0);
   EXPECT_FALSE(contains(again.out, "add to") || contains(again.out, "set in")) << again.out;
+}
+
+TEST_F(RejoinSetupTest, prepare_creates_the_tls_directory_that_only_debian_has) {
+  if (const std::string why = Network::why_not(); !why.empty()) GTEST_SKIP() << why;
+  install(first);
+  first.add_file("ca.crt", "the authority");
+  // The whiteout hides /etc/postgresql from this mount namespace only.
+  const std::string script = R"(
+    echo "server_tls_ca_file = 'ca.crt'" >> new.conf
+    echo sslrootcert=/etc/postgresql/pgweir-rejoin-ca.crt >> rejoin.conf
+    "$0" export --server -f new.conf > bundle
+    mkdir layers && mount -t tmpfs tmpfs layers && mkdir layers/upper layers/work
+    mknod layers/upper/postgresql c 0 0
+    mount -t overlay overlay -o lowerdir=/etc,upperdir=layers/upper,workdir=layers/work /etc
+    "$0" prepare -D "$1" --servers-file "$2" < bundle
+    stat -c '%a %U %n' /etc/postgresql /etc/postgresql/*
+    cat /etc/postgresql/*)";
+  const Output output =
+      run({.argv = {"/usr/bin/unshare", "--mount", "/bin/sh", "-ec", script, first.binary(),
+                    cluster.socket_folder() + "/n1", second.folder() + "/rejoin.conf"},
+           .environment = {},
+           .folder = first.folder(),
+           .output = {},
+           .as_server_user = false});
+  EXPECT_EQ(output.code, 0) << output.out;
+  expect_text(output.out, {"700 postgres /etc/postgresql\n",
+                           "600 postgres /etc/postgresql/pgweir-rejoin-ca.crt\nthe authority"});
 }
 
 TEST_F(RejoinSetupTest, a_standby_is_removed_and_added_in_both_files) {
