@@ -135,7 +135,7 @@ TEST(ConsoleCommandTest, reads_a_pgbouncer_ini) {
 }
 
 TEST(ConsoleCommandTest, an_instance_without_a_file_has_a_private_socket) {
-  if (::access("/etc/pgweir/pgweir.conf", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
+  if (::access("/etc/pgweir", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
   Pgweir weir(Cluster::shared(), {}, Pgweir::Unstarted{});
   SpawnOptions how;
   how.environment = {{"PGWEIR_BACKENDS", "127.0.0.1:" + std::to_string(Cluster::shared().port(0))},

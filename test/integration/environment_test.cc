@@ -9,7 +9,7 @@ namespace weir::test {
 namespace {
 
 TEST(EnvironmentTest, variables_alone_give_logins_splitting_reloads_and_a_graceful_stop) {
-  if (::access("/etc/pgweir/pgweir.conf", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
+  if (::access("/etc/pgweir", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
   const Cluster& cluster = Cluster::shared();
   Pgweir proxy(cluster, {}, Pgweir::Unstarted{});
   const HttpPort http;
@@ -58,7 +58,7 @@ TEST(EnvironmentTest, variables_alone_give_logins_splitting_reloads_and_a_gracef
 }
 
 TEST(EnvironmentTest, a_discovery_host_is_enough_to_start_without_a_file) {
-  if (::access("/etc/pgweir/pgweir.conf", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
+  if (::access("/etc/pgweir", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
   const Cluster& cluster = Cluster::shared();
   Pgweir proxy(cluster, {}, Pgweir::Unstarted{});
   const std::string server_port = std::to_string(cluster.port(0));
@@ -81,7 +81,7 @@ TEST(EnvironmentTest, a_discovery_host_is_enough_to_start_without_a_file) {
 }
 
 TEST(EnvironmentTest, doctor_reaches_the_servers_as_a_user_id_without_a_name) {
-  if (::access("/etc/pgweir/pgweir.conf", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
+  if (::access("/etc/pgweir", F_OK) == 0) GTEST_SKIP() << "pgweir is installed here";
   if (::geteuid() != 0) GTEST_SKIP() << "only root can choose a user ID";
   const Cluster& cluster = Cluster::shared();
   const Pgweir proxy(cluster, {}, Pgweir::Unstarted{});
