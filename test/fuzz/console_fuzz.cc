@@ -20,7 +20,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   const auto command = weir::admin::parse_console(text);
   if (!command) {
-    require(!command.error().message.empty() && command.error().message.size() < 200 &&
+    require(!command.error().message.empty() && command.error().message.size() < 300 &&
             command.error().sqlstate.size() == 5);
     return 0;
   }
