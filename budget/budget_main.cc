@@ -145,6 +145,7 @@ private:
 
   void decide_alone(std::vector<TenantUse> use, std::uint64_t turn) {
     std::vector<NodeState> nodes;
+    nodes.reserve(nodes_.size());
     for (const int node : nodes_)
       nodes.push_back({node, std::min(own_budget(node), kMaxSlots), {{"", 0}}});
     own_.report = Report{0, std::move(use), {}};

@@ -120,6 +120,7 @@ std::int64_t Horizons::unreplaced_at_us() const {
 
 void Horizons::follow_outage(std::int64_t since_us) {
   std::vector<OutageStandby> standbys;
+  standbys.reserve(standbys_.size());
   for (const Standby& standby : standbys_) standbys.push_back(standby.facts);
   const OutagePositions found = judge_outage(standbys, synchronous_, flushed_);
   if (found.at_us < since_us) return; // a standby has not answered since

@@ -124,7 +124,7 @@ Status OldWal::check_room(const std::vector<fs::path>& files) const {
 
 Result<fs::path> OldWal::keep(const std::vector<fs::path>& files, const char* kind) const {
   WEIR_TRY(check_room(files));
-  const fs::path kept = kept_name(server_.directory(), options_.keep_in, kind);
+  fs::path kept = kept_name(server_.directory(), options_.keep_in, kind);
   // A truncated segment must never look like one to archive.
   const PartialCopy partial(server_.directory(), kept);
   for (const fs::path& file : files) fs::copy_file(file, partial.path() / file.filename());

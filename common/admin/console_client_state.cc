@@ -25,6 +25,7 @@ std::vector<Column> client_state_columns() {
 
 Rowset show_client_state(const ConsoleView& view) {
   std::vector<const SocketFacts*> clients;
+  clients.reserve(view.census.clients.size());
   for (const SocketFacts& client : view.census.clients) clients.push_back(&client);
   std::ranges::stable_sort(clients, std::greater(), &SocketFacts::state_bytes);
   const std::int64_t limit = view.config->max_client_state_size;

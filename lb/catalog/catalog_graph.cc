@@ -165,6 +165,7 @@ private:
     Reachable use = follow(roots.used);
     if (use.plain) for_reads_.merge(use.requests);
     std::vector<std::string> doubts;
+    doubts.reserve(use.path_doubts.size());
     for (const auto& [schema, quiet] : use.path_doubts)
       doubts.push_back((quiet ? 'q' : 'n') + schema);
     fact.plain = use.plain;

@@ -258,7 +258,9 @@ TEST_P(StandbyTiesTest, pg_dump_reads_unlogged_tables_and_shares_its_snapshot) {
     const ScopedFolder folder("dump");
     const Output dump =
         run({.argv = {postgres_bin() + "/pg_dump", "-Fd", "-j", jobs, "-f", folder.path("dump"),
-                      "-t", "public.plain", "-t", "unlogged_t", weir_.conninfo()}});
+                      "-t", "public.plain", "-t", "unlogged_t", weir_.conninfo()},
+             .environment = {},
+             .output = {}});
     EXPECT_EQ(dump.code, 0) << dump.out;
   }
 }

@@ -11,7 +11,8 @@ namespace {
 std::vector<ProcessFacts> child_with(std::size_t clients, std::size_t servers) {
   std::vector<ProcessFacts> processes(1);
   processes[0].sessions.resize(clients);
-  processes[0].backends.resize(servers, {.node = 0});
+  processes[0].backends.resize(servers);
+  for (auto& backend : processes[0].backends) backend.node = 0;
   return processes;
 }
 
