@@ -281,6 +281,10 @@ Status LocalServer::stop() const {
   const std::string settings = read_text(auto_conf);
   write_text(auto_conf, settings + "\n" + setting_line("wal_keep_size", kKeepAllWal));
   ::kill(postmaster, SIGHUP);
+  // A busy postmaster may see the stop request first, and then does not pass the reload on.
+  for (const auto& [child, title] : processes()) {
+    if (title.find(": checkpointer") != std::string::npos) ::kill(child, SIGHUP);
+  }
   if (!unit_.empty()) systemctl("stop");
   for (const char* mode : {"fast", "immediate"}) {
     if (pid() != 0)
