@@ -18,6 +18,7 @@ tests=(
   'SynchronousTest.a_failover_takes_*' 'ReplicationSettingsTest.failover_slots*'
 )
 export PGWEIR_TEST_PG_BIN=$folder/server/bin PGWEIR_TEST_DIR=$folder/clusters
+export PGWEIR_TEST_CLUSTER=$folder/template-path # the tests beside this one keep their own template
 # Without the template that this creates, each test would run initdb and make its own base backups.
 cluster=${1%/*}/test_cluster
 trap '"$cluster" stop; rm -rf "$folder"' EXIT
