@@ -22,7 +22,11 @@ TEST_F(SiteOutageTest, the_standby_that_had_more_wal_is_awaited) {
   for (const int node : {2, 0}) cluster_.kill_hard(node);
   expect_logged("there is no healthy standby");
   cluster_.start(1);
-  ASSERT_TRUE(expect_logged("all servers were down; waiting")) << weir_->log();
+  // If the steps above took two seconds, node 1 is no candidate at all.
+  ASSERT_TRUE(expect_soon("node 1 is not promoted", [&] {
+    return weir_->logged("all servers were down; waiting") ||
+           weir_->logged("node 1 had stopped streaming");
+  })) << weir_->log();
   EXPECT_EQ(sql(1, "SELECT pg_is_in_recovery()"), "t");
 
   cluster_.start(2);

@@ -74,7 +74,9 @@ TEST_F(StartupTest, protocol_3_2_is_accepted_and_can_cancel) {
     RawClient(weir_.port()).send(int32(8 + std::ssize(key->body)) + int32(80877102) + key->body);
     return !client.silent(std::chrono::milliseconds(100));
   });
-  EXPECT_EQ(outline(client.read_to_ready()), "T E:57014 Z:I");
+  // An early cancel comes before the RowDescription.
+  const std::string reply = outline(client.read_to_ready());
+  EXPECT_TRUE(reply.ends_with("E:57014 Z:I")) << reply;
 }
 
 TEST_F(StartupTest, newer_minor_version_is_negotiated_down) {
