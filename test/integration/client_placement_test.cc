@@ -15,6 +15,7 @@ std::vector<int> of_children(const IniPgweir& weir, const std::string& name) {
   const Answer answer = weir.admin("SHOW POOL_PROCESSES");
   const auto column = std::ranges::find(answer.columns, name) - answer.columns.begin();
   std::vector<int> values;
+  values.reserve(answer.rows.size());
   for (const Row& row : answer.rows)
     values.push_back(std::stoi(row.at(static_cast<std::size_t>(column)).value_or("0")));
   return values;

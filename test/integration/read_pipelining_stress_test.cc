@@ -87,6 +87,7 @@ TEST(ReadPipeliningStressTest, no_client_gets_another_s_reply) {
   std::atomic<unsigned> reads = 0;
   std::atomic<unsigned> losses = 0;
   std::vector<std::jthread> threads;
+  threads.reserve(16);
   for (unsigned id = 0; id < 16; ++id) {
     threads.emplace_back([&, id](const std::stop_token& stop) {
       TokenClient client(weir.port(), id, seed * 100);

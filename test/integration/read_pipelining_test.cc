@@ -64,6 +64,7 @@ protected:
   TokenRead read(std::size_t client) const { return {.token = fmt::format("t{}", client)}; }
   std::vector<std::string> ordinary_reads() const {
     std::vector<std::string> messages;
+    messages.reserve(kClients);
     for (std::size_t i = 0; i < kClients; ++i) messages.push_back(read(i).messages(form_));
     return messages;
   }

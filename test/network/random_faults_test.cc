@@ -137,7 +137,9 @@ TEST_P(RandomFaults, FullCpuLoadCausesNoTakeover) {
   make(GetParam());
   const int changes = observer_->changes();
   std::vector<std::jthread> load;
-  for (unsigned i = 0; i < 2 * std::thread::hardware_concurrency(); ++i) {
+  const unsigned threads = 2 * std::thread::hardware_concurrency();
+  load.reserve(threads);
+  for (unsigned i = 0; i < threads; ++i) {
     load.emplace_back([](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
       }

@@ -21,6 +21,7 @@ public:
     const Answer answer = server_.exec_params(sql, {document.substr(body)});
     EXPECT_TRUE(answer.ok()) << answer.text() << '\n' << document;
     std::vector<std::string> values;
+    values.reserve(answer.rows.size());
     for (const Row& row : answer.rows) values.push_back(row.at(0).value_or("null"));
     return values;
   }

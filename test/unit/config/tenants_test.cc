@@ -51,6 +51,7 @@ TEST(Tenants, UnknownKeysAreWarnings) {
   EXPECT_EQ(outcome.config->settings.tenants.size(), 1U);
   EXPECT_EQ(tenant_policy(*outcome.config, "a"), (TenantPolicy{0, 9, 2}));
   std::vector<int> lines;
+  lines.reserve(outcome.warnings.size());
   for (const ConfError& warning : outcome.warnings) lines.push_back(warning.line);
   EXPECT_EQ(lines, (std::vector{2, 3, 3, 4, 4, 5, 5, 6, 6}));
   EXPECT_EQ(load_tenants("a = user=u", {{"[tenants] a", "colour=blue"}}).config, nullptr);
