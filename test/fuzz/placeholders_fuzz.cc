@@ -31,6 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (command.find('%') == std::string_view::npos) require(*expanded == command);
   require(expanded->size() <= command.size() * (4 * value.size() + 2) + 1);
+  if (command.find("%w") != std::string_view::npos) return 0; // it would be expanded only below
   // A value in quotes is one word: what stands behind it means the same as behind a plain one.
   const auto behind = expand(std::string(command) + "%w", {{'v', value}, {'w', "a b"}});
   const auto behind_plain = expand(std::string(command) + "%w", {{'v', "value"}, {'w', "a b"}});
