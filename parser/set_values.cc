@@ -57,6 +57,7 @@ bool SetValues::read(std::string_view text) {
   pattern_.clear();
   values_.clear();
   if (text.size() > kLongestSet || text.find(kMarker) != std::string_view::npos) return false;
+  if (text.find('\0') != std::string_view::npos) return false; // classify() rejects such a text
   Lexer lexer(text);
   Preceding before;
   const char* copied = text.data();
