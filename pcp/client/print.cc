@@ -105,7 +105,8 @@ std::string titled(std::span<const std::string_view> titles, std::span<const std
 std::string local_time(const std::string& epoch) {
   const std::time_t time = std::strtoll(epoch.c_str(), nullptr, 10);
   std::tm local{};
-  localtime_r(&time, &local);
+  constexpr std::time_t kYear9999 = 253'370'764'800; // fmt cannot print every year
+  if (time < 0 || time > kYear9999 || localtime_r(&time, &local) == nullptr) return epoch;
   return fmt::format("{:%Y-%m-%d %H:%M:%S}", local);
 }
 
