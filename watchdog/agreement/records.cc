@@ -287,6 +287,7 @@ std::optional<Agreed> agreed_in(std::string_view text) {
   // Without a gap up to the last one: else nobody could tell what he has missed.
   fields.each("log", kLogLength,
               [&](RecordFields& one) { agreed.log.push_back(decision_in(one)); });
+  if (std::ssize(agreed.log) > agreed.serial) fields.spoil(); // serials begin at 1
   for (std::size_t i = 0; i < agreed.log.size(); ++i) {
     if (agreed.log[i].serial !=
         agreed.serial - static_cast<std::int64_t>(agreed.log.size() - 1 - i))
