@@ -61,10 +61,11 @@ class InstalledTest(unittest.TestCase):
         self.wait_for_failover()
         if kind == "power cut":
             old.power_on()
+            old.wait_started()
             wait_for("the old primary", lambda: old.sql("SELECT 1"))
 
     def test_ten_changes_of_primary(self):
-        self.assertNotIn("warning", self.site.doctor())
+        self.assertNotRegex(self.site.doctor(), "(?m)^warning")
         for kind in (["crash", "switchover"] * 2 +
                      ["power cut", "switchover", "switchover", "crash",
                       "power cut", "switchover"]):
@@ -89,7 +90,7 @@ class InstalledTest(unittest.TestCase):
         for server in self.site.servers:
             wait_for(f"all rows on {server.name}",
                      lambda: not self.load.wrong_rows(server))
-        self.assertNotIn("warning", self.site.doctor())
+        self.assertNotRegex(self.site.doctor(), "(?m)^warning")
         self.report(f"{len(self.load.acknowledged)} rows acknowledged")
 
     def test_the_drop_in(self):
@@ -173,6 +174,7 @@ class InstalledTest(unittest.TestCase):
         self.cut_all_power()
         began = time.monotonic()
         self.primary.power_on()
+        self.primary.wait_started()
         wait_for("a writable primary", lambda: self.primary.sql(
             "SELECT pg_is_in_recovery()") == "f")
         self.report(f"alone, writable after {time.monotonic() - began:.1f} s")

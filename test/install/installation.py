@@ -57,6 +57,12 @@ class Server(Machine):
     def systemctl(self, command):
         return self.must(f"systemctl {command} {self.unit}")
 
+    def wait_started(self):
+        """Use it before sql() after a power cut. pg_ctlcluster would take a
+        psql that gets the process ID in postmaster.pid for the server."""
+        wait_for(f"{self.unit} on {self.name}", lambda: self.run(
+            f"systemctl is-active {self.unit}").returncode == 0)
+
     def sql(self, text, database="postgres"):
         """None while the server does not answer."""
         result = self.run(f"{PSQL} {database}", text)
