@@ -93,6 +93,15 @@ public:
   // True once after each wait.
   bool take_replay_wait() { return std::exchange(awaits_replay_, false); }
 
+  // It has chosen the primary only because the standbys are behind.
+  bool is_lag_fallback() const {
+    return reason_ ? reason_ == lb::Reason::NotReplayed : target_.cause == lb::Reason::NotReplayed;
+  }
+  void cancel_lag_fallback() {
+    reason_.reset();
+    choose_again();
+  }
+
   // The reason to report instead of the target's.
   void override_reason(lb::Reason reason) { reason_ = reason; }
   std::optional<lb::Reason> overriding_reason() const { return reason_; }

@@ -344,6 +344,7 @@ ClientSession::Step ClientSession::request_connection(int node) {
   if (got.failure) on_backend_failed(node, *got.failure);
   if (core_.connections.acquiring()) set_phase(ClientState::AwaitBackend);
   if (core_.connections.acquiring() && reads_.active()) reads_.on_queued();
+  if (got.queued && core_.attempt.is_lag_fallback()) watch_standbys();
   if (core_.connections.acquiring() && core_.connections.empty() && signal_ != nullptr &&
       signal_->stage() == ClientSignal::Stage::Unchecked)
     signal_->check_outside_pool(core_.state);

@@ -181,6 +181,8 @@ private:
   Step await_termination_cause();
   Step admit_lagging(const Router::Choice& choice, const RoutePlan& plan);
   Step check_replay(Backend& backend);
+  void watch_standbys();
+  void review_lag_fallback();
   Step await_sync();
   Step await_primary();
   Step await_admission(const RoutePlan& plan);

@@ -123,7 +123,26 @@ ClientSession::Step ClientSession::check_replay(Backend& backend) {
   return Step::Wait;
 }
 
+// The primary's pool may stay full for much longer than the standbys lag. The read keeps its place
+// in that queue meanwhile, because they may never catch up.
+void ClientSession::watch_standbys() {
+  constexpr std::int64_t kPeriodUs = 100'000;
+  core_.attempt.note_arrival();
+  // At a multiple of the period, one alarm wakes all such reads.
+  const std::int64_t periods = monotonic_microseconds(client_.now()) / kPeriodUs;
+  client_.services.replay_queue.sleep(*this, (periods + 1) * kPeriodUs);
+}
+
+void ClientSession::review_lag_fallback() {
+  if (!core_.attempt.is_lag_fallback() || recovery_.commit.pending()) return;
+  if (!routing_.causal.standby_has_caught_up()) return watch_standbys();
+  core_.connections.withdraw();
+  core_.attempt.cancel_lag_fallback();
+  serve_again_soon();
+}
+
 void ClientSession::resume_read() {
+  if (phase_ == ClientState::AwaitBackend) return review_lag_fallback();
   if (!is_one_of(phase_, ClientState::AwaitReplay, ClientState::AwaitPrimary)) return;
   set_phase(ClientState::Idle);
   run();

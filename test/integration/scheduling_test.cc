@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <future>
 
 #include "test/support/node_fixture.h"
 #include "test/support/replay.h"
@@ -147,6 +148,43 @@ TEST_P(SchedulingTest, reads_and_transactions_wait_for_replay_only_while_the_pri
 
   const PausedReplay paused(cluster_);
   EXPECT_EQ(node_after_write(), 0) << "no wait is endless";
+}
+
+TEST_P(SchedulingTest, a_read_leaves_the_queue_of_a_full_primary_when_a_standby_catches_up) {
+  start_with(
+      0, {{"default_pool_size", "2"}, {"query_wait_timeout", "20"}, {"causal_reads_timeout", "0"}});
+  Connection writer(weir_->conninfo());
+  writer.must("SET synchronous_commit = local");
+  writer.must(kWrite);
+  ASSERT_TRUE(weir_->reaches_standby(writer, kRead));
+  Connection reader(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(reader, kRead));
+  Connection holder(weir_->conninfo());
+  const auto is_queued = [&] {
+    const Answer pools = console("SHOW POOLS");
+    const auto waiting = static_cast<std::size_t>(std::ranges::find(pools.columns, "cl_waiting") -
+                                                  pools.columns.begin());
+    return std::ranges::any_of(pools.rows, [&](const Row& row) { return row.at(waiting) == "1"; });
+  };
+  int rows = 1;
+  for (const bool in_transaction : {false, true}) {
+    SCOPED_TRACE(in_transaction);
+    if (in_transaction) {
+      ASSERT_GT(weir_->node_of(reader, std::string("BEGIN; ") + kRead), 0);
+    }
+    std::optional<PausedReplay> paused(std::in_place, cluster_);
+    writer.must(kWrite);
+    for (Connection* client : {&writer, &holder}) client->must("BEGIN READ WRITE; SELECT 1");
+    const std::string mark = "/*queued " + std::to_string(++rows) + "*/";
+    auto answer = std::async(std::launch::async, [&] { return reader.exec(kRead + mark); });
+    expect_soon("the read waits for the primary", is_queued);
+    paused.reset();
+    ASSERT_EQ(answer.get().value(), std::to_string(rows));
+    const NodeStatement ran = weir_->statements(mark).at(0);
+    EXPECT_GT(ran.node, 0);
+    EXPECT_EQ(ran.text.find("NotReplayed"), std::string::npos) << ran.text;
+    for (Connection* client : {&writer, &holder}) client->must("COMMIT");
+  }
 }
 
 TEST_P(SchedulingTest, a_transaction_that_reads_much_before_it_writes_starts_on_a_standby) {

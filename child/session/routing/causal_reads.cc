@@ -168,6 +168,11 @@ lb::NodeSet CausalReads::behind_or_unchecked(const lb::Visibility& wanted) const
   return nodes;
 }
 
+bool CausalReads::standby_has_caught_up() const {
+  const Attempt& attempt = core_.attempt;
+  return (attempt.behind() & ~attempt.excluded() & ~behind_or_unchecked(attempt.wanted())).any();
+}
+
 // Without a primary, no sample could show that another server of the node has caught up.
 lb::Visibility CausalReads::wanted_of(const Backend& backend, const lb::Visibility& wanted) const {
   const bool is_same_server =

@@ -36,6 +36,8 @@ public:
   // Those, and the nodes whose connection to this session is not known to have it. For a batch that
   // ReplayCheck does not cover.
   lb::NodeSet behind_or_unchecked(const lb::Visibility& wanted) const;
+  // A standby that was behind when the current batch chose its node could serve it now.
+  bool standby_has_caught_up() const;
   // Whether the current batch may read on this connection, by its server's position and the delay
   // thresholds. That can be another server than the node's sampled one.
   bool admits(const Backend& backend) const;
