@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.24)
-project(pgweir VERSION 0.10.0 LANGUAGES CXX)
+project(pgweir VERSION 0.11.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -19,7 +19,7 @@ enable_testing()
 
 # The order is the layering: a folder may only use what stands above it (test/layering_test.cc holds the table).
 foreach(folder common/base common/wire common/config common/shmem common/ledger common/process common/command common/auth common/security
-        common/pgclient common/etcd common/admin parser lb child health pcp monitor watchdog budget cluster parent cli tools)
+        common/pgclient common/etcd common/admin parser analysis lb child/admin child health pcp monitor watchdog budget cluster parent tools tools/password cli)
   add_subdirectory(${folder})
 endforeach()
 include(ColdCode)

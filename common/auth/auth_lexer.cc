@@ -167,10 +167,6 @@ tl::unexpected<Error> AuthLine::error(const std::string& cause) const {
   return invalid_setting(message(cause));
 }
 
-tl::unexpected<Error> invalid_setting(std::string cause) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(cause)));
-}
-
 std::string quote_redacted(std::string_view text) {
   const std::string_view shown = text.substr(0, text.find('='));
   return std::string("\"").append(shown).append(shown == text ? "\"" : "=...\"");

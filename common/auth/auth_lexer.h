@@ -41,7 +41,6 @@ struct AuthLine {
   tl::unexpected<Error> error(const std::string& cause) const;
 };
 
-tl::unexpected<Error> invalid_setting(std::string cause);
 // Quotes `text` for a message. Whatever follows "=" is left out, because it may be a password.
 std::string quote_redacted(std::string_view text);
 

@@ -90,14 +90,13 @@ ClientAuthStep ClientAuth::step(Bytes body) {
   const State state = std::exchange(state_, State::Over);
   if (state == State::Challenged)
     return scram_ == nullptr ? scram_first(as_text(body)) : scram_final(as_text(body));
-  if (state == State::Asked) {
-    switch (method_) {
-    case Method::Cleartext: return cleartext(body);
-    case Method::Md5: return md5(body);
-    case Method::ScramSha256: return scram_initial(body);
-    }
-  }
-  return violation("unexpected password response");
+  if (state != State::Asked) return violation("unexpected password response");
+  if (method_ == Method::ScramSha256) return scram_initial(body);
+  const auto password = wire::parse_password(body);
+  if (!password) return violation("invalid password packet size");
+  if (password->empty())
+    return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
+  return method_ == Method::Cleartext ? cleartext(std::string(*password)) : md5(*password);
 }
 
 // Whether PASSWORD is the one of the secret, which there is.
@@ -114,12 +113,7 @@ bool ClientAuth::takes(const std::string& password) {
   return false;
 }
 
-ClientAuthStep ClientAuth::cleartext(Bytes body) {
-  const auto password = wire::parse_password(body);
-  if (!password) return violation("invalid password packet size");
-  if (password->empty())
-    return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
-  const std::string text(*password);
+ClientAuthStep ClientAuth::cleartext(const std::string& text) {
   if (secret_ && !takes(text)) return wrong_password();
   // Without a secret of its own pgweir lets a server judge the password; AuthenticationOk comes
   // after that.
@@ -130,17 +124,13 @@ ClientAuthStep ClientAuth::cleartext(Bytes body) {
   return step;
 }
 
-ClientAuthStep ClientAuth::md5(Bytes body) {
-  const auto response = wire::parse_password(body);
-  if (!response) return violation("invalid password packet size");
-  if (response->empty())
-    return refuse(make_fatal(sqlstate::kInvalidPassword, "empty password returned by client"));
+ClientAuthStep ClientAuth::md5(std::string_view response) {
   std::optional<std::string> hash;
   if (secret_ && secret_->kind() == Secret::Kind::Md5) hash = secret_->md5_hash();
   if (secret_ && secret_->kind() == Secret::Kind::Plain) hash = md5_hash(secret_->plain(), user_);
   const auto proves = [&](const std::optional<std::string>& stored) {
     const auto expected = stored ? md5_response(*stored, as_text(salt_)) : std::nullopt;
-    return expected && same_secret(*expected, *response);
+    return expected && same_secret(*expected, response);
   };
   if (proves(hash)) return accept();
   if (alternative_.empty() || !proves(md5_hash(alternative_, user_))) return wrong_password();

@@ -54,8 +54,8 @@ public:
 private:
   enum class State : std::uint8_t { Start, Asked, Challenged, Over };
 
-  ClientAuthStep cleartext(Bytes body);
-  ClientAuthStep md5(Bytes body);
+  ClientAuthStep cleartext(const std::string& text);
+  ClientAuthStep md5(std::string_view response);
   ClientAuthStep scram_initial(Bytes body);
   ClientAuthStep scram_first(std::string_view message);
   ClientAuthStep scram_final(std::string_view message);

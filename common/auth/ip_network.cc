@@ -6,11 +6,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <memory>
 #include <system_error>
 
+#include "common/base/number.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::auth {
@@ -94,11 +94,9 @@ std::optional<IpNetwork> parse_cidr(std::string_view text) {
   const auto address = parse_ip_address(text.substr(0, slash));
   if (!address || slash == std::string_view::npos) return std::nullopt;
   const unsigned width = is_ipv6_text(text) ? kAddressBits : kIpv4Bits;
-  const char* const last = text.data() + text.size();
-  unsigned bits = 0;
-  const auto [end, error] = std::from_chars(text.data() + slash + 1, last, bits);
-  if (error != std::errc() || end != last || bits > width) return std::nullopt;
-  return IpNetwork{*address, prefix_mask(kAddressBits - width + bits)};
+  const auto bits = number_between(text.substr(slash + 1), 0U, width);
+  if (!bits) return std::nullopt;
+  return IpNetwork{*address, prefix_mask(kAddressBits - width + *bits)};
 }
 
 std::optional<IpNetwork> parse_masked_network(std::string_view address, std::string_view mask) {

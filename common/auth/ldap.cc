@@ -11,6 +11,7 @@
 
 #include "common/auth/ldap_library.h"
 #include "common/base/sqlstate.h"
+#include "common/base/text.h"
 #include "common/base/unique_fd.h"
 
 namespace weir::auth {
@@ -25,13 +26,12 @@ tl::unexpected<Error> ldap_refusal(std::string message) {
 
 // Both DNs (RFC 4514) and filters (RFC 4515) accept \XX for any byte.
 std::string escape_value(std::string_view value, std::string_view special) {
-  constexpr std::string_view kHex = "0123456789abcdef";
   std::string out;
   for (std::size_t i = 0; i < value.size(); ++i) {
     const auto byte = static_cast<unsigned char>(value[i]);
     const bool outer_blank = byte == ' ' && (i == 0 || i + 1 == value.size());
     if (byte < ' ' || outer_blank || special.find(value[i]) != std::string_view::npos) {
-      out += {'\\', kHex[byte / 16U], kHex[byte % 16U]};
+      out += '\\' + to_hex(value.substr(i, 1));
     } else {
       out += value[i];
     }

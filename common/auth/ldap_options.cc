@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <memory>
 #include <sstream>
@@ -8,6 +7,7 @@
 #include "common/auth/ip_network.h"
 #include "common/auth/ldap.h"
 #include "common/auth/ldap_library.h"
+#include "common/base/number.h"
 
 namespace weir::auth {
 namespace {
@@ -76,9 +76,7 @@ Status expand_url(Values& values, LdapOptions& out) {
 }
 
 bool is_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  return error == std::errc() && end == text.data() + text.size() && port != 0;
+  return parse_number<std::uint16_t>(text).value_or(0) != 0;
 }
 
 Result<std::string> server_url(const std::string& scheme, std::string host,

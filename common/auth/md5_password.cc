@@ -2,26 +2,13 @@
 
 #include <openssl/evp.h>
 
+#include "common/base/text.h"
+
 namespace weir::auth {
 namespace {
 
 constexpr std::string_view kDigits = "0123456789abcdef";
 constexpr std::string_view kPrefix = "md5";
-
-std::optional<std::string> hashed(std::string_view a, std::string_view b) {
-  std::string data(a);
-  data.append(b);
-  unsigned char digest[EVP_MAX_MD_SIZE];
-  unsigned int size = 0;
-  if (EVP_Digest(data.data(), data.size(), digest, &size, EVP_md5(), nullptr) != 1)
-    return std::nullopt;
-  std::string text(kPrefix);
-  for (unsigned int i = 0; i < size; ++i) {
-    text += kDigits[digest[i] >> 4U];
-    text += kDigits[digest[i] & 15U];
-  }
-  return text;
-}
 
 } // namespace
 
@@ -31,12 +18,18 @@ bool is_md5_hash(std::string_view text) {
 }
 
 std::optional<std::string> md5_hash(std::string_view password, std::string_view user) {
-  return hashed(password, user);
+  std::string data(password);
+  data.append(user);
+  unsigned char digest[EVP_MAX_MD_SIZE];
+  unsigned int size = 0;
+  if (EVP_Digest(data.data(), data.size(), digest, &size, EVP_md5(), nullptr) != 1)
+    return std::nullopt;
+  return std::string(kPrefix) + to_hex({reinterpret_cast<const char*>(digest), size});
 }
 
 std::optional<std::string> md5_response(std::string_view hash, std::string_view salt) {
   if (!is_md5_hash(hash)) return std::nullopt;
-  return hashed(hash.substr(kPrefix.size()), salt);
+  return md5_hash(hash.substr(kPrefix.size()), salt);
 }
 
 } // namespace weir::auth

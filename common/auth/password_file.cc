@@ -2,7 +2,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/text_lines.h"
-#include "common/config/userlist.h"
+#include "common/config/syntax/userlist.h"
 
 namespace weir::auth {
 namespace {

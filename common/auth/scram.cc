@@ -89,35 +89,6 @@ std::string xor_texts(std::string_view a, std::string_view b) {
   return out;
 }
 
-std::string base64_encode(std::string_view bytes) {
-  std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-  const int size = EVP_EncodeBlock(octets(out), octets(bytes), static_cast<int>(bytes.size()));
-  out.resize(static_cast<std::size_t>(size));
-  return out;
-}
-
-std::optional<std::string> base64_decode(std::string_view text) {
-  if (text.size() % 4 != 0 || text.size() > (1U << 20U)) return std::nullopt;
-  // OpenSSL skips blanks and takes '=' anywhere: the alphabet is checked here.
-  std::size_t padding = 0;
-  for (const char c : text) {
-    const bool digit = (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
-                       c == '+' || c == '/';
-    if (c == '=') {
-      ++padding;
-    } else if (!digit || padding > 0) {
-      return std::nullopt;
-    }
-  }
-  if (padding > 2) return std::nullopt;
-  std::string out(text.size() / 4 * 3, '\0');
-  if (text.empty()) return out;
-  if (EVP_DecodeBlock(octets(out), octets(text), static_cast<int>(text.size())) < 0)
-    return std::nullopt;
-  out.erase(out.size() - padding);
-  return out;
-}
-
 bool same_secret(std::string_view a, std::string_view b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }

@@ -1,4 +1,4 @@
-// SCRAM-SHA-256 (RFC 5802, RFC 7677) over OpenSSL: keys, proofs, base64, the grammar of its
+// SCRAM-SHA-256 (RFC 5802, RFC 7677) over OpenSSL: keys, proofs, the grammar of its
 // messages. Pure.
 #pragma once
 
@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/base64.h"
 #include "common/base/result.h"
 
 namespace weir::auth {
@@ -33,10 +34,6 @@ struct ScramKeys {
 };
 // The keys of a password as the user types it. Costs milliseconds: KeyCache remembers them.
 ScramKeys derive_scram_keys(std::string_view password, std::string_view salt, int iterations);
-
-std::string base64_encode(std::string_view bytes);
-// Nothing if TEXT is not base64, with its padding and without blanks.
-std::optional<std::string> base64_decode(std::string_view text);
 
 // Compares in constant time what is of equal length.
 bool same_secret(std::string_view a, std::string_view b);

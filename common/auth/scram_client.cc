@@ -1,10 +1,10 @@
 #include "common/auth/scram_client.h"
 
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include "common/auth/scram.h"
+#include "common/base/number.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::auth {
@@ -13,16 +13,6 @@ namespace {
 constexpr int kMaxIterations = 1000000; // a hostile server must not make pgweir compute for minutes
 constexpr std::size_t kMaxSalt = 1024;
 constexpr std::string_view kOutOfTurn = "The server's message is out of sequence.";
-
-std::optional<int> iterations_of(std::string_view text) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 1 ||
-      value > kMaxIterations) {
-    return std::nullopt;
-  }
-  return value;
-}
 
 } // namespace
 
@@ -75,7 +65,7 @@ Result<std::string> ScramClient::final(std::string_view message) {
     return malformed_scram("The server's nonce does not match the client nonce.");
   }
   const auto salt = base64_decode(*salt_text);
-  const auto iterations = iterations_of(*iterations_text);
+  const auto iterations = number_between(*iterations_text, 1, kMaxIterations);
   if (!salt || salt->empty() || salt->size() > kMaxSalt || !iterations) {
     return malformed_scram("The server's salt or iteration count is invalid.");
   }

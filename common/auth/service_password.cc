@@ -3,14 +3,12 @@
 #include <fmt/format.h>
 
 #include "common/auth/verifier.h"
-#include "common/base/sqlstate.h"
 
 namespace weir::auth {
 namespace {
 
 tl::unexpected<Error> unusable_password(std::string_view where, std::string_view why) {
-  return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("the password in {} {}", where, why)));
+  return invalid_setting(fmt::format("the password in {} {}", where, why));
 }
 
 Result<std::string> clear_text(const Secret& secret, std::string_view where) {

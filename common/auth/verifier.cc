@@ -1,10 +1,10 @@
 #include "common/auth/verifier.h"
 
-#include <charconv>
-
 #include "common/auth/aes_password.h"
 #include "common/auth/md5_password.h"
 #include "common/auth/scram.h"
+#include "common/base/number.h"
+#include "common/base/text.h"
 
 namespace weir::auth {
 namespace {
@@ -14,37 +14,15 @@ constexpr std::string_view kAesPrefix = "AES";
 constexpr std::string_view kTextPrefix = "TEXT";
 constexpr int kMaxStoredIterations = 10000000;
 
-// TEXT up to END, which is taken off with it; nothing if there is no END.
-std::optional<std::string_view> up_to(std::string_view& text, char end) {
-  const std::size_t at = text.find(end);
-  if (at == std::string_view::npos) return std::nullopt;
-  const std::string_view part = text.substr(0, at);
-  text.remove_prefix(at + 1);
-  return part;
-}
-
-std::optional<int> count_of(std::string_view text) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 1 ||
-      value > kMaxStoredIterations) {
-    return std::nullopt;
-  }
-  return value;
-}
-
 } // namespace
 
 std::optional<ScramVerifier> parse_scram_verifier(std::string_view text) {
   if (!text.starts_with(kScramPrefix)) return std::nullopt;
   text.remove_prefix(kScramPrefix.size());
-  const auto iterations_text = up_to(text, ':');
-  const auto salt_text = up_to(text, '$');
-  const auto stored_text = up_to(text, ':');
-  if (!iterations_text || !salt_text || !stored_text) return std::nullopt;
-  const auto iterations = count_of(*iterations_text);
-  auto salt = base64_decode(*salt_text);
-  auto stored = base64_decode(*stored_text);
+  // A missing separator leaves the server key empty, which the size check rejects.
+  const auto iterations = number_between(take_until(text, ':'), 1, kMaxStoredIterations);
+  auto salt = base64_decode(take_until(text, '$'));
+  auto stored = base64_decode(take_until(text, ':'));
   auto server = base64_decode(text);
   if (!iterations || !salt || salt->empty() || !stored || !server) return std::nullopt;
   if (stored->size() != kScramKeySize || server->size() != kScramKeySize) return std::nullopt;

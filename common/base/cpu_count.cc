@@ -11,20 +11,11 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/text.h"
 #include "common/base/text_lines.h"
 
 namespace weir {
 namespace {
-
-std::vector<std::string_view> split_fields(std::string_view text, char separator) {
-  std::vector<std::string_view> fields;
-  for (std::size_t end = 0; (end = text.find(separator)) != std::string_view::npos;) {
-    fields.push_back(text.substr(0, end));
-    text.remove_prefix(end + 1);
-  }
-  fields.push_back(text);
-  return fields;
-}
 
 bool lists_cpu_controller(std::string_view list) {
   return std::ranges::count(split_fields(list, ','), "cpu") > 0;

@@ -3,22 +3,19 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "common/base/number.h"
 
 namespace weir {
 
 // Accepts what the pg_lsn type accepts.
 inline std::optional<std::uint64_t> parse_lsn(std::string_view text) {
   const auto half = [](std::string_view digits) -> std::optional<std::uint32_t> {
-    std::uint32_t value = 0;
-    const char* const end = digits.data() + digits.size();
-    if (digits.empty() || digits.size() > 8) return std::nullopt;
-    if (std::from_chars(digits.data(), end, value, 16).ptr != end) return std::nullopt;
-    return value;
+    return digits.size() <= 8 ? parse_number<std::uint32_t>(digits, 16) : std::nullopt;
   };
   const std::size_t slash = text.find('/');
   if (slash == std::string_view::npos) return std::nullopt;

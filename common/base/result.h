@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/error.h"
+#include "common/base/sqlstate.h"
 
 namespace weir {
 
@@ -14,6 +15,12 @@ using Status = Result<void>;
 
 inline tl::unexpected<Error> fail(Error error) {
   return tl::unexpected<Error>(std::move(error));
+}
+
+// SQLSTATE 22023, for a bad setting or argument.
+inline tl::unexpected<Error> invalid_setting(std::string message, std::string hint = {}) {
+  return fail(
+      make_error(sqlstate::kInvalidParameterValue, std::move(message), {}, std::move(hint)));
 }
 
 } // namespace weir

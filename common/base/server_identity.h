@@ -1,9 +1,10 @@
 // Tells apart the servers that connections to one address may lead to.
 #pragma once
 
-#include <charconv>
 #include <cstdint>
 #include <string_view>
+
+#include "common/base/number.h"
 
 namespace weir {
 
@@ -24,10 +25,8 @@ static_assert(kIdentityQuery.ends_with(kServerIdSql));
 inline ServerId parse_server_id(std::string_view text) {
   constexpr std::int64_t kPostgresEpoch = 946'684'800'000'000;
   constexpr std::int64_t kLimit = std::int64_t{1} << 60U;
-  std::int64_t value = 0;
-  const char* end = text.data() + text.size();
-  const bool is_number = std::from_chars(text.data(), end, value, 16).ptr == end;
-  return is_number && value > 0 && value < kLimit ? value + kPostgresEpoch : 0;
+  const std::int64_t value = parse_number<std::int64_t>(text, 16).value_or(0);
+  return value > 0 && value < kLimit ? value + kPostgresEpoch : 0;
 }
 
 } // namespace weir

@@ -25,4 +25,11 @@ inline std::string sql_literal(std::string_view text) {
   return out;
 }
 
+// As an SQL identifier, or a field of a password file or of CSV.
+inline std::string double_quoted(std::string_view text) {
+  std::string out = "\"";
+  for (const char c : text) out.append(c == '"' ? 2 : 1, c);
+  return out + '"';
+}
+
 } // namespace weir

@@ -1,9 +1,10 @@
 // Lines of text files as editors save them.
 #pragma once
 
-#include <algorithm>
 #include <string_view>
 #include <vector>
+
+#include "common/base/text.h"
 
 namespace weir {
 
@@ -20,8 +21,7 @@ inline std::string_view without_trailing_blanks(std::string_view text) {
 inline std::vector<std::string_view> text_lines(std::string_view text) {
   std::vector<std::string_view> lines;
   while (!text.empty()) {
-    std::string_view line = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(line.size() + 1, text.size()));
+    std::string_view line = take_until(text, '\n');
     if (line.ends_with('\r')) line.remove_suffix(1);
     lines.push_back(without_bom(line));
   }

@@ -7,6 +7,15 @@
 
 namespace weir {
 
+// As PostgreSQL's pg_utf8_islegal: the shortest form only, no surrogates, at most U+10FFFF.
+inline bool is_valid_utf8(std::string_view text) {
+  namespace utf = boost::locale::utf;
+  for (const char* at = text.begin(); at != text.end();) {
+    if (!utf::is_valid_codepoint(utf::utf_traits<char>::decode(at, text.end()))) return false;
+  }
+  return true;
+}
+
 // Replaces each byte that does not start a valid sequence with U+FFFD.
 inline std::string valid_utf8(std::string_view text) {
   namespace utf = boost::locale::utf;

@@ -23,7 +23,8 @@ std::uint32_t timeline_of_wal_file(std::string_view name) {
 void WalHistory::add(const WalSample& sample) {
   constexpr std::size_t kMaxSamples = 4096;
   const bool is_unchanged = latest().lsn == sample.lsn && latest().timeline == sample.timeline;
-  const std::int64_t first_sent_at = is_unchanged ? latest().first_sent_at : sample.sent_at;
+  const std::int64_t first_sent_at =
+      is_unchanged ? latest().first_sent_at : std::max(sample.sent_at, sample.first_sent_at);
   // Writes beyond the new position did not survive, so no read has to wait for them.
   while (!samples_.empty() && samples_.back().lsn >= sample.lsn) samples_.pop_back();
   if (samples_.size() >= kMaxSamples) {

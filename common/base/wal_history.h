@@ -12,7 +12,7 @@ struct WalSample {
   std::int64_t sent_at = 0; // when the query was sent
   std::uint64_t lsn = 0;    // the end of the last inserted record
   std::uint32_t timeline = 0;
-  std::int64_t first_sent_at = 0; // of the first sample with this position; set by WalHistory
+  std::int64_t first_sent_at = 0; // of the first sample with this position; 0 in add(): `sent_at`
 };
 
 // After a record that fills its page, the insert position lies behind the next page's header. A

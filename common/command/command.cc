@@ -78,10 +78,6 @@ void Command::stop() {
   if (running()) kill(Outcome::End::Stopped, "was stopped");
 }
 
-void Command::signal(int signal) const {
-  if (running()) ::kill(-pid_, signal);
-}
-
 void Command::leave() {
   pid_ = -1;
   on_end_.release();

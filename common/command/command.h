@@ -14,7 +14,7 @@
 #include <string_view>
 
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
 
 namespace weir::command {
@@ -65,8 +65,6 @@ public:
   void run(Order order, Done done);
   // Kills it; DONE will be told that.
   void stop();
-  // Sends SIGNAL to it and its process group.
-  void signal(int signal) const;
   // It goes on by itself, and nobody is told how it ends.
   void leave();
 

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "common/base/sqlstate.h"
+#include "common/base/ascii.h"
 
 namespace weir::command {
 namespace {
@@ -15,7 +15,7 @@ namespace {
 enum class Place { Bare, Single, Double, Comment, Lost };
 
 bool is_plain(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+  return is_letter(c) || is_digit(c) ||
          std::string_view("_-./:,@+=%^").find(c) != std::string_view::npos;
 }
 
@@ -86,8 +86,7 @@ std::string within(std::string_view value, Place place) {
 }
 
 tl::unexpected<Error> refuse(char letter, std::string_view why) {
-  return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("cannot substitute %{} in the command: {}", letter, why)));
+  return invalid_setting(fmt::format("cannot substitute %{} in the command: {}", letter, why));
 }
 
 } // namespace

@@ -1,13 +1,13 @@
 #include "common/etcd/etcd_answers.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include <array>
 #include <boost/json.hpp>
-#include <charconv>
 #include <limits>
 #include <utility>
+
+#include "common/base/number.h"
 
 namespace weir::etcd {
 namespace {
@@ -17,8 +17,6 @@ namespace json = boost::json;
 constexpr std::size_t kDeepest = 16;
 constexpr std::size_t kLongestMessage = 300;
 constexpr std::size_t kMostMembers = 100;
-constexpr std::string_view kBase64 =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 tl::unexpected<EtcdError> malformed(std::string_view what) {
   return tl::unexpected(
@@ -63,7 +61,7 @@ public:
     return {text->data(), text->size()};
   }
   std::string bytes(std::string_view name) const {
-    auto decoded = from_base64(text(name));
+    auto decoded = base64_decode(text(name));
     if (!decoded) return refuse(name.data()), std::string();
     return *std::move(decoded);
   }
@@ -76,21 +74,17 @@ public:
   template <typename Number> Number number(std::string_view name) const {
     const json::value* value = get(name);
     if (value == nullptr || value->is_null()) return 0;
-    std::uint64_t found = 0;
+    std::optional<std::uint64_t> found;
     if (const json::string* text = value->if_string()) {
-      const char* end = text->data() + text->size();
-      const auto [read, error] = std::from_chars(text->data(), end, found);
-      if (error != std::errc() || read != end) return refuse(name.data()), 0;
+      found = parse_number<std::uint64_t>({text->data(), text->size()});
     } else if (const std::uint64_t* large = value->if_uint64()) {
       found = *large;
     } else if (const std::int64_t* small = value->if_int64(); small != nullptr && *small >= 0) {
       found = static_cast<std::uint64_t>(*small);
-    } else {
-      return refuse(name.data()), 0;
     }
-    if (found > static_cast<std::uint64_t>(std::numeric_limits<Number>::max()))
+    if (!found || *found > static_cast<std::uint64_t>(std::numeric_limits<Number>::max()))
       return refuse(name.data()), 0;
-    return static_cast<Number>(found);
+    return static_cast<Number>(*found);
   }
   template <typename Each> void each(std::string_view name, Each call) const {
     const json::value* value = get(name);
@@ -267,33 +261,6 @@ EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body) {
   for (const json::value& item : *list) members.push_back(read_member({&item, problem}, "id"));
   if (problem != nullptr) return malformed(problem);
   return members;
-}
-
-std::string to_base64(std::string_view bytes) {
-  std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');
-  const int size = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                                   reinterpret_cast<const unsigned char*>(bytes.data()),
-                                   static_cast<int>(bytes.size()));
-  out.resize(static_cast<std::size_t>(size));
-  return out;
-}
-
-std::optional<std::string> from_base64(std::string_view text) {
-  const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with('=') ? 1 : 0;
-  const std::string_view digits = text.substr(0, text.size() - padding);
-  if (text.size() % 4 != 0 || digits.find_first_not_of(kBase64) != std::string_view::npos ||
-      text.size() > std::numeric_limits<int>::max()) {
-    return std::nullopt;
-  }
-  std::string out(text.size() / 4 * 3, '\0');
-  if (EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                      reinterpret_cast<const unsigned char*>(text.data()),
-                      static_cast<int>(text.size())) < 0) {
-    return std::nullopt;
-  }
-  if (out.size() < padding) return std::nullopt;
-  out.erase(out.size() - padding);
-  return out;
 }
 
 } // namespace weir::etcd

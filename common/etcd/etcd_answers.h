@@ -12,6 +12,7 @@
 #include <tl/expected.hpp>
 #include <vector>
 
+#include "common/base/base64.h"
 #include "common/etcd/kv.h"
 
 namespace weir::etcd {
@@ -65,8 +66,5 @@ EtcdResult<EtcdAnswer> read_streamed(int status, std::string_view line);
 // The list that a member gives to its like (GET /members on the port for peers), in whatever state
 // it is.
 EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body);
-
-std::string to_base64(std::string_view bytes);
-std::optional<std::string> from_base64(std::string_view text);
 
 } // namespace weir::etcd

@@ -1,12 +1,13 @@
 #include "common/etcd/etcd_client.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "common/base/log.h"
-#include "common/base/sqlstate.h"
 
 namespace weir::etcd {
 namespace {
@@ -21,7 +22,7 @@ Milliseconds left_of(Monotonic until) {
 }
 
 std::string base64_quoted(std::string_view bytes) {
-  return fmt::format("\"{}\"", to_base64(bytes));
+  return fmt::format("\"{}\"", base64_encode(bytes));
 }
 
 std::string range_fields(const KeyRange& range) {
@@ -38,32 +39,22 @@ std::string compare_text(const Compare& compare) {
 }
 
 std::string transaction_text(const Transaction& transaction) {
-  std::string compares;
-  std::string changes;
-  const auto add = [](std::string& list, const std::string& item) {
-    list += (list.empty() ? "" : ",") + item;
-  };
-  for (const Compare& compare : transaction.compares) add(compares, compare_text(compare));
+  std::vector<std::string> compares;
+  std::vector<std::string> changes;
+  for (const Compare& compare : transaction.compares) compares.push_back(compare_text(compare));
   for (const Put& put : transaction.puts) {
-    add(changes, fmt::format(R"({{"request_put":{{"key":{},"value":{},"lease":"{}"}}}})",
-                             base64_quoted(put.key), base64_quoted(put.value), put.lease));
+    changes.push_back(fmt::format(R"({{"request_put":{{"key":{},"value":{},"lease":"{}"}}}})",
+                                  base64_quoted(put.key), base64_quoted(put.value), put.lease));
   }
   for (const KeyRange& range : transaction.deletes)
-    add(changes, fmt::format(R"({{"request_delete_range":{{{}}}}})", range_fields(range)));
-  return fmt::format(R"({{"compare":[{}],"success":[{}]}})", compares, changes);
+    changes.push_back(fmt::format(R"({{"request_delete_range":{{{}}}}})", range_fields(range)));
+  return fmt::format(R"({{"compare":[{}],"success":[{}]}})", fmt::join(compares, ","),
+                     fmt::join(changes, ","));
 }
 
 // For names and passwords, which are no base64.
 std::string json_text(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    if (static_cast<unsigned char>(c) < 0x20)
-      out += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
-    else
-      out += c;
-  }
-  return out + "\"";
+  return boost::json::serialize(boost::json::string_view(text.data(), text.size()));
 }
 
 template <typename Answer> Answer basics(const EtcdResult<EtcdAnswer>& got) {
@@ -92,7 +83,6 @@ struct EtcdClient::Stream {
   EtcdClient* client = nullptr; // null: it is over
   HttpClient::Id call = 0;
   std::size_t endpoint = 0;
-  std::string body;
   std::string buffer;
   bool draining = false;
   Callback<WatchNews> news;
@@ -106,11 +96,7 @@ struct EtcdClient::Stream {
   void end(KvStatus status, std::string message) {
     if (client == nullptr) return;
     close();
-    WatchNews last;
-    last.status = status;
-    last.message = std::move(message);
-    const auto tell = std::exchange(news, nullptr);
-    tell(last);
+    std::exchange(news, nullptr)(WatchNews{{status, 0, std::move(message)}, {}});
   }
   void drain();
   void take(const EtcdAnswer& answer);
@@ -126,8 +112,7 @@ private:
 };
 
 Result<std::unique_ptr<EtcdClient>> EtcdClient::make(EventLoop& loop, EtcdClientSettings settings) {
-  if (settings.endpoints.empty())
-    return fail(make_error(sqlstate::kInvalidParameterValue, "no etcd endpoint is configured"));
+  if (settings.endpoints.empty()) return invalid_setting("no etcd endpoint is configured");
   std::unique_ptr<EtcdClient> client(new EtcdClient(loop, std::move(settings)));
   if (std::ranges::none_of(client->settings_.endpoints, &Endpoint::tls)) return client;
   auto context = client_context(client->settings_.credentials);
@@ -238,8 +223,7 @@ void EtcdClient::raced(std::uint64_t id, const EtcdResult<EtcdAnswer>& answer) {
 void EtcdClient::send(Request request) {
   if (!settings_.user.empty() && token_.empty() && !request.logged_in)
     return log_in(std::move(request));
-  HttpRequest http{request.path, request.body, token_};
-  http.limit = left_of(request.until);
+  HttpRequest http{request.path, request.body, token_, left_of(request.until)};
   const Endpoint& endpoint = settings_.endpoints[request.endpoint];
   http_.call(endpoint, std::move(http),
              [this, request = std::move(request)](const HttpAnswer& answer) mutable {
@@ -325,8 +309,7 @@ void EtcdClient::leave(std::size_t endpoint) {
 
 void EtcdClient::prefer_first() {
   if (current_ == 0) return;
-  HttpRequest request{"/v3/maintenance/status", "{}", token_};
-  request.limit = kProbe;
+  HttpRequest request{"/v3/maintenance/status", "{}", token_, kProbe};
   http_.call(settings_.endpoints.front(), std::move(request), [this](const HttpAnswer& answer) {
     const auto told = read_answer(answer.status, answer.body);
     if (told && told->leader != 0 && (cluster_ == 0 || told->cluster == cluster_)) current_ = 0;
@@ -342,20 +325,15 @@ std::unique_ptr<Watch> EtcdClient::watch(KeyRange range, Revision from, Millisec
   auto stream = std::make_shared<Stream>();
   stream->client = this;
   stream->news = std::move(news);
-  stream->body = fmt::format(R"({{"create_request":{{{},"start_revision":"{}"}}}})",
-                             range_fields(range), from);
   stream->limit.set(loop_, [it = stream.get()] {
     it->end(KvStatus::Unknown, "etcd did not confirm the watch in time");
   });
   stream->limit.arm(within);
   streams_.push_back(stream);
-  open(stream);
-  return std::make_unique<EtcdWatch>(std::move(stream));
-}
-
-void EtcdClient::open(const std::shared_ptr<Stream>& stream) {
-  HttpRequest request{"/v3/watch", stream->body, token_};
-  request.limit = {};
+  HttpRequest request{"/v3/watch",
+                      fmt::format(R"({{"create_request":{{{},"start_revision":"{}"}}}})",
+                                  range_fields(range), from),
+                      token_, Milliseconds::zero()};
   request.on_piece = [this, weak = std::weak_ptr(stream)](std::string_view piece) {
     const auto it = weak.lock();
     if (it == nullptr || it->client == nullptr) return;
@@ -375,6 +353,7 @@ void EtcdClient::open(const std::shared_ptr<Stream>& stream) {
                                                              ? "the watch stream ended"
                                                              : answer.problem);
                             });
+  return std::make_unique<EtcdWatch>(std::move(stream));
 }
 
 // A callback may end the watch, and with it this stream but for whoever holds it meanwhile: the
@@ -402,12 +381,8 @@ void EtcdClient::Stream::take(const EtcdAnswer& answer) {
     return end(answer.compacted > 0 ? KvStatus::Compacted : KvStatus::Unknown,
                answer.compacted > 0 ? "the requested revision has been compacted"
                                     : "etcd canceled the watch");
-  WatchNews told;
-  told.status = KvStatus::Ok;
-  told.revision = answer.revision;
-  told.changes = answer.changes;
   const auto tell = news; // it may be gone before the call returns
-  tell(told);
+  tell(WatchNews{{KvStatus::Ok, answer.revision, {}}, answer.changes});
 }
 
 } // namespace weir::etcd

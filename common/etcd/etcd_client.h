@@ -13,8 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "common/base/check.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/etcd/etcd_answers.h"
 #include "common/etcd/http_client.h"
 #include "common/etcd/kv.h"
@@ -50,6 +51,11 @@ public:
   // not called.
   void ask_if_full(Milliseconds within, std::function<void(bool)> told);
 
+  // New addresses of the same members, in the same order.
+  void move_endpoints(std::vector<Endpoint> endpoints) {
+    WEIR_CHECK(endpoints.size() == settings_.endpoints.size());
+    settings_.endpoints = std::move(endpoints);
+  }
   const Endpoint& endpoint() const { return settings_.endpoints[current_]; }
 
 private:
@@ -84,10 +90,9 @@ private:
   void leave(std::size_t endpoint);
   void prefer_first();
   void check_cluster(EtcdResult<EtcdAnswer>& answer);
-  void open(const std::shared_ptr<Stream>& stream);
 
   EventLoop& loop_;
-  const EtcdClientSettings settings_;
+  EtcdClientSettings settings_;
   HttpClient http_;
   std::size_t current_ = 0;
   std::string token_;

@@ -1,6 +1,5 @@
 #include "common/etcd/http_client.h"
 
-#include <arpa/inet.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/bufferevent_ssl.h>
@@ -10,13 +9,13 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-#include <array>
-#include <charconv>
 #include <cstring>
+#include <optional>
 #include <utility>
 
-#include "common/base/sqlstate.h"
-#include "common/base/stream.h"
+#include "common/base/address.h"
+#include "common/base/io/stream.h"
+#include "common/base/number.h"
 
 namespace weir::etcd {
 namespace {
@@ -38,12 +37,6 @@ std::string_view error_words(evhttp_request_error error) {
   return "failed";
 }
 
-bool is_numeric(const std::string& host) {
-  std::array<unsigned char, 16> ignored{};
-  return inet_pton(AF_INET, host.c_str(), ignored.data()) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), ignored.data()) == 1;
-}
-
 std::string host_and_port(const Endpoint& endpoint) {
   const bool six = endpoint.host.find(':') != std::string::npos;
   return six ? fmt::format("[{}]:{}", endpoint.host, endpoint.port)
@@ -58,18 +51,14 @@ std::string Endpoint::url() const {
 
 Result<Endpoint> parse_endpoint(std::string_view text, bool tls) {
   const auto refuse = [text] {
-    return fail(make_error(sqlstate::kInvalidParameterValue,
-                           fmt::format("\"{}\" is not a valid etcd endpoint", text.substr(0, 100)),
-                           "", "Use host:port or https://host:port."));
+    return invalid_setting(fmt::format("\"{}\" is not a valid etcd endpoint", text.substr(0, 100)),
+                           "Use host:port or https://host:port.");
   };
   Endpoint endpoint{{}, 0, tls};
   std::string_view rest = text;
-  for (const auto& [scheme, secure] : {std::pair{std::string_view("https://"), true},
-                                       std::pair{std::string_view("http://"), false}}) {
-    if (!rest.starts_with(scheme)) continue;
-    endpoint.tls = secure;
-    rest.remove_prefix(scheme.size());
-    break;
+  if (rest.starts_with("https://") || rest.starts_with("http://")) {
+    endpoint.tls = rest.starts_with("https");
+    rest.remove_prefix(rest.find("//") + 2);
   }
   if (rest.ends_with('/')) rest.remove_suffix(1);
   const std::size_t colon = rest.rfind(':');
@@ -80,11 +69,8 @@ Result<Endpoint> parse_endpoint(std::string_view text, bool tls) {
   } else if (host.find(':') != std::string_view::npos) {
     return refuse();
   }
-  const char* end = rest.data() + rest.size();
-  const auto [read, error] = std::from_chars(rest.data() + colon + 1, end, endpoint.port);
-  if (error != std::errc() || read != end || endpoint.port < 1 || endpoint.port > 65535 ||
-      host.empty() || host.size() > 255)
-    return refuse();
+  endpoint.port = parse_number<std::uint16_t>(rest.substr(colon + 1)).value_or(0);
+  if (endpoint.port == 0 || host.empty() || host.size() > 255) return refuse();
   if (host.find_first_not_of(
           "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:%") !=
       std::string_view::npos)
@@ -131,8 +117,7 @@ struct HttpClient::Call {
   Timer limit;
   Timer resolving;
   Monotonic began = monotonic_now();
-  evhttp_request_error error = EVREQ_HTTP_TIMEOUT;
-  bool failed = false;
+  std::optional<evhttp_request_error> error;
   std::size_t failed_addresses = 0;
 
   static void on_answer(evhttp_request* request, void* argument) noexcept;
@@ -169,10 +154,10 @@ std::unique_ptr<HttpClient::Connection> HttpClient::connect(const Endpoint& endp
     problem = "requires TLS, which is not configured";
     return nullptr;
   } else if (SSL* ssl = SSL_new(tls_.get())) {
-    if (!is_numeric(endpoint.host)) SSL_set_tlsext_host_name(ssl, endpoint.host.c_str());
-    if (check_names_ && is_numeric(endpoint.host))
+    if (!is_ip_literal(endpoint.host)) SSL_set_tlsext_host_name(ssl, endpoint.host.c_str());
+    if (check_names_ && is_ip_literal(endpoint.host))
       X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), endpoint.host.c_str());
-    if (check_names_ && !is_numeric(endpoint.host)) SSL_set1_host(ssl, endpoint.host.c_str());
+    if (check_names_ && !is_ip_literal(endpoint.host)) SSL_set1_host(ssl, endpoint.host.c_str());
     stream = bufferevent_openssl_socket_new(loop_.base(), -1, ssl, BUFFEREVENT_SSL_CONNECTING,
                                             BEV_OPT_CLOSE_ON_FREE);
     if (stream == nullptr) SSL_free(ssl);
@@ -230,10 +215,8 @@ void HttpClient::start(Call& call) {
   if (request == nullptr)
     return end_later(
         call.id, {HttpAnswer::End::NotSent, 0, {}, {}, "could not be contacted: out of memory"});
-  evhttp_request_set_error_cb(request, [](evhttp_request_error error, void* it) {
-    static_cast<Call*>(it)->error = error;
-    static_cast<Call*>(it)->failed = true;
-  });
+  evhttp_request_set_error_cb(
+      request, [](evhttp_request_error error, void* it) { static_cast<Call*>(it)->error = error; });
   if (call.request.on_piece != nullptr) evhttp_request_set_chunked_cb(request, &Call::on_piece);
   evkeyvalq* headers = evhttp_request_get_output_headers(request);
   evhttp_add_header(headers, "Host", host_and_port(call.endpoint).c_str());
@@ -268,10 +251,10 @@ void HttpClient::Call::on_answer(evhttp_request* request, void* argument) noexce
   auto* call = static_cast<Call*>(argument);
   HttpAnswer answer;
   const int status = request == nullptr ? 0 : evhttp_request_get_response_code(request);
-  if (status == 0 || call->failed) {
+  if (status == 0 || call->error) {
     // Without an error of the request there was no connection on which it could have gone.
-    answer.end = call->failed ? HttpAnswer::End::Unknown : HttpAnswer::End::NotSent;
-    answer.problem = call->failed ? error_words(call->error) : "is unreachable";
+    answer.end = call->error ? HttpAnswer::End::Unknown : HttpAnswer::End::NotSent;
+    answer.problem = call->error ? error_words(*call->error) : "is unreachable";
     if (const unsigned long tls =
             request == nullptr ? 0
                                : bufferevent_get_openssl_error(

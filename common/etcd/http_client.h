@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/base/event.h"
-#include "common/base/host_resolver.h"
+#include "common/base/io/event.h"
+#include "common/base/io/host_resolver.h"
 #include "common/base/result.h"
 #include "common/etcd/trust.h"
 

@@ -17,6 +17,8 @@
 #include <algorithm>
 #include <array>
 
+#include "common/base/address.h"
+#include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::etcd {
@@ -155,16 +157,10 @@ Certificate authority_certificate(EVP_PKEY* key) {
   return done ? std::move(certificate) : nullptr;
 }
 
-bool is_address(const std::string& name) {
-  std::array<unsigned char, 16> ignored{};
-  return inet_pton(AF_INET, name.c_str(), ignored.data()) == 1 ||
-         inet_pton(AF_INET6, name.c_str(), ignored.data()) == 1;
-}
-
 // Names come from the configuration: one with a comma in it must not become two.
 bool is_plain(const std::string& name) {
   return !name.empty() && name.size() < 256 && std::ranges::all_of(name, [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+    return is_letter(c) || is_digit(c) ||
            std::string_view("-._:").find(c) != std::string_view::npos;
   });
 }
@@ -195,8 +191,7 @@ void FreeTlsContext::operator()(ssl_ctx_st* context) const {
 }
 
 Result<Authority> Authority::derive(std::string_view authkey) {
-  if (authkey.empty())
-    return fail(make_error(sqlstate::kInvalidParameterValue, "wd_authkey is not set"));
+  if (authkey.empty()) return invalid_setting("wd_authkey is not set");
   Secret secret{};
   if (!derive_secret(authkey, secret)) return broken("deriving a key from wd_authkey");
   Key key = make_key(secret);
@@ -213,10 +208,9 @@ Result<Credentials> Authority::sign(const std::vector<std::string>& names) const
   std::string alternatives;
   for (const std::string& name : names) {
     if (!is_plain(name))
-      return fail(make_error(sqlstate::kInvalidParameterValue,
-                             fmt::format("\"{}\" is not a valid host name", name)));
+      return invalid_setting(fmt::format("\"{}\" is not a valid host name", name));
     alternatives += fmt::format("{}{}:{}", alternatives.empty() ? "" : ",",
-                                is_address(name) ? "IP" : "DNS", name);
+                                is_ip_literal(name) ? "IP" : "DNS", name);
   }
   X509* it = certificate.get();
   const bool done =
@@ -247,9 +241,7 @@ Result<TlsContext> client_context(const Credentials& credentials) {
     taken += X509_STORE_add_cert(store, each.get());
   }
   ERR_clear_error(); // the end of the text is one
-  if (taken == 0)
-    return fail(
-        make_error(sqlstate::kInvalidParameterValue, "no CA certificate was found for etcd"));
+  if (taken == 0) return invalid_setting("no CA certificate was found for etcd");
   if (credentials.certificate.empty()) return context;
   const Memory chain = reader(credentials.certificate);
   const Certificate own(PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr));

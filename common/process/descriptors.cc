@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "common/config/config.h"
+#include "common/config/effective.h"
 
 namespace weir::process {
 namespace {
@@ -30,15 +30,7 @@ std::int64_t raise_descriptor_limit() {
 }
 
 std::int64_t connections_per_client(const config::Config& config) {
-  const auto has_session_mode = [](const auto& section) {
-    return std::ranges::any_of(section, [](const auto& line) {
-      return line.second.pool_mode == config::PoolMode::Session;
-    });
-  };
-  const bool sessions =
-      config.pool_mode == "session" || has_session_mode(config.settings.databases) ||
-      has_session_mode(config.settings.users) || has_session_mode(config.settings.pools);
-  if (!sessions || !config.load_balance_mode) return 1;
+  if (!config::has_session_pools(config) || !config.load_balance_mode) return 1;
   return std::max<std::int64_t>(
       1, std::ranges::count_if(config.backends, [](const auto& node) { return node.port != 0; }));
 }

@@ -3,7 +3,7 @@
 
 #include <sys/types.h>
 
-#include "common/base/event_loop.h"
+#include "common/base/io/event_loop.h"
 
 namespace weir::process {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "common/base/io/wake.h"
 #include "common/base/unique_fd.h"
-#include "common/base/wake.h"
 
 namespace weir::config {
 struct Config;

@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 
 #include <algorithm>
+#include <arpa/inet.h>
 #include <cstddef>
 #include <string>
 
@@ -25,6 +26,27 @@ void apply_tcp_parameters(int fd, const config::Config& config) {
     set(IPPROTO_TCP, TCP_MAXSEG, std::max<std::int64_t>(config.tcp_socket_buffer / 2, 1460));
   set(SOL_SOCKET, SO_SNDBUF, config.tcp_socket_buffer);
   set(SOL_SOCKET, SO_RCVBUF, config.tcp_socket_buffer);
+}
+
+socklen_t socket_address(std::string_view host, int port, sockaddr_storage& address) {
+  address = {};
+  const std::string text(host);
+  if (text.empty() || is_socket_directory(text))
+    return unix_address(text.empty() ? "/tmp" : text, port,
+                        reinterpret_cast<sockaddr_un&>(address));
+  auto& v4 = reinterpret_cast<sockaddr_in&>(address);
+  if (inet_pton(AF_INET, text.c_str(), &v4.sin_addr) == 1) {
+    v4.sin_family = AF_INET;
+    v4.sin_port = htons(static_cast<std::uint16_t>(port));
+    return sizeof v4;
+  }
+  auto& v6 = reinterpret_cast<sockaddr_in6&>(address);
+  if (inet_pton(AF_INET6, text.c_str(), &v6.sin6_addr) == 1) {
+    v6.sin6_family = AF_INET6;
+    v6.sin6_port = htons(static_cast<std::uint16_t>(port));
+    return sizeof v6;
+  }
+  return 0;
 }
 
 socklen_t unix_address(std::string_view directory, std::int64_t port, sockaddr_un& address) {

@@ -20,5 +20,7 @@ inline bool is_socket_directory(std::string_view host) {
 }
 // The address of DIRECTORY/.s.PGSQL.PORT. Returns its size, or 0 if the name is too long.
 socklen_t unix_address(std::string_view directory, std::int64_t port, sockaddr_un& address);
+// The same for a numeric address or a socket directory. Returns 0 for a host name.
+socklen_t socket_address(std::string_view host, int port, sockaddr_storage& address);
 
 } // namespace weir::process

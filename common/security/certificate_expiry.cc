@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <ctime>
 
-#include "common/base/certificate_dates.h"
+#include "common/base/tls/tls_context.h"
 #include "common/security/policy.h"
 #include "common/security/tls_options.h"
 

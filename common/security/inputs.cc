@@ -32,10 +32,6 @@ std::string take_field(std::string_view& rest) {
   return field;
 }
 
-Result<std::string> input_error(std::string message) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
-}
-
 } // namespace
 
 Inputs Inputs::replay(std::string_view record) {
@@ -67,7 +63,7 @@ std::string Inputs::record() const {
 Result<std::string> Inputs::fetch(const std::string& key,
                                   const std::function<Result<std::string>()>& get) {
   if (const auto known = values_.find(key); known != values_.end()) return known->second;
-  if (replaying_) return input_error("the parent process has not read it");
+  if (replaying_) return invalid_setting("the parent process has not read it");
   return values_.emplace(key, get()).first->second;
 }
 
@@ -86,6 +82,10 @@ std::map<std::string, std::string> Inputs::files() const {
     if (key.starts_with(kFile) && value) found.emplace(key.substr(kFile.size()), *value);
   }
   return found;
+}
+
+void Inputs::forget_file(const std::string& path) {
+  for (const char* kind : {"file ", "missing ", "unsafe "}) values_.erase(kind + path);
 }
 
 config::ReadFile Inputs::reader() {
@@ -118,7 +118,7 @@ Result<std::vector<std::string>> Inputs::directory(const std::string& path) {
     for (std::filesystem::directory_iterator it(path, error), end; !error && it != end;
          it.increment(error))
       put_field(out, it->path().filename().string());
-    if (error) return input_error(error.message());
+    if (error) return invalid_setting(error.message());
     return out;
   });
   if (!listing) return fail(listing.error());

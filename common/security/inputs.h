@@ -30,6 +30,8 @@ public:
   Result<std::string> file(const std::string& path);
   // The files that file() has read: their contents by path.
   std::map<std::string, std::string> files() const;
+  // The next use of the file reads it again.
+  void forget_file(const std::string& path);
   // file() as a function. It must not outlive this object.
   config::ReadFile reader();
   // An environment variable; empty if it is not set.

@@ -178,6 +178,10 @@ private:
     const std::string path = config_.resolve_path(config_.pcp_conf_file);
     const Result<std::string> text = inputs_.file(path);
     settings_.pcp_users = text.value_or("");
+    const std::string& users = settings_.pcp_users;
+    if (std::ranges::adjacent_find(
+            users, [](char one, char next) { return one == '\r' && next != '\n'; }) != users.end())
+      warn({path + ": a line contains a carriage return; end lines with LF or CRLF"});
     if (text || inputs_.is_missing(path)) return {};
     Error error = unreadable("pcp_conf_file", path, text.error());
     if (running_ != nullptr && !running_->pcp_users.empty()) return fail(std::move(error));

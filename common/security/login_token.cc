@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/io/wake.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
-#include "common/base/wake.h"
 
 namespace weir::security {
 

@@ -7,7 +7,7 @@
 #include <functional>
 #include <string>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/security/token_source.h"
 #include "common/shmem/server_tokens.h"

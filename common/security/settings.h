@@ -12,7 +12,7 @@
 #include "common/auth/ident.h"
 #include "common/auth/ldap.h"
 #include "common/auth/password_file.h"
-#include "common/base/tls_context.h"
+#include "common/base/tls/tls_context.h"
 
 namespace weir::security {
 

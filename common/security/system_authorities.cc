@@ -6,8 +6,6 @@
 #include <cstdlib>
 #include <sstream>
 
-#include "common/base/sqlstate.h"
-
 namespace weir::security {
 namespace {
 
@@ -48,10 +46,9 @@ Result<std::vector<PemFile>> system_authorities(Inputs& inputs) {
     }
   }
   if (!found.empty()) return found;
-  return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("the system has no trusted CAs in \"{}\" or \"{}\"; install "
+  return invalid_setting(fmt::format("the system has no trusted CAs in \"{}\" or \"{}\"; install "
                                      "ca-certificates, or name a file in server_tls_ca_file",
-                                     bundle, directories)));
+                                     bundle, directories));
 }
 
 } // namespace weir::security

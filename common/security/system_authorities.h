@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "common/base/pem.h"
 #include "common/base/result.h"
+#include "common/base/tls/pem.h"
 #include "common/security/inputs.h"
 
 namespace weir::security {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "common/base/result.h"
-#include "common/base/tls_context.h"
+#include "common/base/tls/tls_context.h"
 #include "common/config/config.h"
 #include "common/security/inputs.h"
 

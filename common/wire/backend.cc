@@ -73,12 +73,6 @@ std::optional<char> parse_ready_for_query(Bytes body) {
   return status;
 }
 
-std::optional<std::string_view> parse_command_complete(Bytes body) {
-  ByteReader reader(body);
-  const std::string_view tag = reader.cstring();
-  return if_all_read(reader, tag);
-}
-
 std::optional<ErrorFields> parse_error_fields(Bytes body) {
   ByteReader reader(body);
   ErrorFields fields;
@@ -106,24 +100,6 @@ std::optional<ErrorFields> parse_error_fields(Bytes body) {
   return fields;
 }
 
-std::optional<RowDescription> parse_row_description(Bytes body) {
-  ByteReader reader(body);
-  const auto count = count_of(reader, reader.i16(), 19);
-  if (!count) return std::nullopt;
-  RowDescription row;
-  row.columns.resize(*count);
-  for (Column& column : row.columns) {
-    column.name = reader.cstring();
-    column.table_oid = reader.u32();
-    column.table_column = reader.i16();
-    column.type_oid = reader.u32();
-    column.type_size = reader.i16();
-    column.type_modifier = reader.i32();
-    column.format = reader.i16();
-  }
-  return if_all_read(reader, std::move(row));
-}
-
 std::optional<DataRow> parse_data_row(Bytes body) {
   ByteReader reader(body);
   const auto count = count_of(reader, reader.i16(), 4);
@@ -145,28 +121,6 @@ std::optional<NotificationResponse> parse_notification(Bytes body) {
   message.channel = reader.cstring();
   message.payload = reader.cstring();
   return if_all_read(reader, message);
-}
-
-std::optional<CopyResponse> parse_copy_response(Bytes body) {
-  ByteReader reader(body);
-  CopyResponse message;
-  message.format = static_cast<std::int8_t>(reader.u8());
-  const auto count = count_of(reader, reader.i16(), 2);
-  if (!count || message.format < 0 || message.format > 1) return std::nullopt;
-  message.column_formats = reader.take(*count * 2);
-  return if_all_read(reader, message);
-}
-
-std::optional<NegotiateProtocolVersion> parse_negotiate_protocol_version(Bytes body) {
-  ByteReader reader(body);
-  NegotiateProtocolVersion message;
-  // Servers before 18 send the minor number alone, later ones the whole version.
-  message.minor = reader.i32() & 0xffff;
-  const auto count = count_of(reader, reader.i32(), 1);
-  if (!count) return std::nullopt;
-  for (std::size_t i = 0; i < *count && reader.ok(); ++i)
-    message.options.push_back(reader.cstring());
-  return if_all_read(reader, std::move(message));
 }
 
 } // namespace weir::wire

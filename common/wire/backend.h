@@ -41,18 +41,6 @@ struct ErrorFields {
   // XX000 stands in for an SQLSTATE that is none, ERROR for a severity that is none.
   Error to_error() const;
 };
-struct Column {
-  std::string_view name;
-  std::uint32_t table_oid = 0;
-  std::int16_t table_column = 0;
-  std::uint32_t type_oid = 0;
-  std::int16_t type_size = 0;
-  std::int32_t type_modifier = -1;
-  std::int16_t format = 0; // 0 text, 1 binary
-};
-struct RowDescription {
-  std::vector<Column> columns;
-};
 struct DataRow {
   std::vector<std::optional<std::string_view>> values; // nothing: NULL
 };
@@ -61,27 +49,14 @@ struct NotificationResponse {
   std::string_view channel;
   std::string_view payload;
 };
-// CopyInResponse, CopyOutResponse, CopyBothResponse.
-struct CopyResponse {
-  std::int8_t format = 0; // of the whole: 0 text, 1 binary
-  Bytes column_formats;   // two bytes a column
-};
-struct NegotiateProtocolVersion {
-  std::int32_t minor = 0;                // the newest that the server speaks
-  std::vector<std::string_view> options; // those that it does not know
-};
 
 std::optional<Authentication> parse_authentication(Bytes body);
 std::optional<ParameterStatus> parse_parameter_status(Bytes body);
 std::optional<BackendKeyData> parse_backend_key_data(Bytes body);
 // 'I', 'T' or 'E'.
 std::optional<char> parse_ready_for_query(Bytes body);
-std::optional<std::string_view> parse_command_complete(Bytes body);
 std::optional<ErrorFields> parse_error_fields(Bytes body);
-std::optional<RowDescription> parse_row_description(Bytes body);
 std::optional<DataRow> parse_data_row(Bytes body);
 std::optional<NotificationResponse> parse_notification(Bytes body);
-std::optional<CopyResponse> parse_copy_response(Bytes body);
-std::optional<NegotiateProtocolVersion> parse_negotiate_protocol_version(Bytes body);
 
 } // namespace weir::wire

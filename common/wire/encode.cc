@@ -168,22 +168,6 @@ void encode_notice(std::string& out, const Error& notice) {
   fields(out, 'N', notice);
 }
 
-void encode_row_description(std::string& out, std::span<const ColumnDescription> columns,
-                            std::int16_t format) {
-  message(out, 'T', [&](ByteWriter& writer) {
-    writer.i16(static_cast<std::int16_t>(columns.size()));
-    for (const ColumnDescription& column : columns) {
-      writer.cstring(column.name)
-          .u32(0)
-          .i16(0)
-          .u32(column.type_oid)
-          .i16(column.type_size)
-          .i32(-1)
-          .i16(format);
-    }
-  });
-}
-
 void encode_data_row(std::string& out, std::span<const TextValue> values) {
   message(out, 'D', [&](ByteWriter& writer) { values_with_length(writer, values); });
 }

@@ -50,13 +50,6 @@ void encode_ready_for_query(std::string& out, char status);
 // Fields S, V, C, M and, if there are any, D and H.
 void encode_error(std::string& out, const Error& error);
 void encode_notice(std::string& out, const Error& notice);
-struct ColumnDescription {
-  std::string_view name;
-  std::uint32_t type_oid = 25;
-  std::int16_t type_size = -1;
-};
-void encode_row_description(std::string& out, std::span<const ColumnDescription> columns,
-                            std::int16_t format = 0);
 void encode_data_row(std::string& out, std::span<const TextValue> values);
 void encode_command_complete(std::string& out, std::string_view tag);
 void encode_empty_query_response(std::string& out);

@@ -84,19 +84,6 @@ std::optional<ExecuteMessage> parse_execute(Bytes body) {
   return if_all_read(reader, message);
 }
 
-std::optional<FunctionCallMessage> parse_function_call(Bytes body) {
-  ByteReader reader(body);
-  FunctionCallMessage message;
-  message.function = reader.u32();
-  skip_formats(reader);
-  if (!skip_values(reader, message.argument_count)) return std::nullopt;
-  reader.u16(); // the format of the result
-  return if_all_read(reader, message);
-}
-
-std::optional<std::string_view> parse_copy_fail(Bytes body) {
-  return only_text(body);
-}
 std::optional<std::string_view> parse_password(Bytes body) {
   return only_text(body);
 }

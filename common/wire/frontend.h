@@ -40,10 +40,6 @@ struct ExecuteMessage {
   std::string_view portal;
   std::int32_t max_rows = 0; // 0 or less: all
 };
-struct FunctionCallMessage {
-  std::uint32_t function = 0; // its oid
-  std::size_t argument_count = 0;
-};
 struct SaslInitialResponse {
   std::string_view mechanism;
   std::optional<std::string_view> data; // nothing: the client waits for a challenge first
@@ -66,9 +62,6 @@ std::optional<BindMessage> parse_bind(Bytes body);
 std::optional<DescribeMessage> parse_describe(Bytes body);
 std::optional<CloseMessage> parse_close(Bytes body);
 std::optional<ExecuteMessage> parse_execute(Bytes body);
-std::optional<FunctionCallMessage> parse_function_call(Bytes body);
-// The reason that the client gives.
-std::optional<std::string_view> parse_copy_fail(Bytes body);
 // What a message 'p' means depends on what was asked. The body of a SASLResponse is the mechanism's
 // data as it is.
 std::optional<std::string_view> parse_password(Bytes body);

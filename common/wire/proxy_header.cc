@@ -3,12 +3,12 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
-#include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 
 #include "common/base/byte_reader.h"
+#include "common/base/number.h"
+#include "common/base/text.h"
 
 namespace weir::wire {
 namespace {
@@ -35,20 +35,6 @@ ProxyHeader header_with_client(std::size_t size, Bytes address, int port) {
   return {ProxyHeader::Kind::Client, size, text.data(), port, {}};
 }
 
-// Removes the first word and the space after it from `line`.
-std::string_view take_header_word(std::string_view& line) {
-  const std::string_view word = line.substr(0, line.find(' '));
-  line.remove_prefix(std::min(word.size() + 1, line.size()));
-  return word;
-}
-
-std::optional<std::uint16_t> parse_header_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), port);
-  if (error != std::errc() || end != text.end()) return std::nullopt;
-  return port;
-}
-
 // "PROXY TCP4 source destination source_port destination_port\r\n"
 ProxyHeader parse_text_header(std::string_view text) {
   const std::size_t end = text.substr(0, kMaxTextHeader).find('\n');
@@ -56,7 +42,7 @@ ProxyHeader parse_text_header(std::string_view text) {
     return text.size() < kMaxTextHeader ? ProxyHeader{} : malformed_header("the line is too long");
   if (text[end - 1] != '\r') return malformed_header("the line does not end with CR LF");
   std::string_view line = text.substr(0, end - 1).substr(kTextSignature.size());
-  const std::string_view protocol = take_header_word(line);
+  const std::string_view protocol = take_until(line, ' ');
   if (protocol == "UNKNOWN") return header_without_client(end + 1);
   if (protocol != "TCP4" && protocol != "TCP6") return malformed_header("unknown protocol");
 
@@ -64,13 +50,13 @@ ProxyHeader parse_text_header(std::string_view text) {
   std::array<std::byte, sizeof(in6_addr)> source{};
   std::array<std::byte, sizeof(in6_addr)> destination{};
   for (auto* address : {&source, &destination}) {
-    const std::string word(take_header_word(line));
+    const std::string word(take_until(line, ' '));
     if (word.find('\0') != std::string::npos ||
         ::inet_pton(family, word.c_str(), address->data()) != 1)
       return malformed_header("invalid address");
   }
-  const std::optional<std::uint16_t> port = parse_header_port(take_header_word(line));
-  if (!port || !parse_header_port(line)) return malformed_header("invalid port");
+  const std::optional<std::uint16_t> port = parse_number<std::uint16_t>(take_until(line, ' '));
+  if (!port || !parse_number<std::uint16_t>(line)) return malformed_header("invalid port");
   const std::size_t length = family == AF_INET ? sizeof(in_addr) : sizeof(in6_addr);
   return header_with_client(end + 1, Bytes(source).first(length), *port);
 }

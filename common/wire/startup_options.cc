@@ -2,23 +2,20 @@
 
 #include <algorithm>
 
+#include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::wire {
 namespace {
 
-bool is_blank(char c) {
-  return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 std::vector<std::string> split(std::string_view text) {
   std::vector<std::string> words;
   std::size_t i = 0;
   while (true) {
-    while (i < text.size() && is_blank(text[i])) ++i;
+    while (i < text.size() && is_space(text[i])) ++i;
     if (i == text.size()) return words;
     std::string word;
-    while (i < text.size() && !is_blank(text[i])) {
+    while (i < text.size() && !is_space(text[i])) {
       if (text[i] == '\\' && ++i == text.size()) break; // a backslash at the end is dropped
       word += text[i++];
     }

@@ -1,4 +1,4 @@
-#include "common/base/event_loop.h"
+#include "common/base/io/event_loop.h"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/event.h"
-#include "common/base/stream.h"
+#include "common/base/io/event.h"
+#include "common/base/io/stream.h"
 #include "common/base/unique_fd.h"
 
 namespace weir {

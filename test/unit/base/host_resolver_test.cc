@@ -1,4 +1,4 @@
-#include "common/base/host_resolver.h"
+#include "common/base/io/host_resolver.h"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <sstream>
 
-#include "common/base/host_lookup.h"
+#include "common/base/io/host_lookup.h"
 #include "test/support/network.h"
 #include "test/support/private_names.h"
 #include "test/support/scoped_folder.h"

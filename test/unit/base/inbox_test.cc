@@ -1,4 +1,4 @@
-#include "common/base/inbox.h"
+#include "common/base/io/inbox.h"
 
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 #include "test/unit/socket_pair.h"
 
 namespace weir {

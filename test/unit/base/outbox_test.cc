@@ -1,4 +1,4 @@
-#include "common/base/outbox.h"
+#include "common/base/io/outbox.h"
 
 #include <gtest/gtest.h>
 #include <linux/filter.h>
@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 #include "test/unit/socket_pair.h"
 
 namespace weir {

@@ -6,8 +6,8 @@
 #include <cstdio>
 #include <functional>
 
-#include "common/base/stream.h"
-#include "common/base/tls_context.h"
+#include "common/base/io/stream.h"
+#include "common/base/tls/tls_context.h"
 #include "test/support/certificates.h"
 
 namespace weir {
@@ -221,7 +221,7 @@ TEST_F(TlsStreamTest, signals_buffered_input_after_resume_and_after_release) {
   server.stream->resume_reading();
   run_until([&] { return server.received == "abcd"; });
   Transport transport = server.stream->release();
-  EXPECT_FALSE(transport.can_migrate());
+  EXPECT_NE(transport.tls, nullptr);
   server.pauses = false;
   server.stream = std::make_unique<Stream>(loop, std::move(transport), server);
   run_until([&] { return server.received == "abcdefgh"; });

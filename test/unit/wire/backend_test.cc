@@ -87,11 +87,6 @@ TEST(Backend, ReadyForQuery) {
     EXPECT_FALSE(parse_ready_for_query(as_bytes(body)));
 }
 
-TEST(Backend, CommandComplete) {
-  EXPECT_EQ(*parse_command_complete(as_bytes("INSERT 0 1\0"s)), "INSERT 0 1");
-  expect_exact(parse_command_complete, "SELECT 1\0"s);
-}
-
 TEST(Backend, ErrorFields) {
   const std::string body =
       "SFEHLER\0VERROR\0C25006\0Mno\0Dbecause\0Hdo not\0P15\0Zunknown\0Ffile.c\0\0"s;
@@ -118,28 +113,6 @@ TEST(Backend, ErrorFieldsOfOldAndOddServers) {
   EXPECT_FALSE(parse_error_fields(as_bytes("\0M\0"s)));
 }
 
-std::string column(std::string_view name, std::int32_t type) {
-  return std::string(name) + "\0"s + i32(16384) + i16(2) + i32(type) + i16(-1) + i32(-1) + i16(1);
-}
-
-TEST(Backend, RowDescription) {
-  const std::string body = i16(2) + column("a", 25) + column("", 23);
-  const auto row = parse_row_description(as_bytes(body));
-  ASSERT_TRUE(row);
-  ASSERT_EQ(row->columns.size(), 2U);
-  EXPECT_EQ(row->columns[0].name, "a");
-  EXPECT_EQ(row->columns[0].table_oid, 16384U);
-  EXPECT_EQ(row->columns[0].table_column, 2);
-  EXPECT_EQ(row->columns[1].type_oid, 23U);
-  EXPECT_EQ(row->columns[1].type_size, -1);
-  EXPECT_EQ(row->columns[1].type_modifier, -1);
-  EXPECT_EQ(row->columns[1].format, 1);
-  expect_exact(parse_row_description, body);
-  expect_exact(parse_row_description, i16(0));
-  EXPECT_FALSE(parse_row_description(as_bytes(i16(-1) + column("a", 25))));
-  EXPECT_FALSE(parse_row_description(as_bytes(i16(32767) + column("a", 25))));
-}
-
 TEST(Backend, DataRow) {
   const std::string body = i16(3) + i32(-1) + i32(0) + i32(2) + "hi";
   const auto row = parse_data_row(as_bytes(body));
@@ -162,31 +135,6 @@ TEST(Backend, Notification) {
   EXPECT_EQ(message->channel, "channel");
   EXPECT_EQ(message->payload, "payload");
   expect_exact(parse_notification, body);
-}
-
-TEST(Backend, CopyResponse) {
-  const std::string body = "\1"s + i16(2) + i16(1) + i16(1);
-  const auto message = parse_copy_response(as_bytes(body));
-  ASSERT_TRUE(message);
-  EXPECT_EQ(message->format, 1);
-  EXPECT_EQ(message->column_formats.size(), 4U);
-  expect_exact(parse_copy_response, body);
-  expect_exact(parse_copy_response, "\0"s + i16(0));
-  EXPECT_FALSE(parse_copy_response(as_bytes("\2"s + i16(0))));
-  EXPECT_FALSE(parse_copy_response(as_bytes("\0"s + i16(-1))));
-}
-
-TEST(Backend, NegotiateProtocolVersion) {
-  const std::string body = i32(0) + i32(2) + "_pq_.a\0_pq_.b\0"s;
-  const auto message = parse_negotiate_protocol_version(as_bytes(body));
-  ASSERT_TRUE(message);
-  EXPECT_EQ(message->minor, 0);
-  EXPECT_EQ(message->options, (std::vector<std::string_view>{"_pq_.a", "_pq_.b"}));
-  expect_exact(parse_negotiate_protocol_version, body);
-  EXPECT_EQ(parse_negotiate_protocol_version(as_bytes(i32(3 << 16 | 2) + i32(0)))->minor, 2);
-  for (const std::int32_t count : {-1, std::int32_t{INT32_MIN}, 1, INT32_MAX}) {
-    EXPECT_FALSE(parse_negotiate_protocol_version(as_bytes(i32(0) + i32(count)))) << count;
-  }
 }
 
 } // namespace

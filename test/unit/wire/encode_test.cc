@@ -152,9 +152,7 @@ TEST(Encode, Welcome) {
   const std::string_view options[] = {"_pq_.x"};
   const auto negotiate = server_body(
       'v', [&](std::string& out) { encode_negotiate_protocol_version(out, 2, options); });
-  EXPECT_EQ(parse_negotiate_protocol_version(as_bytes(negotiate))->minor, 2);
-  EXPECT_EQ(parse_negotiate_protocol_version(as_bytes(negotiate))->options,
-            (std::vector<std::string_view>{"_pq_.x"}));
+  EXPECT_EQ(negotiate, i32(3 << 16 | 2) + i32(1) + "_pq_.x\0"s);
 }
 
 TEST(Encode, Errors) {
@@ -173,25 +171,13 @@ TEST(Encode, Errors) {
 }
 
 TEST(Encode, Rows) {
-  const ColumnDescription columns[] = {{"name", 25, -1}, {"count", 20, 8}};
-  const auto description =
-      server_body('T', [&](std::string& out) { encode_row_description(out, columns, 1); });
-  const auto row = parse_row_description(as_bytes(description));
-  ASSERT_TRUE(row);
-  ASSERT_EQ(row->columns.size(), 2U);
-  EXPECT_EQ(row->columns[0].name, "name");
-  EXPECT_EQ(row->columns[0].type_oid, 25U);
-  EXPECT_EQ(row->columns[1].type_size, 8);
-  EXPECT_EQ(row->columns[1].type_modifier, -1);
-  EXPECT_EQ(row->columns[1].format, 1);
-  EXPECT_EQ(row->columns[1].table_oid, 0U);
   const TextValue values[] = {"x", std::nullopt, ""};
   const auto data = server_body('D', [&](std::string& out) { encode_data_row(out, values); });
   EXPECT_EQ(parse_data_row(as_bytes(data))->values,
             (std::vector<TextValue>{"x", std::nullopt, ""}));
   const auto tag =
       server_body('C', [](std::string& out) { encode_command_complete(out, "SELECT 1"); });
-  EXPECT_EQ(parse_command_complete(as_bytes(tag)), "SELECT 1");
+  EXPECT_EQ(tag, "SELECT 1\0"s);
   const std::uint32_t oids[] = {25, 0xffffffffU};
   EXPECT_EQ(server_body('t', [&](std::string& out) { encode_parameter_description(out, oids); }),
             i16(2) + i32(25) + i32(-1));
@@ -234,8 +220,6 @@ RC_GTEST_PROP(EncodeProperty, NoBytesMakeADecoderMisbehave, (const std::string& 
   // Whatever is accepted lies within the bytes given; the sanitizers look on.
   const Bytes body = as_bytes(bytes);
   if (const auto bind = parse_bind(body)) RC_ASSERT(bind->rest.size() <= body.size());
-  if (const auto row = parse_row_description(body))
-    RC_ASSERT(row->columns.size() * 19 <= body.size());
   if (const auto row = parse_data_row(body)) RC_ASSERT(row->values.size() * 4 <= body.size());
   if (const auto fields = parse_error_fields(body)) RC_ASSERT(fields->message.size() < body.size());
 }

@@ -107,22 +107,6 @@ TEST(Frontend, Execute) {
   expect_exact(parse_execute, body);
 }
 
-TEST(Frontend, FunctionCall) {
-  const std::string body = i32(1234) + i16(1) + i16(0) + i16(2) + i32(-1) + i32(3) + "abc" + i16(1);
-  const auto message = parse_function_call(as_bytes(body));
-  ASSERT_TRUE(message);
-  EXPECT_EQ(message->function, 1234U);
-  EXPECT_EQ(message->argument_count, 2U);
-  expect_exact(parse_function_call, body);
-  EXPECT_FALSE(parse_function_call(as_bytes(i32(1) + i16(0) + i16(1) + i32(-2) + i16(0))));
-  EXPECT_FALSE(parse_function_call(as_bytes(i32(1) + i16(-1) + i16(0) + i16(0))));
-}
-
-TEST(Frontend, CopyFail) {
-  EXPECT_EQ(*parse_copy_fail(as_bytes("no more\0"s)), "no more");
-  expect_exact(parse_copy_fail, "no more\0"s);
-}
-
 TEST(Frontend, Password) {
   EXPECT_EQ(*parse_password(as_bytes("secret\0"s)), "secret");
   expect_exact(parse_password, "secret\0"s);

@@ -1,4 +1,4 @@
-#include "common/base/host_lookup.h"
+#include "common/base/io/host_lookup.h"
 
 #include <ares.h>
 #include <netdb.h>

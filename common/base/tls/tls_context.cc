@@ -1,4 +1,4 @@
-#include "common/base/tls_context.h"
+#include "common/base/tls/tls_context.h"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -7,9 +7,9 @@
 
 #include <algorithm>
 #include <array>
+#include <ctime>
 
-#include "common/base/sqlstate.h"
-#include "common/base/x509.h"
+#include "common/base/tls/x509.h"
 
 namespace weir {
 namespace {
@@ -31,8 +31,7 @@ Status bad_pem_block(const PemFile& file, const PemBlock& block, std::string_vie
 }
 
 Status bad_tls_option(std::string_view what) {
-  return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("could not set up {}: {}", what, take_openssl_error())));
+  return invalid_setting(fmt::format("could not set up {}: {}", what, take_openssl_error()));
 }
 
 // Passed to every PEM reader, because OpenSSL's default prompts on the terminal.
@@ -209,6 +208,20 @@ bool valid_tls_option(std::string TlsOptions::*option, const std::string& value)
 }
 
 } // namespace
+
+std::vector<std::int64_t> certificate_end_times(const PemFile& file) {
+  std::vector<std::int64_t> times;
+  const auto blocks = pem_blocks(file, kPemCertificate);
+  if (!blocks) return times;
+  for (const PemBlock& block : *blocks) {
+    const OwnedCertificate certificate = parse_certificate(block);
+    std::tm end{};
+    if (certificate && ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &end) == 1)
+      times.push_back(::timegm(&end));
+  }
+  ERR_clear_error();
+  return times;
+}
 
 bool valid_tls_ciphers(const std::string& list) {
   return valid_tls_option(&TlsOptions::ciphers, list);

@@ -1,6 +1,6 @@
-#include "common/base/outbox.h"
+#include "common/base/io/outbox.h"
 
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 
 namespace weir {
 

@@ -1,4 +1,4 @@
-#include "common/base/pem.h"
+#include "common/base/tls/pem.h"
 
 #include <fmt/format.h>
 
@@ -6,19 +6,16 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
+#include "common/base/text.h"
+#include "common/base/text_lines.h"
 
 namespace weir {
 namespace {
 
 std::string_view take_pem_line(std::string_view& rest) {
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  constexpr std::string_view kBlanks = " \t\r";
-  std::string_view line = rest.substr(0, rest.find('\n'));
-  rest.remove_prefix(std::min(line.size() + 1, rest.size()));
-  // On any line, because bundles are made by concatenating files.
-  if (line.starts_with(kByteOrderMark)) line.remove_prefix(kByteOrderMark.size());
-  line.remove_prefix(std::min(line.find_first_not_of(kBlanks), line.size()));
-  return line.substr(0, line.find_last_not_of(kBlanks) + 1);
+  // A byte order mark can be on any line, because bundles are made by concatenating files.
+  const std::string_view line = without_trailing_blanks(without_bom(take_until(rest, '\n')));
+  return line.substr(std::min(line.find_first_not_of(" \t\r"), line.size()));
 }
 
 } // namespace

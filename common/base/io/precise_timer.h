@@ -9,7 +9,7 @@
 #include <functional>
 #include <utility>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
 
 namespace weir {

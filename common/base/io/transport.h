@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "common/base/tls_session.h"
+#include "common/base/tls/tls_session.h"
 #include "common/base/unique_fd.h"
 
 namespace weir {
@@ -17,8 +17,6 @@ struct Transport {
 
   int fd() const { return socket.get(); }
   bool valid() const { return socket.valid(); }
-  // An OpenSSL session cannot move to another process.
-  bool can_migrate() const { return tls == nullptr; }
 
   UniqueFd socket;
   std::unique_ptr<TlsSession> tls;

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "common/base/tls_session.h"
+#include "common/base/tls/tls_session.h"
 
 struct x509_st;
 
@@ -23,6 +23,5 @@ PeerCertificate certificate_names(const x509_st* certificate);
 std::string certificate_end_point(x509_st* certificate);
 // By libpq's rules for verify-full. HOST is a name or an IP address.
 bool certificate_matches_host(x509_st* certificate, const std::string& host);
-bool is_ip_literal(const std::string& host);
 
 } // namespace weir

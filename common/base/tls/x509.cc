@@ -1,11 +1,12 @@
-#include "common/base/x509.h"
+#include "common/base/tls/x509.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <array>
 #include <vector>
+
+#include "common/base/address.h"
 
 namespace weir {
 namespace {
@@ -86,12 +87,6 @@ bool certificate_matches_host(X509* certificate, const std::string& host) {
                                                         : X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT);
   }
   return X509_check_host(certificate, host.data(), host.size(), flags, nullptr) == 1;
-}
-
-bool is_ip_literal(const std::string& host) {
-  in6_addr address{};
-  return inet_pton(AF_INET, host.c_str(), &address) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
 } // namespace weir

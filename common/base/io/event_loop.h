@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/base/inbox.h"
-#include "common/base/io_ring.h"
-#include "common/base/outbox.h"
+#include "common/base/io/inbox.h"
+#include "common/base/io/io_ring.h"
+#include "common/base/io/outbox.h"
 
 namespace weir {
 
@@ -45,7 +45,6 @@ public:
     stopping_ = true;
     event_base_loopbreak(base_);
   }
-  bool stopping() const { return stopping_; }
 
   void defer(std::function<void()> work) { deferred_.push_back(std::move(work)); }
   template <typename T> void destroy_later(std::unique_ptr<T> object) {

@@ -1,11 +1,11 @@
-#include "common/base/inbox.h"
+#include "common/base/io/inbox.h"
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <utility>
 
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 
 namespace weir {
 

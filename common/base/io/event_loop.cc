@@ -1,4 +1,4 @@
-#include "common/base/event_loop.h"
+#include "common/base/io/event_loop.h"
 
 #include "common/base/check.h"
 

@@ -1,10 +1,9 @@
-#include "common/base/host_resolver.h"
-
-#include <arpa/inet.h>
+#include "common/base/io/host_resolver.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "common/base/address.h"
 #include "common/base/log.h"
 
 namespace weir {
@@ -14,10 +13,7 @@ constexpr std::chrono::seconds kBetweenLookups{1};
 
 // Empty if HOST needs a lookup.
 Addresses fixed_addresses(const std::string& host) {
-  in6_addr scratch{};
-  if (host.empty() || host.front() == '/' || host.front() == '@' ||
-      inet_pton(AF_INET, host.c_str(), &scratch) == 1 ||
-      inet_pton(AF_INET6, host.c_str(), &scratch) == 1)
+  if (host.empty() || host.front() == '/' || host.front() == '@' || is_ip_literal(host))
     return {host};
   if (host == "localhost") return {"127.0.0.1", "::1"};
   return {};

@@ -14,8 +14,8 @@
 #include <string>
 
 #include "common/base/bytes.h"
-#include "common/base/event.h"
-#include "common/base/transport.h"
+#include "common/base/io/event.h"
+#include "common/base/io/transport.h"
 #include "common/base/unique_fd.h"
 
 namespace weir {

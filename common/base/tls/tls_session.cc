@@ -1,4 +1,4 @@
-#include "common/base/tls_session.h"
+#include "common/base/tls/tls_session.h"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -9,9 +9,10 @@
 #include <cstring>
 #include <utility>
 
+#include "common/base/address.h"
 #include "common/base/check.h"
-#include "common/base/tls_context.h"
-#include "common/base/x509.h"
+#include "common/base/tls/tls_context.h"
+#include "common/base/tls/x509.h"
 
 namespace weir {
 namespace {

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event.h"
-#include "common/base/host_lookup.h"
+#include "common/base/io/event.h"
+#include "common/base/io/host_lookup.h"
 
 namespace weir {
 

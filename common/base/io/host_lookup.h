@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 
 struct ares_addrinfo;

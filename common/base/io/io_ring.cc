@@ -1,4 +1,4 @@
-#include "common/base/io_ring.h"
+#include "common/base/io/io_ring.h"
 
 #include <liburing.h>
 #include <sys/prctl.h>

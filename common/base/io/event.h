@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "common/base/check.h"
-#include "common/base/event_loop.h"
+#include "common/base/io/event_loop.h"
 
 namespace weir {
 

@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "common/base/io_ring.h"
+#include "common/base/io/io_ring.h"
 
 namespace weir {
 

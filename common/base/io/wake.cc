@@ -1,4 +1,4 @@
-#include "common/base/wake.h"
+#include "common/base/io/wake.h"
 
 #include <sys/eventfd.h>
 

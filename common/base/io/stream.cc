@@ -1,4 +1,4 @@
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -228,11 +228,7 @@ void Stream::flush() {
   }
   write_event_.disarm();
   write_armed_ = false;
-  if (out_.capacity() > 4096) {
-    out_ = {};
-  } else {
-    out_.clear();
-  }
+  out_.clear(); // trim() frees its memory
   out_sent_ = 0;
   if (shutdown_due_) finish_shutdown();
   if (pending() == 0) handler_->on_drained();

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "common/base/bytes.h"
-#include "common/base/io_ring.h"
+#include "common/base/io/io_ring.h"
 
 namespace weir {
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "common/base/pem.h"
 #include "common/base/result.h"
+#include "common/base/tls/pem.h"
 
 struct ssl_ctx_st;
 
@@ -46,6 +46,9 @@ struct TlsOptions {
 bool valid_tls_ciphers(const std::string& list);
 bool valid_tls13_ciphers(const std::string& list);
 bool valid_tls_groups(const std::string& list);
+
+// In seconds since the epoch, in the order of the file. Invalid certificates are left out.
+std::vector<std::int64_t> certificate_end_times(const PemFile& file);
 
 class TlsContext {
 public:
