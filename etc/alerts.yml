@@ -32,6 +32,10 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations: {summary: "Commits wait for a synchronous standby. Start or rejoin one; SHOW POOL_FAILOVER has the other remedy."}
+      - alert: PgweirCommitsLost
+        expr: pgweir_commits_lost == 1
+        labels: {severity: critical}
+        annotations: {summary: "A promotion has lost acknowledged commits. The old primary still has them; see SHOW POOL_FAILOVER."}
       - alert: PgweirStandbyNotFollowing
         expr: pgweir_node_not_following == 1
         for: 1m
@@ -77,6 +81,18 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "More than 10 logins a minute fail. The log has the reasons."}
+      # A warm pool closes connections only for their age. Each other close costs a server login.
+      - alert: PgweirConnectionChurn
+        expr: >
+          rate(pgweir_server_connections_closed_total{cause!~"idle_timeout|lifetime|service|shutdown|not_pooled"}[5m]) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Over one server connection a second is closed for {{ $labels.cause }}. SHOW EVENTS explains the cause."}
+      - alert: PgweirInternalError
+        expr: increase(pgweir_internal_errors_total[10m]) > 0
+        for: 0s
+        labels: {severity: warning}
+        annotations: {summary: "An internal check of pgweir has failed. Please report the line in the log."}
       - alert: PgweirCertificateExpiresSoon
         expr: 0 < pgweir_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 5m
@@ -132,6 +148,21 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The members have different nodes. SHOW WARNINGS has the difference."}
+      - alert: PgweirServerDefaultsDiffer
+        expr: pgweir_warning{code="defaults_differ"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A standby has another default than the primary. SHOW WARNINGS names the parameter."}
+      - alert: PgweirFileRefused
+        expr: pgweir_warning{code="file_refused"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A changed certificate or password file is not in use. SHOW WARNINGS has the cause."}
+      - alert: PgweirVipUnusable
+        expr: pgweir_warning{code="vip_unusable"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A member cannot take the virtual IP. SHOW WARNINGS has the cause."}
       - alert: PgweirRestartPending
         expr: pgweir_warning{code="restart_pending"} == 1
         for: 15m

@@ -117,6 +117,8 @@ std::vector<Conflict> find_conflicts(const Config& config) {
   check_list_entries(config, conflicts);
   if (config.primary_weight < 0 && config.primary_weight != -1)
     conflicts.push_back({"primary_weight", "must be 0 or more, or -1 to use backend_weightN"});
+  if (config.standby_port == config.port || config.standby_port == config.pcp_port)
+    conflicts.push_back({"standby_port", "must differ from port and pcp_port"});
   if (config.use_watchdog) check_watchdog_members(config, conflicts);
   return conflicts;
 }

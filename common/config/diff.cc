@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <utility>
 
 #include "common/config/parameter.h"
@@ -35,13 +35,20 @@ std::string text_of(const PgweirConfig& pgweir) {
                                                pgweir.wd_port, pgweir.pgpool_port);
 }
 
-std::string text_of_line(const Config& config, const std::string& section,
-                         const std::string& name) {
-  const auto entries = config.sections.find(section);
-  if (entries == config.sections.end()) return "not set";
-  const auto line = entries->second.find(name);
-  if (line == entries->second.end()) return "not set";
-  SettingPairs shown = line->second;
+template <typename Item>
+void diff_numbered(std::string_view kind, const std::vector<Item>& before,
+                   const std::vector<Item>& after, std::vector<Change>& changes) {
+  for (std::size_t id = 0; id < std::max(before.size(), after.size()); ++id) {
+    const std::string old_text = text_of(id < before.size() ? before[id] : Item{});
+    const std::string new_text = text_of(id < after.size() ? after[id] : Item{});
+    if (old_text != new_text)
+      changes.push_back({fmt::format("{} {}", kind, id), old_text, new_text, false});
+  }
+}
+
+std::string text_of_line(const std::optional<SettingPairs>& line) {
+  if (!line) return "not set";
+  SettingPairs shown = *line;
   for (auto& [key, value] : shown) {
     if (key == "auth_query" || key == "connect_query") value = "*****";
   }
@@ -50,21 +57,22 @@ std::string text_of_line(const Config& config, const std::string& section,
 
 // Lines of sections that came, went or changed. The same texts on both sides: a secret differs.
 void diff_sections(const Config& before, const Config& after, std::vector<Change>& changes) {
-  std::set<std::pair<std::string, std::string>> lines;
-  for (const Config* config : {&before, &after}) {
-    for (const auto& [section, entries] : config->sections) {
-      for (const auto& [name, settings] : entries) lines.emplace(section, name);
+  struct Versions {
+    std::optional<SettingPairs> before;
+    std::optional<SettingPairs> after;
+  };
+  std::map<std::string, Versions> lines;
+  const auto collect = [&](const Config& config, auto version) {
+    for (const auto& [section, entries] : config.sections) {
+      for (const auto& [name, settings] : entries)
+        lines[fmt::format("[{}] {}", section, name)].*version = settings;
     }
-  }
-  for (const auto& [section, name] : lines) {
-    const auto old_entries = before.sections.find(section);
-    const auto new_entries = after.sections.find(section);
-    const bool in_both = old_entries != before.sections.end() &&
-                         new_entries != after.sections.end() &&
-                         old_entries->second.contains(name) && new_entries->second.contains(name);
-    if (in_both && old_entries->second.at(name) == new_entries->second.at(name)) continue;
-    changes.push_back({fmt::format("[{}] {}", section, name), text_of_line(before, section, name),
-                       text_of_line(after, section, name), false});
+  };
+  collect(before, &Versions::before);
+  collect(after, &Versions::after);
+  for (const auto& [name, line] : lines) {
+    if (line.before != line.after)
+      changes.push_back({name, text_of_line(line.before), text_of_line(line.after), false});
   }
 }
 
@@ -75,39 +83,20 @@ std::vector<Change> diff(const Config& before, const Config& after) {
   const Config shown_before = without_sensitive_values(before);
   const Config shown_after = without_sensitive_values(after);
   for (const Parameter& parameter : parameters()) {
-    const bool differs =
-        std::visit([&](auto field) { return before.*field != after.*field; }, parameter.field);
-    if (!differs) continue;
+    if (!differs(parameter, before, after)) continue;
     changes.push_back({std::string(parameter.name), show_parameter(shown_before, parameter),
                        show_parameter(shown_after, parameter),
                        parameter.context == Context::Startup});
   }
-  const std::size_t nodes = std::max(before.backends.size(), after.backends.size());
-  const BackendConfig none;
-  for (std::size_t id = 0; id < nodes; ++id) {
-    std::string old_text = text_of(id < before.backends.size() ? before.backends[id] : none);
-    std::string new_text = text_of(id < after.backends.size() ? after.backends[id] : none);
-    if (old_text == new_text) continue;
-    changes.push_back(
-        {fmt::format("backend node {}", id), std::move(old_text), std::move(new_text), false});
-  }
-  const std::size_t pgweirs = std::max(before.pgweirs.size(), after.pgweirs.size());
-  for (std::size_t id = 0; id < pgweirs; ++id) {
-    std::string old_text =
-        text_of(id < before.pgweirs.size() ? before.pgweirs[id] : PgweirConfig{});
-    std::string new_text = text_of(id < after.pgweirs.size() ? after.pgweirs[id] : PgweirConfig{});
-    if (old_text != new_text)
-      changes.push_back(
-          {fmt::format("pgweir {}", id), std::move(old_text), std::move(new_text), false});
-  }
+  diff_numbered("backend node", before.backends, after.backends, changes);
+  diff_numbered("pgweir", before.pgweirs, after.pgweirs, changes);
   diff_sections(before, after, changes);
   return changes;
 }
 
 bool differs_in(std::string_view group, const Config& before, const Config& after) {
   return std::ranges::any_of(parameters(), [&](const Parameter& parameter) {
-    return parameter.group == group &&
-           std::visit([&](auto field) { return before.*field != after.*field; }, parameter.field);
+    return parameter.group == group && differs(parameter, before, after);
   });
 }
 

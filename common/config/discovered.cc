@@ -3,32 +3,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
+#include "common/base/number.h"
+#include "common/base/text.h"
 #include "common/base/text_lines.h"
 #include "common/config/database_route.h"
+#include "common/config/indexed.h"
 #include "common/config/tenants.h"
 
 namespace weir::config {
 namespace {
-
-std::vector<std::string_view> tab_fields(std::string_view line) {
-  std::vector<std::string_view> fields;
-  for (std::size_t tab = 0; (tab = line.find('\t')) != std::string_view::npos;) {
-    fields.push_back(line.substr(0, tab));
-    line.remove_prefix(tab + 1);
-  }
-  fields.push_back(line);
-  return fields;
-}
-
-template <typename Number> std::optional<Number> whole_number(std::string_view text) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc{} && end == text.data() + text.size() ? std::optional(number)
-                                                                  : std::nullopt;
-}
 
 std::string without_control_characters(std::string_view text) {
   std::string plain(text);
@@ -38,7 +23,7 @@ std::string without_control_characters(std::string_view text) {
 
 std::optional<ServerAddress> stored_server(std::string_view host, std::string_view port_text) {
   constexpr std::size_t kLongestHost = 255;
-  const auto port = whole_number<std::uint16_t>(port_text);
+  const auto port = parse_number<std::uint16_t>(port_text);
   const bool is_host =
       !host.empty() && host.size() <= kLongestHost && without_control_characters(host) == host;
   if (!is_host || !port || *port == 0) return std::nullopt;
@@ -70,15 +55,10 @@ void route_entries(Config& config, const std::set<ServerAddress>& servers) {
   for (auto& [name, line] : config.settings.databases) {
     // An entry without a host uses the local socket, and discovered nodes must not change that.
     if (!line.host && !has_nodes(config)) line.host = "";
-  }
-  std::vector<SectionSettings*> routed;
-  for (auto& [name, line] : config.settings.databases) {
     const std::optional<ServerAddress> server = server_of_entry(config, name);
-    if (server && servers.contains(*server)) routed.push_back(&line);
-  }
-  for (SectionSettings* line : routed) {
-    line->host.reset();
-    line->port.reset();
+    if (!server || !servers.contains(*server)) continue;
+    line.host.reset();
+    line.port.reset();
   }
 }
 
@@ -123,14 +103,14 @@ std::string discovered_text(const Discovered& discovered) {
 Discovered parse_discovered(std::string_view text) {
   Discovered discovered;
   for (const std::string_view line : text_lines(text)) {
-    const std::vector<std::string_view> fields = tab_fields(line);
+    const std::vector<std::string_view> fields = split_fields(line, '\t');
     if (fields[0] == "system" && fields.size() >= 2) {
-      discovered.system = whole_number<std::uint64_t>(fields[1]).value_or(0);
+      discovered.system = parse_number<std::uint64_t>(fields[1]).value_or(0);
     } else if (fields[0] == "entry" && fields.size() >= 3) {
       if (const auto server = stored_server(fields[1], fields[2]))
         discovered.entry_servers.insert(*server);
     } else if (fields[0] == "node" && fields.size() >= 5) {
-      const auto id = whole_number<std::uint8_t>(fields[1]);
+      const auto id = parse_number<std::uint8_t>(fields[1]);
       const auto server = stored_server(fields[2], fields[3]);
       if (id && *id < kNodeNumbers && server)
         discovered.nodes[*id] = {*server, without_control_characters(fields[4])};
@@ -204,14 +184,7 @@ BackendConfig discovered_backend(const Config& config, const ServerAddress& serv
   node.weight = config.backend_discovery_weight;
   node.promote_priority = config.backend_discovery_promote ? 1 : 0;
   node.discovered = true;
-  node.connect_timeout = config.connect_timeout;
-  node.health_check_period = config.health_check_period;
-  node.health_check_timeout = config.health_check_timeout;
-  node.health_check_max_retries = config.health_check_max_retries;
-  node.health_check_retry_delay = config.health_check_retry_delay;
-  node.health_check_user = config.health_check_user;
-  node.health_check_password = config.health_check_password;
-  node.health_check_database = config.health_check_database;
+  copy_per_node_settings(config, node);
   return node;
 }
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "common/base/sqlstate.h"
+#include "common/config/modes.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -64,9 +64,15 @@ std::int32_t total(std::int32_t runtime, std::optional<std::int64_t> in_file,
   return limit_of(in_file && *in_file > 0 ? *in_file : general);
 }
 
-std::int64_t first(std::optional<std::int64_t> a, std::optional<std::int64_t> b,
-                   std::int64_t general) {
-  return a ? *a : b ? *b : general;
+bool any_pool_mode(const Config& config, bool (*matches)(PoolMode)) {
+  const auto has_one = [matches](const auto& table) {
+    return std::ranges::any_of(table, [matches](const auto& entry) {
+      return entry.second.pool_mode && matches(*entry.second.pool_mode);
+    });
+  };
+  const SectionTables& lines = config.settings;
+  return matches(parse_pool_mode(config.pool_mode).value_or(PoolMode::Session)) ||
+         has_one(lines.databases) || has_one(lines.users) || has_one(lines.pools);
 }
 
 } // namespace
@@ -96,14 +102,14 @@ EffectiveAuthQuery effective_auth_query(const Config& config, std::string_view d
 }
 
 bool lends_connections(const Config& config) {
-  const auto lends = [](const auto& table) {
-    return std::any_of(table.begin(), table.end(), [](const auto& entry) {
-      return entry.second.pool_mode.value_or(PoolMode::Session) != PoolMode::Session;
-    });
-  };
-  const SectionTables& lines = config.settings;
-  return parse_pool_mode(config.pool_mode).value_or(PoolMode::Session) != PoolMode::Session ||
-         lends(lines.databases) || lends(lines.users) || lends(lines.pools);
+  return any_pool_mode(config, [](PoolMode mode) { return mode != PoolMode::Session; });
+}
+
+bool has_standby_route(const Config& config) {
+  const auto has_it = [](const auto& entry) { return entry.second.route == ClientRoute::Standby; };
+  return config.standby_port != 0 || parse_client_route(config.route) == ClientRoute::Standby ||
+         std::ranges::any_of(config.settings.databases, has_it) ||
+         std::ranges::any_of(config.settings.users, has_it);
 }
 
 bool caches_results(const Config& config) {
@@ -113,14 +119,7 @@ bool caches_results(const Config& config) {
 }
 
 bool has_session_pools(const Config& config) {
-  const auto has_one = [](const auto& table) {
-    return std::any_of(table.begin(), table.end(), [](const auto& entry) {
-      return entry.second.pool_mode == PoolMode::Session;
-    });
-  };
-  const SectionTables& lines = config.settings;
-  return parse_pool_mode(config.pool_mode).value_or(PoolMode::Session) == PoolMode::Session ||
-         has_one(lines.databases) || has_one(lines.users) || has_one(lines.pools);
+  return any_pool_mode(config, [](PoolMode mode) { return mode == PoolMode::Session; });
 }
 
 EffectivePool effective_pool(const Config& config, std::string_view database, std::string_view user,
@@ -188,15 +187,28 @@ std::int32_t smallest_pool(const Config& config) {
 EffectiveClient effective_client(const Config& config, std::string_view database,
                                  std::string_view user, const RuntimeOverrides& runtime) {
   const Levels said = levels(config, database, user);
+  const auto inherited = [&](auto key, auto general) {
+    return (said.user.*key).value_or((said.database.*key).value_or(general));
+  };
   EffectiveClient client;
-  client.query_wait_timeout = first(said.user.query_wait_timeout, said.database.query_wait_timeout,
-                                    config.query_wait_timeout);
-  client.causal_reads = said.user.causal_reads.value_or(said.database.causal_reads.value_or(
-      parse_causal_mode(config.causal_reads).value_or(CausalMode::Session)));
-  client.read_pipelining = said.user.read_pipelining.value_or(
-      said.database.read_pipelining.value_or(config.read_pipelining));
-  client.caches_results = said.user.memory_cache_enabled.value_or(
-      said.database.memory_cache_enabled.value_or(config.memory_cache_enabled));
+  client.query_wait_timeout =
+      inherited(&SectionSettings::query_wait_timeout, config.query_wait_timeout);
+  client.causal_reads =
+      inherited(&SectionSettings::causal_reads,
+                parse_causal_mode(config.causal_reads).value_or(CausalMode::Session));
+  client.causal_reads = causal_mode_in_effect(config, client.causal_reads);
+  client.transaction_routing = inherited(
+      &SectionSettings::transaction_routing,
+      parse_transaction_routing(config.transaction_routing).value_or(TransactionRouting::Split));
+  client.route = inherited(&SectionSettings::route,
+                           parse_client_route(config.route).value_or(ClientRoute::Split));
+  client.server_loss_action =
+      inherited(&SectionSettings::server_loss_action,
+                parse_loss_action(config.server_loss_action).value_or(LossAction::Error));
+  client.standby_fallback = inherited(&SectionSettings::standby_fallback, config.standby_fallback);
+  client.read_pipelining = inherited(&SectionSettings::read_pipelining, config.read_pipelining);
+  client.caches_results =
+      inherited(&SectionSettings::memory_cache_enabled, config.memory_cache_enabled);
   client.client_idle_timeout = said.user.client_idle_timeout.value_or(config.client_idle_limit);
   client.max_db_client_connections =
       total(runtime.database.max_client_connections, said.database.max_db_client_connections,
@@ -236,11 +248,6 @@ std::string keys_for(unsigned section) {
   return text;
 }
 
-tl::unexpected<Error> bad_limit(std::string message, std::string hint) {
-  return fail(
-      make_error(sqlstate::kInvalidParameterValue, std::move(message), {}, std::move(hint)));
-}
-
 Status set_runtime(unsigned section, std::string_view word, RuntimeLimits& limits) {
   const std::size_t equals = word.find('=');
   const std::string_view name = word.substr(0, equals);
@@ -249,13 +256,13 @@ Status set_runtime(unsigned section, std::string_view word, RuntimeLimits& limit
         return k.name == name && (k.sections & section) != 0;
       });
   if (key == std::end(kRuntimeKeys))
-    return bad_limit(fmt::format("unknown limit \"{}\"", name.substr(0, 63)),
-                     fmt::format("Valid limits are {}.", keys_for(section)));
+    return invalid_setting(fmt::format("unknown limit \"{}\"", name.substr(0, 63)),
+                           fmt::format("Valid limits are {}.", keys_for(section)));
   const auto value =
       equals == std::string_view::npos ? std::nullopt : parse_integer(word.substr(equals + 1), "");
   if (!value || *value < -1 || *value > kNoLimit) {
-    return bad_limit(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit),
-                     "-1 restores the configured value, and 0 blocks new connections.");
+    return invalid_setting(fmt::format("{} must be a number from -1 to {}", key->name, kNoLimit),
+                           "-1 restores the configured value, and 0 blocks new connections.");
   }
   limits.*key->field = static_cast<std::int32_t>(*value);
   return {};
@@ -276,9 +283,9 @@ Status parse_runtime_limits(Section section, std::string_view text, RuntimeLimit
     any = true;
   }
   if (!any)
-    return bad_limit("no limit is specified",
-                     fmt::format("Use name=value. Valid limits are {}.",
-                                 keys_for(static_cast<unsigned>(section))));
+    return invalid_setting("no limit is specified",
+                           fmt::format("Use name=value. Valid limits are {}.",
+                                       keys_for(static_cast<unsigned>(section))));
   limits = parsed;
   return {};
 }

@@ -61,6 +61,10 @@ struct EffectiveClient {
   std::int32_t max_db_client_connections = kNoLimit;
   std::int32_t max_user_client_connections = kNoLimit;
   CausalMode causal_reads = CausalMode::Session;
+  TransactionRouting transaction_routing = TransactionRouting::Split;
+  ClientRoute route = ClientRoute::Split;
+  bool standby_fallback = false;
+  LossAction server_loss_action = LossAction::Error;
   bool read_pipelining = true;
   bool caches_results = false;
   bool operator==(const EffectiveClient&) const = default;
@@ -74,6 +78,8 @@ EffectiveClient effective_client(const Config& config, std::string_view database
 // Somebody's connections are given back before the client leaves: some level says transaction or
 // statement.
 bool lends_connections(const Config& config);
+// Some clients get route = standby.
+bool has_standby_route(const Config& config);
 // memory_cache_enabled is on for some database or user.
 bool caches_results(const Config& config);
 // pool_mode is session, globally or in an entry of [databases], [users] or [pools].

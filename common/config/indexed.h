@@ -6,8 +6,8 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <variant>
 
+#include "common/base/result.h"
 #include "common/config/config.h"
 
 namespace weir::config {
@@ -21,12 +21,16 @@ struct NumberedParameter {
 };
 std::span<const NumberedParameter> numbered_parameters();
 
+// By its name, with or without a number; null if there is none.
+const NumberedParameter* find_numbered(std::string_view name);
+
+// Gives `node` the values that `config` has for the PerNode parameters.
+void copy_per_node_settings(const Config& config, BackendConfig& node);
+
 class Indexed {
 public:
-  enum class Outcome { Set, Retired, Bad, Unknown };
-
-  // Remembers NAME = VALUE. Bad: MESSAGE says why.
-  Outcome set(const std::string& name, const std::string& value, std::string& message);
+  // Remembers NAME = VALUE. find_numbered() must know NAME.
+  Status set(const std::string& name, const std::string& value);
   // Puts the nodes into CONFIG; those without a value of their own take the parameter without a
   // number.
   void apply(Config& config) const;
@@ -35,25 +39,18 @@ public:
   bool has_host(int id) const { return hosts_.contains(id); }
 
   static bool is_indexed(std::string_view name);
-  // What the reference says of NAME.
-  static std::string_view documentation(std::string_view name);
   // "backend_hostnam0" -> "backend_hostname0"; empty if nothing is near or NAME does not end in a
   // number.
   static std::string nearest(std::string_view name);
 
 private:
-  static Outcome set_flags(BackendConfig& node, const std::string& value, std::string& message);
-  Outcome set_backend(const std::string& base, int id, const std::string& value,
-                      std::string& message);
-  Outcome set_pgweir(const std::string& base, int id, const std::string& value,
-                     std::string& message);
-  Outcome set_override(const std::string& base, int id, const std::string& value,
-                       std::string& message);
+  Status set_backend(const std::string& base, int id, const std::string& value);
+  Status set_pgweir(const std::string& base, int id, const std::string& value);
 
   std::map<int, BackendConfig> nodes_;
   std::set<int> hosts_;
   std::map<int, PgweirConfig> pgweirs_;
-  std::map<int, std::map<std::string, std::variant<std::int64_t, std::string>>> overrides_;
+  std::map<int, SettingPairs> overrides_; // valid values of PerNode parameters
 };
 
 } // namespace weir::config

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include "common/base/ascii.h"
-#include "common/base/sqlstate.h"
 #include "common/config/parameter.h"
 #include "common/config/units.h"
 
@@ -52,10 +51,6 @@ const Removed* find_removed(const std::string& name) {
   return found != std::end(kRemoved) ? found : nullptr;
 }
 
-tl::unexpected<Error> unsupported(std::string message) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
-}
-
 } // namespace
 
 bool LegacyParameters::set(const std::string& name, const std::string& value) {
@@ -69,7 +64,7 @@ Result<bool> LegacyParameters::is_on(const std::string& name) const {
   if (value == values_.end()) return false;
   Config scratch; // any Boolean parameter serves to parse one
   const Status parsed = set_parameter(scratch, *find_parameter("ssl"), value->second);
-  if (!parsed) return unsupported(name + ": " + parsed.error().message);
+  if (!parsed) return invalid_setting(name + ": " + parsed.error().message);
   return scratch.ssl;
 }
 
@@ -85,8 +80,8 @@ Status LegacyParameters::apply_mode(Config& config) const {
   if (mode == "logical") mode = "logical_replication";
   const Status set = set_parameter(config, *find_parameter("backend_clustering_mode"), mode);
   if (!set)
-    return unsupported((*on ? "master_slave_sub_mode: " : "replication_mode: ") +
-                       set.error().message);
+    return invalid_setting((*on ? "master_slave_sub_mode: " : "replication_mode: ") +
+                           set.error().message);
   config.sources["backend_clustering_mode"] = "master_slave_mode";
   return {};
 }
@@ -96,7 +91,7 @@ Result<std::int64_t> LegacyParameters::port(const std::string& name, std::int64_
   if (value == values_.end()) return unset;
   const auto number = parse_integer(value->second, "");
   if (number && *number >= 1 && *number <= 65534) return *number;
-  return unsupported(fmt::format("{}: \"{}\" is not a port number", name, value->second));
+  return invalid_setting(fmt::format("{}: \"{}\" is not a port number", name, value->second));
 }
 
 // Each machine lists itself and the others. Sorting gives all of them the same numbers.
@@ -104,7 +99,7 @@ Status LegacyParameters::apply_members(Config& config) const {
   constexpr std::string_view kOther = "other_pgpool_hostname";
   const auto own_host = values_.find("wd_hostname");
   if (!config.use_watchdog || !config.pgweirs.empty() || own_host == values_.end()) return {};
-  if (own_host->second.empty()) return unsupported("wd_hostname must name this machine");
+  if (own_host->second.empty()) return invalid_setting("wd_hostname must name this machine");
   const PgweirConfig defaults;
   const auto own_port = port("wd_port", defaults.wd_port);
   if (!own_port) return fail(own_port.error());
@@ -127,7 +122,7 @@ Status LegacyParameters::apply_members(Config& config) const {
 Result<std::vector<std::string>> LegacyParameters::apply(Config& config) const {
   WEIR_TRY(apply_mode(config));
   if (is_on("parallel_mode").value_or(true))
-    return unsupported(fmt::format("parallel_mode: {}", kParallel));
+    return invalid_setting(fmt::format("parallel_mode: {}", kParallel));
   WEIR_TRY(apply_members(config));
   std::vector<std::string> notices;
   for (const auto& [name, value] : values_) {

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cerrno>
 #include <charconv>
 #include <filesystem>
@@ -15,18 +14,19 @@
 #include <system_error>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/cpu_count.h"
 #include "common/config/consistency.h"
 #include "common/config/database_route.h"
 #include "common/config/environment.h"
 #include "common/config/foreign_files.h"
 #include "common/config/indexed.h"
-#include "common/config/ini_lexer.h"
 #include "common/config/legacy.h"
 #include "common/config/parameter.h"
 #include "common/config/pattern.h"
 #include "common/config/pgbouncer.h"
-#include "common/config/sections.h"
+#include "common/config/syntax/ini_lexer.h"
+#include "common/config/syntax/sections.h"
 #include "common/config/tenants.h"
 
 extern char** environ;
@@ -83,6 +83,7 @@ public:
     follow_cpu_quota();
     keep_sessions_on_one_node();
     honor_disabled_failover();
+    keep_pgpool_comment_rule();
     // Release 0.1.0 took this word for a file name, and the file is the narrower trust.
     if (config_.server_tls_ca_file == "system" && read_(config_.resolve_path("system"))) {
       config_.server_tls_ca_file = "./system";
@@ -95,7 +96,7 @@ public:
     warn_of_patterns("cache_unsafe_memqcache_table_list", config_.cache_unsafe_memqcache_table_list,
                      "no read of a table is cached");
     check_whole();
-    add_notices();
+    add_notices(variables);
     if (errors_ > kMaxErrors) {
       outcome_.errors.push_back(
           {request_.path, 0, fmt::format("and {} more errors", errors_ - kMaxErrors)});
@@ -143,7 +144,6 @@ private:
 
   void ini_file(const std::string& path, std::string_view text) {
     for (IniLine& line : lex_ini(text)) {
-      std::string message;
       switch (line.kind) {
       case IniLine::Kind::Error: error(path, line.number, std::move(line.value)); break;
       case IniLine::Kind::Include: file(config_.resolve_path(line.value), path, line.number); break;
@@ -151,11 +151,14 @@ private:
       case IniLine::Kind::Section:
         ini_section_ = line.name;
         has_main_section_ |= line.name == "pgbouncer";
-        if (line.name != "pgbouncer" && !is_section(line.name, message))
-          error(path, line.number, std::move(message));
+        if (line.name != "pgbouncer") section_header(path, line.number, line.name);
         break;
       }
     }
+  }
+
+  void section_header(const std::string& path, int line, std::string_view name) {
+    if (const Status known = check_section(name); !known) error(path, line, known.error().message);
   }
 
   void ini_setting(const std::string& path, const IniLine& line) {
@@ -182,16 +185,13 @@ private:
   // Keys that `text` does not name keep their values.
   void set_tenant(const std::string& prefixed, const std::string& text) {
     const std::string name = prefixed.substr(kTenantPrefix.size());
-    SettingPairs line = config_.sections["tenants"][name];
-    std::string message;
-    if (!add_section_entry(config_.sections, {"tenants", name, text, {}, 0, false}, message))
-      return error("SET", 0, std::move(message));
-    SettingPairs& stored = config_.sections["tenants"][name];
-    for (auto& [key, value] : stored) {
+    Result<SettingPairs> given = parse_section_entry(name, text);
+    if (!given) return error("SET", 0, given.error().message);
+    SettingPairs& line = config_.sections["tenants"][name];
+    for (auto& [key, value] : *given) {
       std::erase_if(line, [&named = key](const auto& one) { return one.first == named; });
       line.emplace_back(key, std::move(value));
     }
-    stored = line;
     for (std::string& wrong : add_settings(config_.settings, "tenants", name, line))
       error("SET", 0, std::move(wrong));
     config_.sources.insert_or_assign(prefixed, "console");
@@ -202,10 +202,8 @@ private:
         lex_conf(text, is_pgpool_file(config_) ? ConfSyntax::Pgpool : ConfSyntax::Strict);
     for (ConfError& e : lexed.warnings) warn(path, e.line, std::move(e.message));
     for (ConfError& e : lexed.errors) error(path, e.line, std::move(e.message));
-    for (const ConfSection& section : lexed.sections) {
-      std::string message;
-      if (!is_section(section.name, message)) error(path, section.line, std::move(message));
-    }
+    for (const ConfSection& section : lexed.sections)
+      section_header(path, section.line, section.name);
     for (const ConfEntry& entry : lexed.entries) file_entry(path, entry);
   }
 
@@ -221,12 +219,10 @@ private:
   void file_entry(const std::string& path, const ConfEntry& entry) {
     if (entry.double_quoted) warn_of_quotes(path, entry.line, entry.name);
     if (!entry.section.empty()) {
-      std::string message;
-      if (!is_section(entry.section, message)) return; // told once, at its first line
-      std::map<std::string, SectionEntries> parsed;
-      if (!add_section_entry(parsed, entry, message))
-        return error(path, entry.line, std::move(message));
-      section_entry(path, entry, std::move(parsed.at(entry.section).at(entry.name)));
+      if (!check_section(entry.section)) return; // told once, at its first line
+      Result<SettingPairs> line = parse_section_entry(entry.name, entry.value);
+      if (!line) return error(path, entry.line, line.error().message);
+      section_entry(path, entry, *std::move(line));
     } else if (entry.name == "include") {
       if (entry.value.empty() || entry.value.find('\0') != std::string::npos) {
         return error(path, entry.line, "include requires a file name");
@@ -257,9 +253,7 @@ private:
       error(path, entry.line, std::move(wrong));
     config_.sources.insert_or_assign(fmt::format("[{}] {}", entry.section, entry.name),
                                      fmt::format("{}:{}", path, entry.line));
-    auto& said = keys_said_[entry.section];
     for (const auto& [key, value] : line) {
-      said.insert(key);
       if (value.starts_with('"') && value.ends_with('"')) warn_of_quotes(path, entry.line, key);
     }
   }
@@ -273,7 +267,6 @@ private:
     for (const auto& [variable, parameter, value] : variables.settings)
       set(parameter, value, value, {"environment variable " + variable, 0, "environment"});
     for (const ConfError& wrong : variables.errors) error(wrong.file, wrong.line, wrong.message);
-    ignored_variables_ = variables.unknown;
   }
 
   // A file that asks for one node for each session must not get the default, which moves sessions.
@@ -295,6 +288,13 @@ private:
     if (has_trigger || has_command || !config_.auto_promote) return;
     if (config_.sources.emplace("auto_promote", "failover_on_backend_error").second)
       config_.auto_promote = false;
+  }
+
+  // Applications of Pgpool-II put a comment before a read that must be current.
+  void keep_pgpool_comment_rule() {
+    if (is_pgpool_file(config_) &&
+        config_.sources.emplace("allow_sql_comments", "Pgpool-II's default").second)
+      config_.allow_sql_comments = false;
   }
 
   void follow_cpu_quota() {
@@ -327,17 +327,17 @@ private:
       warn(place.file, place.line, fmt::format("{}; using {}", message, *closest));
     }
     config_.sources.insert_or_assign(std::string(parameter->name), place.source);
-    set_.insert(parameter);
   }
 
   void set_indexed(std::string name, const std::string& value, const Place& place) {
-    std::string message;
-    const Indexed::Outcome outcome = indexed_.set(name, value, message);
-    if (outcome == Indexed::Outcome::Bad)
-      return error(place.file, place.line, fmt::format("{}: {}", name, message));
-    if (outcome == Indexed::Outcome::Unknown) return unknown(name, place);
-    for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    if (outcome == Indexed::Outcome::Retired) retired_names_.insert(name);
+    const NumberedParameter* numbered = find_numbered(name);
+    if (numbered == nullptr) return unknown(name, place);
+    if (const Status status = indexed_.set(name, value); !status)
+      return error(place.file, place.line, fmt::format("{}: {}", name, status.error().message));
+    name = lower(name);
+    // An empty value asks for nothing that is missing.
+    if (numbered->part == NumberedParameter::Part::Retired && !value.empty())
+      retired_names_.insert(name);
     places_.insert_or_assign(name, place);
     config_.sources.insert_or_assign(std::move(name), place.source);
   }
@@ -432,11 +432,11 @@ private:
 
   void notice(std::string text) { outcome_.notices.push_back(std::move(text)); }
 
-  void add_notices() {
+  void add_notices(const EnvironmentSettings& variables) {
     for (const Parameter& parameter : parameters()) {
-      if (!set_.contains(&parameter)) continue;
+      if (!config_.sources.contains(std::string(parameter.name))) continue;
       // Saying again what is the default asks for nothing that is missing.
-      if (raw_value(config_, parameter) == raw_value(defaults_, parameter)) continue;
+      if (!differs(parameter, config_, defaults_)) continue;
       if (parameter.effect == Effect::Later)
         notice(fmt::format("parameter {} is not implemented and has no effect", parameter.name));
       if (parameter.effect == Effect::Retired) {
@@ -445,20 +445,13 @@ private:
       }
     }
     for (const std::string& name : retired_names_)
-      notice(fmt::format("parameter {} has no effect: {}", name, Indexed::documentation(name)));
-    for (std::string& text : section_notices(keys_said_)) notice(std::move(text));
+      notice(
+          fmt::format("parameter {} has no effect: {}", name, find_numbered(name)->documentation));
     for (std::string& text : find_surprises(config_)) notice(std::move(text));
-    for (const std::string& name : ignored_variables_) {
+    for (const std::string& name : variables.unknown) {
       notice(fmt::format("environment variable {} is ignored: there is no parameter of that name",
                          name));
     }
-  }
-
-  // Secrets differ although both are shown as *****.
-  static std::string raw_value(const Config& config, const Parameter& parameter) {
-    if (parameter.kind == Kind::SECRET)
-      return config.*std::get<std::string Config::*>(parameter.field);
-    return raw_parameter(config, parameter);
   }
 
   const LoadRequest& request_;
@@ -473,11 +466,8 @@ private:
   std::string ini_section_; // the current one
   bool has_main_section_ = false;
   std::vector<std::string> open_files_; // from the main file to the one that is read
-  std::set<const Parameter*> set_;
   std::map<std::string, Place> places_; // of numbered parameters
-  std::vector<std::string> ignored_variables_;
   std::set<std::string> retired_names_;
-  std::map<std::string, std::set<std::string>> keys_said_; // of the sections that have lines
 };
 
 tl::unexpected<Error> unreadable(std::string why) {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "common/base/result.h"
-#include "common/config/conf_lexer.h"
 #include "common/config/config.h"
+#include "common/config/syntax/conf_lexer.h"
 
 namespace weir::config {
 

@@ -31,6 +31,7 @@ struct Modes {
   Clustering clustering = Clustering::Streaming;
   PoolMode default_pool_mode = PoolMode::Session;
   CausalMode causal_reads = CausalMode::Session;
+  TransactionRouting transaction_routing = TransactionRouting::Split;
   MessageLog backend_messages = MessageLog::None;
   WritePrediction predict_writes = WritePrediction::Auto;
   bool client_gets_notices = true;
@@ -40,5 +41,10 @@ struct Modes {
 };
 
 Modes modes_of(const Config& config);
+
+// The TCP port stays open during a gradual drain, for the cancel requests that replicas forward.
+bool listens_while_draining(const Config& config);
+// An instance does not know the writes of the others that share its port.
+CausalMode causal_mode_in_effect(const Config& config, CausalMode configured);
 
 } // namespace weir::config

@@ -4,8 +4,6 @@
 
 #include <cstddef>
 
-#include "common/base/sqlstate.h"
-
 namespace weir::config {
 namespace {
 
@@ -38,8 +36,7 @@ Result<std::pair<std::string, std::string>> parse_object_pair(std::string_view t
   std::string dependent = read_side(text, at);
   if (colon && at == text.size() && !object.empty() && !dependent.empty())
     return std::pair(std::move(object), std::move(dependent));
-  return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("\"{}\" is not of the form object:dependent", text)));
+  return invalid_setting(fmt::format("\"{}\" is not of the form object:dependent", text));
 }
 
 } // namespace weir::config

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "common/base/ascii.h"
-#include "common/base/sqlstate.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -33,10 +32,6 @@ const Parameter kParameters[] = {
 #include "common/config/parameters.def"
 #undef PARAM
 };
-
-Status bad(std::string message) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
-}
 
 std::unordered_map<std::string, const Parameter*> index_of_names() {
   std::unordered_map<std::string, const Parameter*> index;
@@ -90,9 +85,10 @@ Status set_enum(Config& config, const Parameter& parameter, std::string_view tex
   const std::string wanted = lower(text);
   if (parameter.name == "backend_clustering_mode" &&
       (wanted == "native_replication" || wanted == "snapshot_isolation" || wanted == "slony")) {
-    return bad(fmt::format("{} is not supported: pgweir does not replicate statements", wanted));
+    return invalid_setting(
+        fmt::format("{} is not supported: pgweir does not replicate statements", wanted));
   }
-  return bad(fmt::format("\"{}\" is not one of: {}", text, words_of(choices)));
+  return invalid_setting(fmt::format("\"{}\" is not one of: {}", text, words_of(choices)));
 }
 
 Status set_number(Config& config, const Parameter& parameter, std::string_view text) {
@@ -101,14 +97,16 @@ Status set_number(Config& config, const Parameter& parameter, std::string_view t
   if (!value) {
     const std::string unit =
         parameter.unit.empty() ? "" : fmt::format(" (unit {})", parameter.unit);
-    return bad(fmt::format("\"{}\" is not a valid {}integer{}", text, octal ? "octal " : "", unit));
+    return invalid_setting(
+        fmt::format("\"{}\" is not a valid {}integer{}", text, octal ? "octal " : "", unit));
   }
   const auto low = static_cast<std::int64_t>(parameter.minimum);
   const auto high = static_cast<std::int64_t>(parameter.maximum);
   if (*value < low || *value > high) {
-    return bad(octal ? fmt::format("{:04o} is outside the valid range ({:04o} .. {:04o})", *value,
-                                   low, high)
-                     : fmt::format("{} is outside the valid range ({} .. {})", *value, low, high));
+    return invalid_setting(
+        octal
+            ? fmt::format("{:04o} is outside the valid range ({:04o} .. {:04o})", *value, low, high)
+            : fmt::format("{} is outside the valid range ({} .. {})", *value, low, high));
   }
   config.*std::get<std::int64_t Config::*>(parameter.field) = *value;
   return {};
@@ -116,10 +114,10 @@ Status set_number(Config& config, const Parameter& parameter, std::string_view t
 
 Status set_real(Config& config, const Parameter& parameter, std::string_view text) {
   const auto value = parse_real(text);
-  if (!value) return bad(fmt::format("\"{}\" is not a valid number", text));
+  if (!value) return invalid_setting(fmt::format("\"{}\" is not a valid number", text));
   if (*value < parameter.minimum || *value > parameter.maximum) {
-    return bad(fmt::format("{} is outside the valid range ({} .. {})", *value, parameter.minimum,
-                           parameter.maximum));
+    return invalid_setting(fmt::format("{} is outside the valid range ({} .. {})", *value,
+                                       parameter.minimum, parameter.maximum));
   }
   config.*std::get<double Config::*>(parameter.field) = *value;
   return {};
@@ -141,7 +139,7 @@ Status check_item(const Parameter& parameter, const std::vector<Choice>& choices
   if (!choices.empty()) {
     const Choice* choice = find_choice(choices, item);
     if (choice == nullptr)
-      return bad(fmt::format("\"{}\" is not one of: {}", item, words_of(choices)));
+      return invalid_setting(fmt::format("\"{}\" is not one of: {}", item, words_of(choices)));
     item = choice->word;
   }
   const auto* list = std::find(std::begin(kPatternLists), std::end(kPatternLists), parameter.name);
@@ -151,7 +149,8 @@ Status check_item(const Parameter& parameter, const std::vector<Choice>& choices
   options.set_log_errors(false);
   const RE2 pattern(item, options);
   if (!pattern.ok())
-    return bad(fmt::format("\"{}\" is not a valid regular expression: {}", item, pattern.error()));
+    return invalid_setting(
+        fmt::format("\"{}\" is not a valid regular expression: {}", item, pattern.error()));
   return {};
 }
 
@@ -186,16 +185,17 @@ const Parameter* find_parameter(std::string_view name) {
 
 std::string nearest_parameter(std::string_view name) {
   const std::string wanted = lower(name.substr(0, 100));
-  std::string best;
-  std::size_t least = std::max<std::size_t>(2, wanted.size() / 3) + 1;
-  for (const Parameter& parameter : kParameters) {
-    const std::size_t d = edit_distance(wanted, parameter.name);
-    if (d < least) {
-      least = d;
-      best = parameter.name;
-    }
-  }
-  return best;
+  std::vector<std::string_view> names;
+  for (const Parameter& parameter : kParameters) names.push_back(parameter.name);
+  return nearest_name(wanted, names, wanted.size() / 3);
+}
+
+std::string nearest_name(std::string_view wanted, const std::vector<std::string_view>& names,
+                         std::size_t most) {
+  const auto distance = [&](std::string_view name) { return edit_distance(wanted, name); };
+  const auto best = std::ranges::min_element(names, {}, distance);
+  const bool is_near = best != names.end() && distance(*best) <= std::max<std::size_t>(2, most);
+  return is_near ? std::string(*best) : std::string();
 }
 
 std::size_t edit_distance(std::string_view a, std::string_view b) {
@@ -224,11 +224,13 @@ std::vector<Choice> choices_of(const Parameter& parameter) {
 }
 
 Status set_parameter(Config& config, const Parameter& parameter, std::string_view text) {
-  if (text.find('\0') != std::string_view::npos) return bad("the value contains a NUL byte");
+  if (text.find('\0') != std::string_view::npos)
+    return invalid_setting("the value contains a NUL byte");
   switch (parameter.kind) {
   case Kind::BOOL: {
     const auto value = parse_bool(text);
-    if (!value) return bad(fmt::format("\"{}\" is not a Boolean value; use on or off", text));
+    if (!value)
+      return invalid_setting(fmt::format("\"{}\" is not a Boolean value; use on or off", text));
     config.*std::get<bool Config::*>(parameter.field) = *value;
     return {};
   }
@@ -242,6 +244,10 @@ Status set_parameter(Config& config, const Parameter& parameter, std::string_vie
   case Kind::QUERIES: return set_list(config, parameter, text);
   }
   return {};
+}
+
+bool differs(const Parameter& parameter, const Config& a, const Config& b) {
+  return std::visit([&](auto field) { return a.*field != b.*field; }, parameter.field);
 }
 
 std::string show_parameter(const Config& config, const Parameter& parameter) {

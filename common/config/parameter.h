@@ -52,6 +52,10 @@ std::string with_unit_of_name(const Parameter& parameter, std::string_view name,
 // The known name that is nearest to NAME, for "did you mean"; empty if none is near.
 std::string nearest_parameter(std::string_view name);
 
+// The first of `names` that is nearest to `wanted`. Empty if each needs more than `most` edits;
+// two edits are always allowed.
+std::string nearest_name(std::string_view wanted, const std::vector<std::string_view>& names,
+                         std::size_t most);
 // Number of single characters to put in, take out or replace to make B of A.
 std::size_t edit_distance(std::string_view a, std::string_view b);
 
@@ -59,6 +63,8 @@ std::size_t edit_distance(std::string_view a, std::string_view b);
 // backslash before the separator or a quote takes its meaning away; a SECRET may be written
 // TEXT<secret>.
 Status set_parameter(Config& config, const Parameter& parameter, std::string_view text);
+// Also compares secrets.
+bool differs(const Parameter& parameter, const Config& a, const Config& b);
 // The value as set_parameter() takes it; secrets as *****.
 std::string show_parameter(const Config& config, const Parameter& parameter);
 // As Pgpool-II's SHOW POOL_STATUS has it: booleans 0 and 1, choices as numbers.

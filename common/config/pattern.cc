@@ -5,8 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "common/base/sqlstate.h"
-
 namespace weir::config {
 namespace {
 
@@ -34,7 +32,7 @@ Result<Pattern> Pattern::compile(std::string_view text) {
   if (!anchored.starts_with('^')) anchored.insert(0, 1, '^');
   if (!anchored.ends_with('$')) anchored += '$';
   auto regex = std::make_unique<RE2>(anchored, options());
-  if (!regex->ok()) return fail(make_error(sqlstate::kInvalidParameterValue, regex->error()));
+  if (!regex->ok()) return invalid_setting(regex->error());
   return Pattern(std::move(regex));
 }
 

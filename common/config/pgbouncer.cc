@@ -9,7 +9,7 @@
 #include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/cpu_count.h"
-#include "common/config/conf_lexer.h"
+#include "common/config/syntax/conf_lexer.h"
 #include "common/config/units.h"
 
 namespace weir::config {

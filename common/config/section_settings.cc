@@ -1,13 +1,14 @@
 #include "common/config/section_settings.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
+#include <array>
 #include <variant>
 
 #include "common/base/ascii.h"
+#include "common/base/number.h"
 #include "common/config/parameter.h"
 #include "common/config/units.h"
 
@@ -30,23 +31,24 @@ struct KeyRow {
   bool secret;
   double minimum;
   double maximum;
-  Effect effect;
   std::variant<
       std::optional<std::int64_t> SectionSettings::*, std::optional<PoolMode> SectionSettings::*,
-      std::optional<CausalMode> SectionSettings::*, std::optional<HostOrder> SectionSettings::*,
-      std::optional<bool> SectionSettings::*, std::optional<std::string> SectionSettings::*>
+      std::optional<CausalMode> SectionSettings::*,
+      std::optional<TransactionRouting> SectionSettings::*,
+      std::optional<ClientRoute> SectionSettings::*, std::optional<LossAction> SectionSettings::*,
+      std::optional<HostOrder> SectionSettings::*, std::optional<bool> SectionSettings::*,
+      std::optional<std::string> SectionSettings::*>
       field;
 };
 
-enum class KeyKind { INT, BOOL, MODE, CAUSAL, BALANCE, TEXT, SECRET };
+enum class KeyKind { INT, BOOL, MODE, CAUSAL, ROUTING, ROUTE, LOSS, BALANCE, TEXT, SECRET };
 
 const KeyRow kKeys[] = {
-#define KEY(kind, name, sections, low, high, unit, effect, aliases, doc)                           \
-  {{#name, sections, unit, aliases, doc, Effect::effect == Effect::Now},                           \
+#define KEY(kind, name, sections, low, high, unit, aliases, doc)                                   \
+  {{#name, sections, unit, aliases, doc},                                                          \
    KeyKind::kind == KeyKind::SECRET,                                                               \
    low,                                                                                            \
    high,                                                                                           \
-   Effect::effect,                                                                                 \
    &SectionSettings::name},
 #include "common/config/section_keys.def"
 #undef KEY
@@ -66,15 +68,10 @@ unsigned bit_of(std::string_view section) {
   return 0;
 }
 
-bool has_name(const SectionKey& key, std::string_view name) {
-  if (key.name == name) return true;
-  const std::vector<std::string> aliases = split_list(key.aliases, ',');
-  return std::find(aliases.begin(), aliases.end(), name) != aliases.end();
-}
-
 const KeyRow* find_key(std::string_view name) {
   for (const KeyRow& row : kKeys) {
-    if (has_name(row.key, name)) return &row;
+    if (row.key.name == name || std::ranges::count(split_list(row.key.aliases, ','), name) > 0)
+      return &row;
   }
   return nullptr;
 }
@@ -84,95 +81,73 @@ std::string shown(std::string_view text) {
                                   : fmt::format("{}...", text.substr(0, kMaxShown));
 }
 
-// "[databases] and [pools]".
-std::string sections_of(const KeyRow& row) {
-  std::string text;
-  for (const SectionName& known : kNames) {
-    if ((row.key.sections & known.bit) != 0)
-      text += fmt::format("{}[{}]", text.empty() ? "" : ", ", known.name);
-  }
-  return text;
-}
-
 std::string unknown_key(std::string_view section, std::string_view name) {
   if (const KeyRow* elsewhere = find_key(name))
-    return fmt::format("key {} is not allowed in [{}]; it belongs in {}", elsewhere->key.name,
-                       section, sections_of(*elsewhere));
-  std::string_view best;
-  const std::string wanted = lower(name.substr(0, 100));
-  std::size_t least = std::max<std::size_t>(2, wanted.size() / 3) + 1;
+    return fmt::format("key {} is not allowed in [{}]; it belongs in [{}]", elsewhere->key.name,
+                       section, fmt::join(section_names(elsewhere->key.sections), "], ["));
+  std::vector<std::string_view> names;
   for (const KeyRow& row : kKeys) {
-    if ((row.key.sections & bit_of(section)) == 0) continue;
-    const std::size_t distance = edit_distance(wanted, row.key.name);
-    if (distance >= least) continue;
-    least = distance;
-    best = row.key.name;
+    if ((row.key.sections & bit_of(section)) != 0) names.push_back(row.key.name);
   }
+  const std::string wanted = lower(name.substr(0, 100));
+  const std::string best = nearest_name(wanted, names, wanted.size() / 3);
   return fmt::format("unknown key \"{}\" in [{}]{}", shown(name), section,
                      best.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", best));
 }
 
-// Empty: stored.
-std::string set_integer(SectionSettings& settings, const KeyRow& row,
-                        std::optional<std::int64_t> SectionSettings::*field,
-                        const std::string& text) {
-  const auto value = parse_integer(text, row.key.unit);
-  if (!value) {
-    return fmt::format(
-        "{}: \"{}\" is not a valid {}", row.key.name, shown(text),
-        row.key.unit.empty() ? "integer" : "time (a number of seconds, or a number with a unit)");
+// The words of each enum, in its order.
+template <std::size_t N> using Words = std::array<std::string_view, N>;
+template <typename Enum> constexpr Words<0> kWords{};
+template <> constexpr Words<3> kWords<PoolMode>{"session", "transaction", "statement"};
+template <> constexpr Words<4> kWords<CausalMode>{"off", "session", "global", "strict"};
+template <> constexpr Words<3> kWords<TransactionRouting>{"split", "primary", "move"};
+template <> constexpr Words<3> kWords<ClientRoute>{"split", "primary", "standby"};
+template <> constexpr Words<2> kWords<LossAction>{"error", "disconnect"};
+template <> constexpr Words<2> kWords<HostOrder>{"round-robin", "disable"};
+
+template <typename Enum> std::optional<Enum> parse_word(std::string_view text) {
+  for (std::size_t i = 0; i < kWords<Enum>.size(); ++i) {
+    if (is_same_word(text, kWords<Enum>[i])) return static_cast<Enum>(i);
   }
-  if (static_cast<double>(*value) < row.minimum || static_cast<double>(*value) > row.maximum) {
-    return fmt::format("{}: {} is outside the valid range ({:.0f} .. {:.0f})", row.key.name, *value,
-                       row.minimum, row.maximum);
-  }
-  settings.*field = *value == -1 ? std::nullopt : value;
-  return {};
+  return std::nullopt;
 }
 
-std::string set_mode(SectionSettings& settings, std::optional<PoolMode> SectionSettings::*field,
-                     const std::string& text) {
-  settings.*field = parse_pool_mode(text);
-  return settings.*field
-             ? ""
-             : fmt::format("pool_mode: \"{}\" is not one of: session, transaction, statement",
-                           shown(text));
+template <typename Enum> std::string_view word_for(Enum value) {
+  const auto index = static_cast<std::size_t>(value);
+  return index < kWords<Enum>.size() ? kWords<Enum>[index] : "?";
 }
 
-std::string set_order(SectionSettings& settings, std::optional<HostOrder> SectionSettings::*field,
-                      const std::string& text) {
-  const std::string word = lower(text);
-  if (word != "round-robin" && word != "disable") {
-    return fmt::format("load_balance_hosts: \"{}\" is not one of: round-robin, disable",
-                       shown(text));
-  }
-  settings.*field = word == "disable" ? HostOrder::Disable : HostOrder::RoundRobin;
-  return {};
-}
-
+// Each call stores `text` and returns an empty string, or returns what is wrong with it.
 struct Setter {
   SectionSettings& settings;
   const KeyRow& row;
   const std::string& text;
+
   std::string operator()(std::optional<std::int64_t> SectionSettings::*field) const {
-    return set_integer(settings, row, field, text);
+    const auto value = parse_integer(text, row.key.unit);
+    if (!value) {
+      return fmt::format(
+          "{}: \"{}\" is not a valid {}", row.key.name, shown(text),
+          row.key.unit.empty() ? "integer" : "time (a number of seconds, or a number with a unit)");
+    }
+    if (static_cast<double>(*value) < row.minimum || static_cast<double>(*value) > row.maximum) {
+      return fmt::format("{}: {} is outside the valid range ({:.0f} .. {:.0f})", row.key.name,
+                         *value, row.minimum, row.maximum);
+    }
+    settings.*field = *value == -1 ? std::nullopt : value;
+    return {};
   }
-  std::string operator()(std::optional<PoolMode> SectionSettings::*field) const {
-    return set_mode(settings, field, text);
-  }
-  std::string operator()(std::optional<CausalMode> SectionSettings::*field) const {
-    settings.*field = parse_causal_mode(text);
+  template <typename Enum>
+  std::string operator()(std::optional<Enum> SectionSettings::*field) const {
+    settings.*field = parse_word<Enum>(text);
     if (settings.*field) return {};
-    return fmt::format("causal_reads: \"{}\" is not one of: off, session, global, strict",
-                       shown(text));
+    return fmt::format("{}: \"{}\" is not one of: {}", row.key.name, shown(text),
+                       fmt::join(kWords<Enum>, ", "));
   }
   std::string operator()(std::optional<bool> SectionSettings::*field) const {
     settings.*field = parse_bool(text);
     if ((settings.*field).has_value()) return {};
     return fmt::format("{}: \"{}\" is not one of: on, off", row.key.name, shown(text));
-  }
-  std::string operator()(std::optional<HostOrder> SectionSettings::*field) const {
-    return set_order(settings, field, text);
   }
   std::string operator()(std::optional<std::string> SectionSettings::*field) const {
     if (text.find('\0') != std::string::npos)
@@ -183,11 +158,7 @@ struct Setter {
 };
 
 std::optional<int> peer_id(std::string_view name) {
-  int id = 0;
-  const char* end = name.data() + name.size();
-  const auto [at, error] = std::from_chars(name.data(), end, id);
-  return error == std::errc{} && at == end && id >= 1 && id <= 65535 ? std::optional<int>(id)
-                                                                     : std::nullopt;
+  return number_between(name, 1, 65535);
 }
 
 // What is wrong with the name of a line; empty: nothing.
@@ -238,38 +209,42 @@ void store(SectionTables& tables, unsigned section, const std::string& name,
   if (section == E) tables.peers.insert_or_assign(*peer_id(name), std::move(settings));
 }
 
-std::string notice_of(std::string_view section, const KeyRow& row) {
-  if (row.effect == Effect::Later)
-    return fmt::format("key {} of [{}] is not implemented and has no effect", row.key.name,
-                       section);
-  return fmt::format("key {} of [{}] has no effect: {}", row.key.name, section,
-                     row.key.documentation);
-}
-
 } // namespace
 
+std::optional<TransactionRouting> parse_transaction_routing(std::string_view text) {
+  return parse_word<TransactionRouting>(text);
+}
+
+std::optional<ClientRoute> parse_client_route(std::string_view text) {
+  return parse_word<ClientRoute>(text);
+}
+
+std::string_view client_route_text(ClientRoute route) {
+  return word_for(route);
+}
+
+std::optional<LossAction> parse_loss_action(std::string_view text) {
+  return parse_word<LossAction>(text);
+}
+
 std::optional<CausalMode> parse_causal_mode(std::string_view text) {
-  if (is_same_word(text, "off")) return CausalMode::Off;
-  if (is_same_word(text, "session")) return CausalMode::Session;
-  if (is_same_word(text, "global")) return CausalMode::Global;
-  return is_same_word(text, "strict") ? std::optional(CausalMode::Strict) : std::nullopt;
+  return parse_word<CausalMode>(text);
 }
 
 std::optional<PoolMode> parse_pool_mode(std::string_view text) {
-  const std::string word = lower(text);
-  for (const PoolMode mode : {PoolMode::Session, PoolMode::Transaction, PoolMode::Statement}) {
-    if (word == pool_mode_text(mode)) return mode;
-  }
-  return std::nullopt;
+  return parse_word<PoolMode>(text);
 }
 
 std::string_view pool_mode_text(PoolMode mode) {
-  switch (mode) {
-  case PoolMode::Session: return "session";
-  case PoolMode::Transaction: return "transaction";
-  case PoolMode::Statement: return "statement";
+  return word_for(mode);
+}
+
+std::vector<std::string_view> section_names(unsigned bits) {
+  std::vector<std::string_view> names;
+  for (const SectionName& known : kNames) {
+    if ((bits & known.bit) != 0) names.push_back(known.name);
   }
-  return "?";
+  return names;
 }
 
 std::optional<std::string> check_key(std::string_view section, std::string_view key) {
@@ -299,30 +274,6 @@ std::vector<std::string> add_settings(SectionTables& tables, std::string_view se
   if (wrong.empty()) note(check_whole(bit, name, line));
   if (wrong.empty()) store(tables, bit, name, std::move(line));
   return wrong;
-}
-
-// All keys of [peers] are in effect, those that [databases] has too and where they are not yet
-// included.
-std::vector<std::string>
-section_notices(const std::map<std::string, std::set<std::string>>& keys_said) {
-  std::vector<std::string> notices;
-  for (const auto& [section, keys] : keys_said) {
-    const unsigned bit = bit_of(section);
-    const bool any = std::any_of(std::begin(kKeys), std::end(kKeys), [&](const KeyRow& row) {
-      return (row.key.sections & bit) != 0 && row.effect == Effect::Now;
-    });
-    if (!any) {
-      notices.push_back(fmt::format("section [{}] is not implemented and has no effect", section));
-      continue;
-    }
-    for (const KeyRow& row : kKeys) {
-      const bool said = std::any_of(keys.begin(), keys.end(), [&](const std::string& name) {
-        return has_name(row.key, name);
-      });
-      if (said && row.effect != Effect::Now && bit != E) notices.push_back(notice_of(section, row));
-    }
-  }
-  return notices;
 }
 
 std::string settings_text(const SettingPairs& settings) {

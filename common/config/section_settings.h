@@ -16,18 +16,28 @@ namespace weir::config {
 enum class PoolMode : std::uint8_t { Session, Transaction, Statement };
 // Each mode includes the guarantees of those before it.
 enum class CausalMode : std::uint8_t { Off, Session, Global, Strict };
+enum class TransactionRouting : std::uint8_t { Split, Primary, Move };
+enum class ClientRoute : std::uint8_t { Split, Primary, Standby };
+enum class LossAction : std::uint8_t { Error, Disconnect };
 enum class HostOrder : std::uint8_t { RoundRobin, Disable };
 
 // "session", "transaction", "statement", in any case; nothing for other words.
 std::optional<PoolMode> parse_pool_mode(std::string_view text);
 std::string_view pool_mode_text(PoolMode mode);
 std::optional<CausalMode> parse_causal_mode(std::string_view text);
+std::optional<TransactionRouting> parse_transaction_routing(std::string_view text);
+std::optional<ClientRoute> parse_client_route(std::string_view text);
+std::string_view client_route_text(ClientRoute route);
+std::optional<LossAction> parse_loss_action(std::string_view text);
 
 namespace detail::section {
 using INT = std::int64_t; // times in seconds
 using BOOL = bool;
 using MODE = PoolMode;
 using CAUSAL = CausalMode;
+using ROUTING = TransactionRouting;
+using ROUTE = ClientRoute;
+using LOSS = LossAction;
 using BALANCE = HostOrder;
 using TEXT = std::string;
 using SECRET = std::string;
@@ -43,6 +53,8 @@ struct SectionSettings {
 };
 
 enum class Section : std::uint8_t { Databases = 1, Users = 2, Pools = 4, Peers = 8, Tenants = 16 };
+// The names of the sections with these bits.
+std::vector<std::string_view> section_names(unsigned bits = ~0U);
 
 // By PgBouncer's rules: the name "*" in [databases] stands for those without a line of their own;
 // [pools] has "user.database"; [peers] has numbers 1 ... 65535.
@@ -66,12 +78,6 @@ std::vector<std::string> add_settings(SectionTables& tables, std::string_view se
 // Why the section has no such key, or nothing if it has.
 std::optional<std::string> check_key(std::string_view section, std::string_view key);
 
-// What is to be said of the lines as a whole: one notice for each section of which nothing is in
-// effect yet, else one for each key that is not (yet) in effect, however often it comes. KEYS_SAID:
-// section -> the keys of its lines.
-std::vector<std::string>
-section_notices(const std::map<std::string, std::set<std::string>>& keys_said);
-
 // The line as SHOW and the log may have it: key=value, secrets as *****.
 std::string settings_text(const SettingPairs& settings);
 
@@ -82,7 +88,6 @@ struct SectionKey {
   std::string_view unit;
   std::string_view aliases;
   std::string_view documentation;
-  bool in_effect = false;
 };
 std::vector<SectionKey> section_keys();
 

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/number.h"
+#include "common/base/text.h"
 
 namespace weir::config {
 namespace {
@@ -28,17 +30,10 @@ template <std::size_t N> const Unit* find_unit(const Unit (&units)[N], std::stri
   return nullptr;
 }
 
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && is_space(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_space(text.back())) text.remove_suffix(1);
-  return text;
-}
-
 } // namespace
 
 std::optional<bool> parse_bool(std::string_view text) {
-  std::string word;
-  for (char c : trim(text)) word += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string word = lower(trim_spaces(text));
   if (word.empty()) return std::nullopt;
   const auto begins = [&](std::string_view whole, std::size_t least) {
     return word.size() >= least && whole.starts_with(word);
@@ -49,7 +44,7 @@ std::optional<bool> parse_bool(std::string_view text) {
 }
 
 std::optional<std::int64_t> parse_integer(std::string_view text, std::string_view base) {
-  text = trim(text);
+  text = trim_spaces(text);
   bool negative = false;
   if (!text.empty() && (text[0] == '-' || text[0] == '+')) {
     negative = text[0] == '-';
@@ -61,7 +56,8 @@ std::optional<std::int64_t> parse_integer(std::string_view text, std::string_vie
   const auto [end, error] =
       std::from_chars(text.data(), text.data() + text.size(), number, hex ? 16 : 10);
   if (error != std::errc() || number < 0) return std::nullopt;
-  const std::string_view unit_name = trim(text.substr(static_cast<std::size_t>(end - text.data())));
+  const std::string_view unit_name =
+      trim_spaces(text.substr(static_cast<std::size_t>(end - text.data())));
   if (negative) number = -number;
   if (unit_name.empty()) return number;
   if (base.empty() || hex) return std::nullopt;
@@ -98,27 +94,20 @@ std::string in_largest_unit(std::int64_t value, std::string_view unit) {
 }
 
 std::optional<double> parse_real(std::string_view text) {
-  text = trim(text);
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(value))
-    return std::nullopt;
-  return value;
+  const auto value = parse_number<double>(trim_spaces(text));
+  return value && std::isfinite(*value) ? value : std::nullopt;
 }
 
 std::optional<std::int64_t> parse_octal(std::string_view text) {
-  text = trim(text);
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 8);
-  if (error != std::errc() || end != text.data() + text.size() || value < 0) return std::nullopt;
-  return value;
+  const auto value = parse_number<std::int64_t>(trim_spaces(text), 8);
+  return value && *value >= 0 ? value : std::nullopt;
 }
 
 std::vector<std::string> split_list(std::string_view text, char separator) {
   std::vector<std::string> items;
   std::string item;
   const auto finish = [&] {
-    const std::string_view trimmed = trim(item);
+    const std::string_view trimmed = trim_spaces(item);
     if (!trimmed.empty()) items.emplace_back(trimmed);
     item.clear();
   };

@@ -1,4 +1,4 @@
-#include "common/config/conf_lexer.h"
+#include "common/config/syntax/conf_lexer.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

@@ -1,4 +1,4 @@
-#include "common/config/describe.h"
+#include "common/config/reference/describe.h"
 
 #include <gtest/gtest.h>
 
@@ -124,29 +124,6 @@ TEST(describe, values_and_sources) {
   EXPECT_EQ(find(rows, "backend_hostname0"), nullptr) << "no such node";
   for (const Description& row : rows)
     EXPECT_EQ(row.value.find("hush"), std::string::npos) << row.name;
-}
-
-TEST(describe, pool_status) {
-  const LoadOutcome outcome = load_text("sr_check_password = 'hush'\nssl = on\n");
-  ASSERT_NE(outcome.config, nullptr);
-  const auto items = pool_status_items(*outcome.config);
-  ASSERT_GT(items.size(), 150u);
-  EXPECT_EQ(items[0].item, "backend_clustering_mode");
-  EXPECT_EQ(items[0].value, "1");
-  EXPECT_EQ(items[1].item, "listen_addresses");
-  EXPECT_EQ(items[2].item, "port");
-  EXPECT_EQ(items[2].value, "7777");
-  std::set<std::string> names;
-  for (const Item& item : items) {
-    EXPECT_TRUE(names.insert(item.item).second) << item.item;
-    EXPECT_FALSE(item.description.empty());
-    EXPECT_EQ(item.value.find("hush"), std::string::npos);
-  }
-  EXPECT_TRUE(names.contains("memqcache_cache_oiddir"));
-  EXPECT_TRUE(names.contains("connection_max_age")) << "pgweir's own come behind";
-  const auto it =
-      std::find_if(items.begin(), items.end(), [](const Item& item) { return item.item == "ssl"; });
-  EXPECT_EQ(it->value, "1");
 }
 
 } // namespace

@@ -25,6 +25,12 @@ void expect_warning_and_value(const LoadOutcome& outcome, const ValueCase& one) 
   EXPECT_EQ(show_parameter(*outcome.config, *find_parameter(one.parameter)), one.value) << one.line;
 }
 
+TEST(ForeignFiles, only_a_pgpool_file_keeps_commented_reads_on_the_primary) {
+  EXPECT_FALSE(load_as("/c/pgpool.conf", "port = 1").config->allow_sql_comments);
+  EXPECT_TRUE(load_as("/c/pgpool.conf", "allow_sql_comments = on").config->allow_sql_comments);
+  EXPECT_TRUE(load_as("/c/pgweir.conf", "port = 1").config->allow_sql_comments);
+}
+
 TEST(ForeignFiles, PgpoolLinesWarnThereAndFailInPgweirsOwnFile) {
   const ValueCase cases[] = {{"connection_lifetime = 5", "connection_life_time", "0s"},
                              {"invented = 'x'", "port", "9999"},

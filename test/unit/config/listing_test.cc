@@ -1,4 +1,4 @@
-#include "common/config/listing.h"
+#include "common/config/reference/listing.h"
 
 #include <gtest/gtest.h>
 

@@ -151,12 +151,6 @@ TEST(section_settings, secrets_are_not_shown) {
             "user=u password=***** zz=1");
 }
 
-TEST(section_settings, one_notice_a_key_or_section_that_is_not_in_effect) {
-  EXPECT_TRUE(
-      section_notices({{"databases", {"host", "pool_size"}}, {"tenants", {"user"}}}).empty());
-  EXPECT_TRUE(section_notices({}).empty());
-}
-
 TEST(section_settings, keys_are_documented_once) {
   std::set<std::string_view> names;
   for (const SectionKey& key : section_keys()) {

@@ -1,4 +1,4 @@
-#include "common/config/userlist.h"
+#include "common/config/syntax/userlist.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck.h>

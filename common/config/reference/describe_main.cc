@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "common/config/describe.h"
+#include "common/config/reference/describe.h"
 
 int main(int argc, char** argv) {
   namespace config = weir::config;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/config/config.h"
@@ -16,18 +17,9 @@ struct Description {
   std::string source; // "default", "FILE:LINE", "environment", "command line"
   std::string text;   // what the parameter does
 };
-// Every parameter in the table's order, then those of the nodes by number.
-std::vector<Description> describe(const Config& config);
-
-struct Item {
-  std::string item;
-  std::string value;
-  std::string description;
-};
-// The parameters as SHOW POOL_STATUS lists them: Pgpool-II's in its order, with raw values
-// (booleans 0 and 1, choices as numbers), then pgweir's own. Secrets are left out; the nodes are
-// the caller's to add.
-std::vector<Item> pool_status_items(const Config& config);
+// Every parameter in the table's order, then those of the nodes by number. `no_password` is shown
+// for a node without health_check_password.
+std::vector<Description> describe(const Config& config, std::string_view no_password = "*****");
 
 // The four texts that are kept in the tree; weir_describe writes them.
 // etc/pgweir.conf.sample: every parameter, commented out, with its default

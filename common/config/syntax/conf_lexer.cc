@@ -1,8 +1,9 @@
-#include "common/config/conf_lexer.h"
+#include "common/config/syntax/conf_lexer.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
+
+#include "common/base/ascii.h"
 
 namespace weir::config {
 namespace {
@@ -11,8 +12,7 @@ bool blank(char c) {
   return c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v';
 }
 bool name_char(char c) {
-  return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || c == '.' || c == '-' ||
-         c == '*';
+  return is_letter(c) || is_digit(c) || c == '_' || c == '.' || c == '-' || c == '*';
 }
 
 std::string_view skip_blanks(std::string_view line) {
@@ -58,13 +58,6 @@ bool quoted(std::string_view& line, ConfEntry& entry) {
   return false;
 }
 
-bool digit(char c) {
-  return std::isdigit(static_cast<unsigned char>(c)) != 0;
-}
-bool letter(char c) {
-  return std::isalpha(static_cast<unsigned char>(c)) != 0;
-}
-
 // A bare word, taken off LINE. A number and its unit may be apart.
 std::string bare(std::string_view& line) {
   std::size_t stop = 0;
@@ -72,9 +65,9 @@ std::string bare(std::string_view& line) {
   std::string value(line.substr(0, stop));
   line.remove_prefix(stop);
   const std::string_view rest = skip_blanks(line);
-  if (!value.empty() && digit(value.back()) && !rest.empty() && letter(rest.front())) {
+  if (!value.empty() && is_digit(value.back()) && !rest.empty() && is_letter(rest.front())) {
     std::size_t unit = 0;
-    while (unit < rest.size() && letter(rest[unit])) ++unit;
+    while (unit < rest.size() && is_letter(rest[unit])) ++unit;
     value += rest.substr(0, unit);
     line = rest.substr(unit);
   }

@@ -1,25 +1,10 @@
-#include "common/config/userlist.h"
+#include "common/config/syntax/userlist.h"
 
+#include "common/base/text.h"
 #include "common/base/text_lines.h"
 
 namespace weir::config {
 namespace {
-
-// "..." with "" for a quote; takes it off LINE.
-bool read_quoted(std::string_view& line, std::string& out) {
-  if (line.empty() || line.front() != '"') return false;
-  for (std::size_t i = 1; i < line.size(); ++i) {
-    if (line[i] != '"') {
-      out += line[i];
-    } else if (i + 1 < line.size() && line[i + 1] == '"') {
-      out += line[i++];
-    } else {
-      line.remove_prefix(i + 1);
-      return true;
-    }
-  }
-  return false;
-}
 
 bool has_stray_return(std::string_view line) {
   bool in_quotes = false;
@@ -54,13 +39,15 @@ UserList parse_userlist(std::string_view text) {
     std::string secret;
     const bool quoted = line.front() == '"';
     if (quoted) {
-      bool good = read_quoted(line, user);
+      const auto first_field = take_quoted(line, '"');
       while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
-      good = good && read_quoted(line, secret);
-      if (!good) {
+      const auto second_field = take_quoted(line, '"');
+      if (!first_field || !second_field) {
         list.errors.push_back({number, "expected \"user\" \"secret\""});
         continue;
       }
+      user = *first_field;
+      secret = *second_field;
       // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that
       // begins so.
       if (secret.starts_with("AES") || secret.starts_with("TEXT")) secret.insert(0, "TEXT");

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "common/config/describe.h"
 #include "common/config/ignored_parameters.h"
 #include "common/config/indexed.h"
 #include "common/config/loader.h"
 #include "common/config/parameter.h"
+#include "common/config/reference/describe.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -93,12 +93,7 @@ std::string values_of(const Parameter& parameter) {
 }
 
 std::string_view change_of(const Parameter& parameter) {
-  switch (parameter.context) {
-  case Context::Startup: return "restart";
-  case Context::Reload:
-  case Context::Session: return "reload";
-  }
-  return {};
+  return parameter.context == Context::Startup ? "restart" : "reload";
 }
 
 std::string_view effect_of(const Parameter& parameter) {
@@ -146,8 +141,7 @@ std::string comment(std::string_view text) {
 }
 
 std::string default_of(const NumberedParameter& numbered) {
-  if (numbered.part == NumberedParameter::Part::PerNode ||
-      numbered.name.starts_with("health_check")) {
+  if (numbered.part == NumberedParameter::Part::PerNode) {
     return show_parameter(defaults(), *find_parameter(numbered.name));
   }
   return std::string(numbered.default_text);
@@ -257,23 +251,12 @@ name. An omitted key, or a size of -1, inherits from the next level.
 )";
 
 std::string sections_part() {
-  static constexpr std::pair<Section, const char*> kNames[] = {{Section::Databases, "databases"},
-                                                               {Section::Users, "users"},
-                                                               {Section::Pools, "pools"},
-                                                               {Section::Tenants, "tenants"},
-                                                               {Section::Peers, "peers"}};
   std::string out(kSectionsHead);
   for (const SectionKey& key : section_keys()) {
-    std::string where;
-    for (const auto& [section, name] : kNames) {
-      if ((key.sections & static_cast<unsigned>(section)) != 0)
-        where += fmt::format("{}{}", where.empty() ? "" : ", ", name);
-    }
-    out += fmt::format("| `{}`{}{} | {} | {}{} |\n", key.name,
+    out += fmt::format("| `{}`{}{} | {} | {} |\n", key.name,
                        key.aliases.empty() ? "" : fmt::format(" (also `{}`)", key.aliases),
-                       key.unit.empty() ? "" : fmt::format(", {}", key.unit), where,
-                       key.in_effect ? "" : "Not implemented; has no effect. ",
-                       cell(key.documentation));
+                       key.unit.empty() ? "" : fmt::format(", {}", key.unit),
+                       fmt::join(section_names(key.sections), ", "), cell(key.documentation));
   }
   return out;
 }

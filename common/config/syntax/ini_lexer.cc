@@ -1,4 +1,4 @@
-#include "common/config/ini_lexer.h"
+#include "common/config/syntax/ini_lexer.h"
 
 #include <algorithm>
 

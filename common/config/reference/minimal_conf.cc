@@ -1,5 +1,5 @@
 // The short sample configuration. Unlike the others, it is not made from the parameter table.
-#include "common/config/describe.h"
+#include "common/config/reference/describe.h"
 
 namespace weir::config {
 

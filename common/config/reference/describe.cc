@@ -1,0 +1,78 @@
+#include "common/config/reference/describe.h"
+
+#include <fmt/format.h>
+
+#include <cstddef>
+#include <iterator>
+#include <string_view>
+#include <utility>
+
+#include "common/config/parameter.h"
+
+namespace weir::config {
+namespace {
+
+std::string source_of(const Config& config, const std::string& name) {
+  const auto it = config.sources.find(name);
+  return it == config.sources.end() ? "default" : it->second;
+}
+
+void describe_node(const Config& config, std::size_t id, std::string_view no_password,
+                   std::vector<Description>& rows) {
+  const BackendConfig& node = config.backends[id];
+  const auto add = [&](std::string_view base, std::string value, std::string_view unit,
+                       std::string_view text) {
+    std::string name = fmt::format("{}{}", base, id);
+    // A node without a value of its own has that of the parameter without a number.
+    std::string source =
+        source_of(config, config.sources.contains(name) ? name : std::string(base));
+    rows.push_back({std::move(name), std::move(value), std::string(unit), std::move(source),
+                    std::string(text)});
+  };
+  add("backend_hostname", node.hostname, "", "Host of the node.");
+  add("backend_port", std::to_string(node.port), "", "Port of the node.");
+  add("backend_weight", fmt::format("{}", node.weight), "", "Share of the reads.");
+  add("backend_data_directory", node.data_directory, "", "Data directory of the server.");
+  add("backend_flag",
+      fmt::format("{}{}", node.allow_to_failover ? "ALLOW_TO_FAILOVER" : "DISALLOW_TO_FAILOVER",
+                  node.always_primary ? "|ALWAYS_PRIMARY" : ""),
+      "", "Flags of the node.");
+  add("backend_application_name", node.application_name, "", "application_name of the standby.");
+  add("backend_promote_priority", std::to_string(node.promote_priority), "",
+      "Of equal standbys the highest is promoted; 0: never.");
+  add("connect_timeout", fmt::format("{}ms", node.connect_timeout), "ms",
+      "connect_timeout of the node.");
+  add("health_check_period", fmt::format("{}s", node.health_check_period), "s",
+      "health_check_period of the node.");
+  add("health_check_timeout", fmt::format("{}s", node.health_check_timeout), "s",
+      "health_check_timeout of the node.");
+  add("health_check_max_retries", std::to_string(node.health_check_max_retries), "",
+      "health_check_max_retries of the node.");
+  add("health_check_retry_delay", fmt::format("{}s", node.health_check_retry_delay), "s",
+      "health_check_retry_delay of the node.");
+  add("health_check_user", node.health_check_user, "", "health_check_user of the node.");
+  add("health_check_password",
+      std::string(node.health_check_password.empty() ? no_password : "*****"), "",
+      "health_check_password of the node.");
+  add("health_check_database", node.health_check_database, "",
+      "health_check_database of the node.");
+}
+
+} // namespace
+
+std::vector<Description> describe(const Config& config, std::string_view no_password) {
+  std::vector<Description> rows;
+  for (const Parameter& parameter : parameters()) {
+    std::string name(parameter.name);
+    std::string source = source_of(config, name);
+    const std::string_view unit = parameter.kind == Kind::INT ? parameter.unit : std::string_view();
+    rows.push_back({std::move(name), show_parameter(config, parameter), std::string(unit),
+                    std::move(source), std::string(parameter.documentation)});
+  }
+  for (std::size_t id = 0; id < config.backends.size(); ++id) {
+    if (config.backends[id].port != 0) describe_node(config, id, no_password, rows);
+  }
+  return rows;
+}
+
+} // namespace weir::config
