@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "common/base/log.h"
+#include "common/base/text.h"
 
 namespace weir::budget {
 namespace {
@@ -24,10 +25,7 @@ END LOOP; END$$)sql";
 
 std::string limit_list(const RoleLimits::Limits& limits) {
   std::string list;
-  for (const auto& [role, limit] : limits) {
-    for (const char c : role) list += fmt::format("{:02x}", static_cast<unsigned char>(c));
-    list += fmt::format(":{} ", limit);
-  }
+  for (const auto& [role, limit] : limits) list += fmt::format("{}:{} ", to_hex(role), limit);
   return list;
 }
 

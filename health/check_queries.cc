@@ -1,6 +1,7 @@
 #include "health/check_queries.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -9,6 +10,7 @@
 #include <string_view>
 
 #include "common/base/ascii.h"
+#include "common/base/server_defaults.h"
 #include "health/probe.h"
 
 namespace weir::health {
@@ -43,7 +45,11 @@ constexpr std::array kQueryTexts{
         "CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_is_wal_replay_paused() END"},
     // a role without pg_read_all_stats sees only the pid
     QueryText{CheckQuery::Receiver, "read pg_stat_wal_receiver",
-              "SELECT pid, received_tli FROM pg_catalog.pg_stat_wal_receiver "
+              "SELECT pid, received_tli, "
+              "CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE') "
+              "THEN conninfo ~ '(^| )application_name=' "
+              "AND pg_catalog.current_setting('primary_conninfo', true) !~ 'application_name' END "
+              "FROM pg_catalog.pg_stat_wal_receiver "
               "WHERE status IS NULL OR status = 'streaming'"},
     // reserved_connections exists from PostgreSQL 16 on
     QueryText{
@@ -59,6 +65,31 @@ constexpr std::array kQueryTexts{
         "pg_catalog.btrim(pg_catalog.substring(pg_catalog.current_setting('primary_conninfo', true), "
         "'^(?:.*[ ?&])?application_name *= *(''[^'']+''|[^ ''&]+)'), pg_catalog.chr(39)), "
         "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END"},
+    QueryText{
+        CheckQuery::Promotion, "read the settings that affect a promotion",
+        "SELECT (SELECT pg_catalog.concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname) "
+        "FROM pg_catalog.pg_db_role_setting s CROSS JOIN pg_catalog.unnest(setconfig) c "
+        "LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole "
+        "LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase "
+        "WHERE c ~* '^synchronous_commit=(off|false|no|0|local)$' ORDER BY setdatabase, setrole LIMIT 1), "
+        "pg_catalog.current_setting('allow_alter_system', true) = 'off', "
+        "pg_catalog.bool_or(name ~ '^recovery_target(_name|_time|_xid|_lsn)?$' AND setting <> ''), "
+        "pg_catalog.bool_or(name = 'primary_conninfo' AND source = 'command line'), "
+        "(SELECT pg_catalog.string_agg(' ' || pg_catalog.lower(application_name), '') || ' ' "
+        "FROM pg_catalog.pg_stat_replication), "
+        "EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name ~ '^pgweir_lost_[0-9]+$'), "
+        "pg_catalog.bool_or(name = 'synchronous_standby_names' AND sourcefile ~ 'postgresql[.]auto[.]conf$'), "
+        "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000, "
+        "EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE {1} > 0 AND backend_type = 'client backend' "
+        "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1}), "
+        "pg_catalog.bool_or(name = 'default_transaction_read_only' AND reset_val = 'on') "
+        "FROM pg_catalog.pg_settings"},
+    // The connection has set some of them itself.
+    QueryText{
+        CheckQuery::Defaults, "read the server's defaults from pg_settings",
+        "SELECT pg_catalog.string_agg(reset_val, pg_catalog.chr(10) ORDER BY place) "
+        "FROM pg_catalog.unnest('{{{}}}'::pg_catalog.text[]) WITH ORDINALITY AS wanted (name, place) "
+        "JOIN pg_catalog.pg_settings USING (name)"},
     QueryText{CheckQuery::Archive, "read restore_command",
               "SELECT pg_catalog.current_setting('restore_command', true) <> '', "
               "pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))"},
@@ -85,7 +116,9 @@ constexpr std::array kQueryTexts{
         CheckQuery::Commits, "look for commits that wait for a standby",
         "SELECT pg_catalog.min(backend_xid::text::int8), "
         "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0), "
-        "(SELECT pg_catalog.max(replay_lsn - '0/0') FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 AND state = 'streaming') "
+        // A position at the end of a page can be inside a record, which a restart discards.
+        "(SELECT pg_catalog.max(CASE WHEN (flush_lsn - '0/0') % 8192 = 0 THEN replay_lsn ELSE flush_lsn END - '0/0') "
+        "FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 AND state = 'streaming') "
         "FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' "
         "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')"},
     QueryText{
@@ -182,6 +215,15 @@ void read_facts(CheckQuery query, const ResultRow& row, shmem::ReplicationFacts&
     facts.commits_wait = row.is_true(3);
     facts.apply_delay_ms = row.number<std::int64_t>(4);
     facts.name.assign(lower(row.text(5)));
+  } else if (query == CheckQuery::Promotion) {
+    facts.lazy_commits.assign(row.text(0));
+    facts.allows_alter_system = !row.is_true(1);
+    facts.has_recovery_target = row.is_true(2);
+    facts.has_fixed_conninfo = row.is_true(3);
+    facts.downstream.assign(row.text(4));
+    facts.has_loss_mark = row.is_true(5);
+    facts.list_is_altered = row.is_true(6);
+    facts.is_read_only = row.is_true(9);
   } else if (query == CheckQuery::Commits) {
     facts.oldest_waiting_xid = row.number(0);
     facts.confirmed_lsn = row.number(2);
@@ -200,6 +242,10 @@ void read_facts(CheckQuery query, const ResultRow& row, shmem::ReplicationFacts&
 
 std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version) {
   const std::string_view sql = text_of(query).sql;
+  if (query == CheckQuery::Defaults)
+    return fmt::format(fmt::runtime(sql), fmt::join(kResultParameters, ","));
+  if (query == CheckQuery::Promotion)
+    return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to);
   // Before PostgreSQL 14, only a superuser may read subsynccommit.
   if (query == CheckQuery::Logical)
     return fmt::format(fmt::runtime(sql),
@@ -222,6 +268,7 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
     answer.insert_lsn = first.number(1);
     answer.timeline = first.number<std::uint32_t>(2);
     break;
+  case CheckQuery::Defaults: answer.facts.defaults.assign(first.text(0)); break;
   case CheckQuery::NextTransaction: answer.next_xid = first.number(0); break;
   case CheckQuery::ReplayPosition:
     answer.facts.replayed = answer.replayed = first.number(0);
@@ -238,6 +285,12 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
   case CheckQuery::Receiver:
     answer.receiver_pid = first.number<std::int32_t>(0);
     answer.timeline = first.number<std::uint32_t>(1);
+    answer.facts.has_other_name = first.is_true(2);
+    break;
+  case CheckQuery::Promotion:
+    answer.server_time = first.number<std::int64_t>(7);
+    answer.has_lazy_logins = first.is_true(8);
+    read_facts(query, first, answer.facts);
     break;
   case CheckQuery::Settings:
     answer.max_connections = first.number<int>(0);
@@ -283,9 +336,9 @@ try_check_queries(bool in_recovery, const std::function<Status(const std::string
 shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
   using enum CheckQuery;
   ProbeAnswer answer;
-  for (const CheckQuery query : {Settings, ReplayTime, Commits, Logical, Patroni}) {
-    const std::unique_ptr<PGresult, decltype(&PQclear)> result(
-        PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()), PQclear);
+  for (const CheckQuery query : {Settings, Promotion, ReplayTime, Commits, Logical, Patroni}) {
+    const LibpqResult result(
+        PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()));
     read_check_result(query, result.get(), answer);
   }
   return answer.facts;
@@ -301,7 +354,7 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
                                           Monotonic now) {
   using enum CheckQuery;
   was_in_recovery_ = was_in_recovery_ || in_recovery;
-  std::vector<CheckQuery> queries{Settings, Clients, Logical, Patroni};
+  std::vector<CheckQuery> queries{Settings, Promotion, Defaults, Clients, Logical, Patroni};
   if (in_recovery) {
     queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
   } else {

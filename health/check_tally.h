@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "common/shmem/check_counts.h"
+#include "common/shmem/counters/check_counts.h"
 
 namespace weir::health {
 

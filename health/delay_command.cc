@@ -2,10 +2,11 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <cmath>
+#include <sstream>
 #include <utility>
 
+#include "common/base/number.h"
 #include "common/command/placeholders.h"
 
 namespace weir::health {
@@ -13,16 +14,9 @@ namespace {
 
 constexpr double kMostMilliseconds = 1e12; // some thirty years
 
-bool is_blank(char c) {
-  return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 std::int64_t microseconds_of(std::string_view word) {
-  double value = -1;
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
-  const bool number =
-      error == std::errc() && end == word.data() + word.size() && std::isfinite(value);
-  if (!number || value < 0 || value > kMostMilliseconds) return -1;
+  const double value = parse_number<double>(word).value_or(-1);
+  if (!std::isfinite(value) || value < 0 || value > kMostMilliseconds) return -1;
   return static_cast<std::int64_t>(std::llround(value * 1000));
 }
 
@@ -48,18 +42,8 @@ std::string delay_command_line(const config::Config& config, const std::vector<i
 
 std::optional<std::vector<std::int64_t>> parse_delays(std::string_view output, std::size_t count) {
   std::vector<std::int64_t> delays;
-  std::size_t at = 0;
-  while (at < output.size()) {
-    if (is_blank(output[at])) {
-      ++at;
-      continue;
-    }
-    std::size_t end = at;
-    while (end < output.size() && !is_blank(output[end])) ++end;
-    if (delays.size() == count) return std::nullopt;
-    delays.push_back(microseconds_of(output.substr(at, end - at)));
-    at = end;
-  }
+  std::istringstream words{std::string(output)};
+  for (std::string word; words >> word;) delays.push_back(microseconds_of(word));
   return delays.size() == count ? std::optional(std::move(delays)) : std::nullopt;
 }
 

@@ -9,44 +9,15 @@
 // is at most as far behind as that moment is ago, and one that has not, at least.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <vector>
 
+#include "common/base/wal_history.h"
 #include "common/shmem/replication_delay.h"
 
 namespace weir::health {
-
-// Where the primary's WAL was at which time.
-class PositionHistory {
-public:
-  // ASKED and ANSWERED: when the question was sent and its answer came; the position is of a moment
-  // between. A position before the last one is another server's: everything earlier is forgotten.
-  void add(std::uint64_t lsn, std::int64_t asked, std::int64_t answered);
-  void clear() { samples_.clear(); }
-  std::size_t size() const { return samples_.size(); }
-
-  struct Bounds {
-    std::int64_t least = 0;
-    std::int64_t most = -1; // -1: not known, it is behind everything that is remembered
-  };
-  // How long ago what comes after REPLAYED was written, seen from a standby that answered between
-  // ASKED and ANSWERED.
-  Bounds lag(std::uint64_t replayed, std::int64_t asked, std::int64_t answered) const;
-
-private:
-  static constexpr std::size_t kMost = 256;
-  struct Sample {
-    std::uint64_t lsn;
-    std::int64_t answered; // first seen
-    std::int64_t asked;    // last seen
-  };
-  void thin_out();
-
-  std::vector<Sample> samples_; // positions grow
-};
 
 struct StandbySample {
   std::uint64_t replayed = 0;
@@ -80,7 +51,7 @@ private:
   shmem::ReplicationDelay measure(const StandbySample& sample, std::uint64_t lsn,
                                   std::int64_t replay_lag) const;
 
-  PositionHistory history_;
+  WalHistory history_;
   std::map<int, StandbySample> waiting_;
 };
 

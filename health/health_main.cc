@@ -6,8 +6,9 @@
 #include <vector>
 
 #include "common/auth/service_password.h"
-#include "common/base/host_resolver.h"
+#include "common/base/io/host_resolver.h"
 #include "common/base/log.h"
+#include "common/base/server_defaults.h"
 #include "common/config/config.h"
 #include "common/config/log_settings.h"
 #include "common/config/tenants.h"
@@ -287,9 +288,20 @@ private:
     for (const std::string& text : report->warnings) log::warning("node {}: {}", id, text);
   }
 
+  // After a change, the children check the defaults of each user at its next login.
+  void follow_defaults(int id, const ProbeAnswer& answer) {
+    const std::string_view now = answer.facts.defaults.view();
+    const bool is_primary =
+        answer.in_recovery == 0 && (id == nodes_seen_.primary || primary_defaults_.empty());
+    if (!is_primary || now.empty()) return;
+    if (find_different_default(primary_defaults_, now)) ++context_.mapping->status().login_changes;
+    primary_defaults_ = now;
+  }
+
   void told(int id, const ProbeAnswer& answer, shmem::Observation& seen) {
     orphans_.answered(id, answer);
     report_slots(id, answer);
+    follow_defaults(id, answer);
     if (answer.answer == shmem::Answer::Ok) {
       const std::uint64_t position = answer.in_recovery == 1 ? answer.replayed : answer.lsn;
       nodes_[static_cast<std::size_t>(id)].lacks_position = position == 0 && !answer.errors.empty();
@@ -318,6 +330,7 @@ private:
   Replication replication_;
   Orphans orphans_;
   WalSampler sampler_;
+  std::string primary_defaults_; // see server_defaults.h
   shmem::NodeView nodes_seen_;
   std::vector<Watched> nodes_;
   SignalEvent on_hup_;

@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "common/base/host_lookup.h"
+#include "common/base/io/host_lookup.h"
 #include "common/shmem/observations.h"
 
 namespace weir::health {

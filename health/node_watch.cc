@@ -74,6 +74,7 @@ NodeWatch::Targets NodeWatch::current_targets() {
   std::erase(others, seen_.address.view());
   targets.kept.address = targets.fresh.address = seen_.address.view();
   targets.kept.other_addresses = targets.fresh.other_addresses = others;
+  targets.kept.lazy_logins = lazy_commits_.period();
   return targets;
 }
 
@@ -127,6 +128,7 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   fresh_.close();
   health_ = {};
   servers_ = {};
+  lazy_commits_ = {};
   reports_since_ms_ = now_ms();
   seen_ = {};
   const bool first = published_.port == 0 && !moved;
@@ -197,6 +199,7 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   note_address(answer);
   if (good) {
     store_role_and_position(answer);
+    store_lazy_commits(answer);
     store_receiver(answer);
     count_servers(answer);
     log_query_errors(answer.errors);
@@ -224,6 +227,8 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
   const std::uint64_t confirmed_before = same_history ? seen_.replication.confirmed_lsn : 0;
   // A standby whose primary is gone reports no timeline, but has what it had.
   if (answer.timeline != 0 || !same_role) seen_.timeline = answer.timeline;
+  seen_.timeline_may_be_higher =
+      answer.timeline == 0 && (seen_.timeline == 0 || seen_.timeline_may_be_higher);
   if (seen_.timeline == 0) seen_.timeline = answer.least_timeline;
   // Without pg_stat_wal_receiver, a standby's next timeline would go unnoticed.
   if (!writable && answer.receiver_pid < 0) seen_.timeline = 0;
@@ -247,6 +252,16 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
     seen_.replication.confirmed_lsn = std::max(confirmed_before, answer.facts.confirmed_lsn);
   }
   seen_.observed_at = epoch_seconds(wall_now());
+}
+
+void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {
+  if (answer.server_time == 0) return;
+  const std::int64_t reset_before = lazy_commits_.period().to;
+  seen_.replication.lazy_commits.assign(lazy_commits_.update(
+      answer.facts.lazy_commits.view(), answer.server_time, answer.has_lazy_logins));
+  // The check's own connection can have that setting too.
+  const bool was_reset = reset_before == 0 && lazy_commits_.period().to != 0;
+  if (was_reset && !answer.facts.commits_wait) reconnect_.arm(Milliseconds::zero());
 }
 
 void NodeWatch::store_receiver(const ProbeAnswer& answer) {

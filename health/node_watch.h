@@ -10,7 +10,7 @@
 #include <functional>
 #include <optional>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/shmem/observations.h"
 #include "common/shmem/server_reports.h"
 #include "health/check_schedule.h"
@@ -74,6 +74,7 @@ private:
   void check();
   void kept_answered(const ProbeAnswer& answer);
   void store_role_and_position(const ProbeAnswer& answer);
+  void store_lazy_commits(const ProbeAnswer& answer);
   void store_receiver(const ProbeAnswer& answer);
   void count_servers(const ProbeAnswer& answer);
   std::string_view warning() const;
@@ -101,6 +102,7 @@ private:
   NodeHealth health_;
   CheckTally tally_;
   ServerTracker servers_;
+  LazyCommits lazy_commits_;
   std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated
   shmem::Observation seen_;
   shmem::Observation published_;

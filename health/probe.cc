@@ -1,9 +1,6 @@
 #include "health/probe.h"
 
-#include <arpa/inet.h>
-#include <fmt/format.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -12,7 +9,9 @@
 
 #include "common/base/server_identity.h"
 #include "common/base/service_settings.h"
+#include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
+#include "common/process/socket_options.h"
 #include "common/security/certificate_expiry.h"
 #include "common/security/password_request.h"
 #include "health/judge.h"
@@ -30,22 +29,17 @@ bool is_unreachable(const std::string& message) {
   return false;
 }
 
-std::string one_line(const char* message) {
-  std::string text = message != nullptr ? message : "";
-  for (char& c : text) c = c == '\n' ? ' ' : c;
-  while (!text.empty() && text.back() == ' ') text.pop_back();
-  return text;
-}
-
 ServerError error_of(const PGresult* result) {
-  return {one_line(PQresultErrorField(result, PG_DIAG_SQLSTATE)),
-          one_line(PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY)),
+  return {on_single_line(PQresultErrorField(result, PG_DIAG_SQLSTATE)),
+          on_single_line(PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY)),
           {}};
 }
 
 } // namespace
 
-Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)), token_(loop) {
+Probe::Probe(EventLoop& loop, Done done)
+    : loop_(loop), done_(std::move(done)), token_(loop),
+      connection_(loop, target_, [this](auto outcome) { on_outcome(outcome); }) {
   deadline_.set(loop, [this] {
     if (state_ == State::Identifying) return logged_in();
     ProbeAnswer answer;
@@ -57,17 +51,11 @@ Probe::Probe(EventLoop& loop, Done done) : loop_(loop), done_(std::move(done)), 
   });
 }
 
-Probe::~Probe() {
-  close();
-}
-
 void Probe::close() {
-  read_.release();
-  write_.release();
+  bare_writable_.release();
   deadline_.disarm();
   token_.cancel();
-  connection_.reset();
-  results_.clear();
+  connection_.close();
   bare_.reset();
   state_ = State::Closed;
 }
@@ -87,7 +75,7 @@ void Probe::ask(const ProbeTarget& target) {
 }
 
 void Probe::connect() {
-  reused_ = false;
+  reused_ = was_terminated_ = false;
   begun_ = asked_ = monotonic_now();
   untried_ = target_.other_addresses.size();
   first_failure_.reset();
@@ -120,74 +108,35 @@ void Probe::replace_token(ProbeAnswer refusal) {
 }
 
 void Probe::connect_to_address() {
-  reached_ = tls_begun_ = false;
   if (target_.user.empty()) return connect_bare();
   state_ = State::Connecting;
   deadline_.arm(target_.connect_timeout);
-  connection_.reset(PQconnectStart(security::service_conninfo(target_).c_str()));
-  if (connection_ == nullptr || PQstatus(connection_.get()) == CONNECTION_BAD)
-    return connect_failed();
-  PQsetErrorVerbosity(connection_.get(), PQERRORS_VERBOSE);
-  watch(true);
+  connection_.connect(PQERRORS_VERBOSE);
 }
 
-void Probe::watch(bool write) {
-  const int fd = PQsocket(connection_.get());
-  read_.release();
-  write_.release();
-  if (fd < 0) return;
-  if (write) {
-    write_.watch_write(loop_, fd, [this] { poll(); });
-    write_.arm();
-  } else {
-    read_.watch_read(loop_, fd, [this] { state_ == State::Connecting ? poll() : on_ready(); });
-  }
-}
-
-void Probe::poll() {
-  tls_begun_ = tls_begun_ || PQsslInUse(connection_.get()) != 0;
-  const security::NextLoginStep step = security::next_login_step(connection_.get(), target_);
-  if (step == security::NextLoginStep::Wait) return;
-  if (step == security::NextLoginStep::Refuse) {
-    ProbeAnswer refusal;
-    refusal.answer = shmem::Answer::BadCredentials;
-    refusal.text = security::kClearPasswordRefusal;
-    refusal.fresh = true;
+void Probe::on_outcome(AsyncConnection::Outcome outcome) {
+  using enum AsyncConnection::Outcome;
+  switch (outcome) {
+  case LoggedIn: return set_up();
+  case LoginFailed: return connect_failed();
+  case PasswordWithheld:
+    return close_with(shmem::Answer::BadCredentials, security::kClearPasswordRefusal);
+  case Answered: return on_results();
+  case Lost:
+    if (state_ != State::Idle) return query_failed();
     close();
-    return finish(std::move(refusal));
-  }
-  switch (PQconnectPoll(connection_.get())) {
-  // it waits for the server's first word
-  case PGRES_POLLING_READING: reached_ = true; return watch(false);
-  case PGRES_POLLING_WRITING: return watch(true);
-  case PGRES_POLLING_OK:
-    if (target_.tokens) token_.accepted();
-    certificate_expires_at_ = security::server_certificate_end(connection_.get());
-    if (target_.login_only && !target_.identifies) return logged_in();
-    PQsetnonblocking(connection_.get(), 1);
-    PQsetNoticeProcessor(
-        connection_.get(), [](void*, const char*) {}, nullptr);
-    if (target_.login_only) {
-      state_ = State::Identifying;
-      asked_ = monotonic_now();
-      return send(std::string(kIdentityQuery));
-    }
-    queries_.connected();
-    return set_up();
-  default: return connect_failed();
+    connect();
   }
 }
 
 void Probe::connect_failed() {
   ProbeAnswer answer;
   const char* message =
-      connection_ != nullptr ? PQerrorMessage(connection_.get()) : "out of memory";
+      connection_.get() != nullptr ? PQerrorMessage(connection_.get()) : "out of memory";
   const ServerError error = login_error(message);
-  answer.text = one_line(message);
+  answer.text = on_single_line(message);
   answer.fresh = true;
-  const bool wants_password =
-      connection_ != nullptr && PQconnectionNeedsPassword(connection_.get()) != 0;
-  if (wants_password) {
+  if (PQconnectionNeedsPassword(connection_.get()) != 0) {
     answer.answer = shmem::Answer::BadCredentials;
     if (!token_problem_.empty()) answer.text = token_problem_;
   } else if (!error.sqlstate.empty()) {
@@ -196,19 +145,20 @@ void Probe::connect_failed() {
     // With sslmode=prefer this may be the answer to a second attempt, without TLS.
     answer.tls_failed = refused && is_tls_failure(error.earlier_attempts, false);
     if (!answer.tls_failed) answer.text = error.text();
-  } else if (target_.tls != nullptr && reached_ && !is_unreachable(answer.text) &&
-             is_tls_failure(answer.text, tls_begun_)) {
+  } else if (target_.tls != nullptr && connection_.was_accepted() && !is_unreachable(answer.text) &&
+             is_tls_failure(answer.text, connection_.began_tls())) {
     answer.answer = shmem::Answer::BadCredentials; // the server is alive: no failover
     answer.tls_failed = true;
   } else {
-    answer.answer = is_unreachable(answer.text) ? shmem::Answer::Silent
-                    : reached_                  ? shmem::Answer::Garbled
-                                                : shmem::Answer::Refused;
+    answer.answer = is_unreachable(answer.text)  ? shmem::Answer::Silent
+                    : connection_.was_accepted() ? shmem::Answer::Garbled
+                                                 : shmem::Answer::Refused;
   }
   if (answer.tls_failed) answer.text = "TLS failed: " + std::string(libpq_cause(answer.text));
   const bool rejects_token = target_.tokens && error.sqlstate.starts_with("28") &&
                              PQconnectionUsedPassword(connection_.get()) != 0;
   close();
+  if (connects_again_after(error.sqlstate)) return;
   if (rejects_token && !token_.text().empty()) return replace_token(std::move(answer));
   finish(std::move(answer));
 }
@@ -219,7 +169,7 @@ void Probe::logged_in() {
   answer.answer = shmem::Answer::Ok;
   answer.fresh = true;
   answer.asked = asked_;
-  const PGresult* identity = results_.empty() ? nullptr : results_.back().get();
+  const PGresult* identity = connection_.last_result();
   if (PQntuples(identity) == 1 && PQnfields(identity) == 2)
     answer.started_at = parse_server_id(PQgetvalue(identity, 0, 1));
   close();
@@ -227,6 +177,15 @@ void Probe::logged_in() {
 }
 
 void Probe::set_up() {
+  if (target_.tokens) token_.accepted();
+  certificate_expires_at_ = security::server_certificate_end(connection_.get());
+  if (target_.login_only && !target_.identifies) return logged_in();
+  if (target_.login_only) {
+    state_ = State::Identifying;
+    asked_ = monotonic_now();
+    return send(std::string(kIdentityQuery));
+  }
+  queries_.connected();
   state_ = State::SettingUp;
   deadline_.arm(target_.query_timeout);
   send(service_settings_sql({.server_version = PQserverVersion(connection_.get())}));
@@ -242,41 +201,19 @@ void Probe::query() {
 }
 
 void Probe::send(const std::string& sql) {
-  // A few kilobytes always fit into an idle socket, unless the peer has gone.
-  if (PQsendQuery(connection_.get(), sql.c_str()) == 0 || PQflush(connection_.get()) != 0)
-    return query_failed();
-  watch(false);
+  if (!connection_.send(sql)) query_failed();
 }
 
-void Probe::on_ready() {
-  if (state_ == State::Idle) { // something unasked: the end of the connection, most likely
-    if (PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK)
-      return;
-    close();
-    return connect();
-  }
-  const bool alive =
-      PQconsumeInput(connection_.get()) != 0 && PQstatus(connection_.get()) == CONNECTION_OK;
-  while (alive) {
-    // PQgetResult() blocks unless the next result has arrived completely.
-    if (PQisBusy(connection_.get()) != 0) return;
-    PGresult* result = PQgetResult(connection_.get());
-    if (result == nullptr) break;
-    results_.emplace_back(result);
-  }
+void Probe::on_results() {
   if (state_ == State::Identifying) return logged_in();
+  if (connection_.results().empty()) return query_failed();
+  if (state_ == State::Asking) return pending_.empty() ? role_answered() : details_answered();
   const auto is_set = [](auto& one) { return PQresultStatus(one.get()) == PGRES_COMMAND_OK; };
-  if (state_ == State::SettingUp && alive && !results_.empty() &&
-      std::ranges::all_of(results_, is_set)) {
-    results_.clear();
-    return query();
-  }
-  if (!alive || results_.empty()) return query_failed();
-  pending_.empty() ? role_answered() : details_answered();
+  std::ranges::all_of(connection_.results(), is_set) ? query() : query_failed();
 }
 
 void Probe::role_answered() {
-  const PGresult* result = results_.front().get();
+  const PGresult* result = connection_.results().front().get();
   if (PQntuples(result) != 1 || PQnfields(result) != 1) return query_failed();
   answer_ = {};
   answer_.answer = shmem::Answer::Ok;
@@ -290,7 +227,7 @@ void Probe::role_answered() {
 
 // The server stops at the first error, so the queries behind that one are sent again.
 void Probe::details_answered() {
-  for (const auto& result : results_) {
+  for (const auto& result : connection_.results()) {
     if (pending_.empty()) break;
     const CheckQuery query = pending_.front();
     pending_.erase(pending_.begin());
@@ -305,7 +242,6 @@ void Probe::details_answered() {
 }
 
 void Probe::ask_details() {
-  results_.clear();
   std::string sql;
   for (const CheckQuery query : pending_)
     sql += check_sql(query, target_, PQserverVersion(connection_.get())) + ';';
@@ -320,75 +256,58 @@ void Probe::ask_details() {
 // The connection has ended, or the server has not returned its role.
 void Probe::query_failed() {
   if (state_ == State::Identifying) return logged_in();
-  const ServerError error = results_.empty() ? ServerError{} : error_of(results_.back().get());
+  const ServerError error = error_of(connection_.last_result());
   close();
   // The kept connection has failed, which proves nothing: only a fresh connect tells.
   if (reused_) return connect();
-  ProbeAnswer answer;
-  answer.fresh = true;
-  answer.asked = asked_;
-  if (error.sqlstate.empty()) {
-    answer.answer = shmem::Answer::Garbled;
-    answer.text = "the connection was closed during the health check";
-  } else {
-    answer.answer = answer_of_sqlstate(error.sqlstate.c_str());
-    // The login has succeeded, so this is not about credentials.
-    if (answer.answer == shmem::Answer::BadCredentials) answer.answer = shmem::Answer::Error;
-    answer.text = error.text();
-  }
-  finish(std::move(answer));
+  if (connects_again_after(error.sqlstate)) return;
+  if (error.sqlstate.empty())
+    return close_with(shmem::Answer::Garbled, "the connection was closed during the health check");
+  const shmem::Answer kind = answer_of_sqlstate(error.sqlstate.c_str());
+  // The login has succeeded, so this is not about credentials.
+  close_with(kind == shmem::Answer::BadCredentials ? shmem::Answer::Error : kind, error.text());
+}
+
+// pg_terminate_backend() and a shutdown send the same error. Only the next connect tells them
+// apart.
+bool Probe::connects_again_after(std::string_view code) {
+  if (code != sqlstate::kAdminShutdown || std::exchange(was_terminated_, true)) return false;
+  connect_to_address();
+  return true;
 }
 
 // Without a user nothing but the connect itself can be tried.
 void Probe::connect_bare() {
   sockaddr_storage address{};
-  socklen_t size = 0;
-  if (target_.address.empty() || target_.address.front() == '/') {
-    auto& local = reinterpret_cast<sockaddr_un&>(address);
-    const std::string path = fmt::format(
-        "{}/.s.PGSQL.{}", target_.address.empty() ? "/tmp" : target_.address, target_.port);
-    local.sun_family = AF_UNIX;
-    std::strncpy(local.sun_path, path.c_str(), sizeof local.sun_path - 1);
-    size = sizeof local;
-  } else if (auto& v4 = reinterpret_cast<sockaddr_in&>(address);
-             inet_pton(AF_INET, target_.address.c_str(), &v4.sin_addr) == 1) {
-    v4.sin_family = AF_INET;
-    v4.sin_port = htons(static_cast<std::uint16_t>(target_.port));
-    size = sizeof v4;
-  } else {
-    auto& v6 = reinterpret_cast<sockaddr_in6&>(address);
-    inet_pton(AF_INET6, target_.address.c_str(), &v6.sin6_addr);
-    v6.sin6_family = AF_INET6;
-    v6.sin6_port = htons(static_cast<std::uint16_t>(target_.port));
-    size = sizeof v6;
-  }
+  const socklen_t size = process::socket_address(target_.address, target_.port, address);
   bare_.reset(::socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   state_ = State::Bare;
   deadline_.arm(target_.connect_timeout);
   const int connected = ::connect(bare_.get(), reinterpret_cast<sockaddr*>(&address), size);
-  const auto judge_socket = [this](int error) {
-    ProbeAnswer answer;
-    answer.fresh = true;
-    answer.answer = error == 0 ? shmem::Answer::Ok
-                    : error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT
-                        ? shmem::Answer::Silent
-                        : shmem::Answer::Refused;
-    if (error != 0) answer.text = std::strerror(error);
-    close();
-    finish(std::move(answer));
-  };
-  if (connected == 0 || errno != EINPROGRESS) return judge_socket(connected == 0 ? 0 : errno);
-  write_.watch_write(loop_, bare_.get(), [this, judge_socket] {
+  if (connected == 0 || errno != EINPROGRESS) return bare_connected(connected == 0 ? 0 : errno);
+  bare_writable_.watch_write(loop_, bare_.get(), [this] {
     int error = 0;
     socklen_t length = sizeof error;
     getsockopt(bare_.get(), SOL_SOCKET, SO_ERROR, &error, &length);
-    const auto judge_now = judge_socket; // close() below frees the event that holds this closure
-    loop_.defer([this, judge_now, error] {
-      if (state_ == State::Bare) judge_now(error);
-    });
-    write_.disarm();
+    bare_connected(error);
   });
-  write_.arm();
+  bare_writable_.arm();
+}
+
+void Probe::bare_connected(int error) {
+  if (error == 0) return close_with(shmem::Answer::Ok);
+  const bool is_silent = error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT;
+  close_with(is_silent ? shmem::Answer::Silent : shmem::Answer::Refused, std::strerror(error));
+}
+
+// Ends a check that has used a new connection.
+void Probe::close_with(shmem::Answer kind, std::string text) {
+  ProbeAnswer answer;
+  answer.answer = kind;
+  answer.text = std::move(text);
+  answer.fresh = true;
+  close();
+  finish(std::move(answer));
 }
 
 void Probe::finish(ProbeAnswer answer) {

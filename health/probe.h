@@ -2,21 +2,19 @@
 // it ends a new one is tried. Or it only logs in, and closes.
 #pragma once
 
-#include <libpq-fe.h>
-
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
-#include "common/security/libpq_tls.h"
+#include "common/pgclient/async_connection.h"
 #include "common/security/login_token.h"
 #include "common/shmem/observations.h"
 #include "health/check_queries.h"
+#include "health/lazy_commits.h"
 
 namespace weir::health {
 
@@ -34,6 +32,7 @@ struct ProbeTarget : security::ServiceLogin {
   // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
   // is another with that number.
   std::vector<std::pair<std::int32_t, std::int64_t>> end;
+  LoginPeriod lazy_logins; // ask whether a connection from this time is left
 };
 
 // A row of pg_stat_replication, as far as the check user may see it.
@@ -73,6 +72,8 @@ struct ProbeAnswer {
   std::uint64_t system = 0;         // its system identifier; 0: not told
   bool synchronous = false;         // it is told to wait for standbys at each commit
   shmem::ReplicationFacts facts;
+  std::int64_t server_time = 0; // in epoch microseconds
+  bool has_lazy_logins = false;
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;
@@ -95,7 +96,6 @@ class Probe {
 public:
   using Done = std::function<void(const ProbeAnswer&)>;
   Probe(EventLoop& loop, Done done);
-  ~Probe();
   Probe(const Probe&) = delete;
   Probe& operator=(const Probe&) = delete;
 
@@ -116,29 +116,27 @@ public:
 
 private:
   enum class State { Closed, Connecting, Bare, Identifying, SettingUp, Idle, Asking };
-  struct Finish {
-    void operator()(PGconn* connection) const { PQfinish(connection); }
-    void operator()(PGresult* result) const { PQclear(result); }
-  };
 
   void connect();
   void fetch_token();
   void replace_token(ProbeAnswer refusal);
   void connect_to_address();
   void connect_bare();
-  void poll();
+  void bare_connected(int error);
+  void on_outcome(AsyncConnection::Outcome outcome);
   void logged_in();
   void set_up();
   void query();
-  void on_ready();
+  void on_results();
   void send(const std::string& sql);
   void role_answered();
   void details_answered();
   void ask_details();
   void query_failed();
   void connect_failed();
+  bool connects_again_after(std::string_view code);
+  void close_with(shmem::Answer kind, std::string text = {});
   void finish(ProbeAnswer answer);
-  void watch(bool write);
 
   EventLoop& loop_;
   Done done_;
@@ -146,23 +144,20 @@ private:
   security::LoginToken token_;
   std::string token_problem_; // why the running connect has no token
   State state_ = State::Closed;
-  std::unique_ptr<PGconn, Finish> connection_;
-  std::vector<std::unique_ptr<PGresult, Finish>> results_; // of the running query
+  AsyncConnection connection_;
   CheckQueries queries_;
   std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
   ProbeAnswer answer_;              // of the running check, so far
   UniqueFd bare_;
-  FdEvent read_;
-  FdEvent write_;
+  FdEvent bare_writable_;
   Timer deadline_;
   std::size_t untried_ = 0;                  // addresses that the running connect may still try
   std::optional<ProbeAnswer> first_failure_; // of the running connect
   Monotonic begun_;
   Monotonic asked_;
-  bool reached_ = false;   // somebody took the connection
-  bool tls_begun_ = false; // the server has agreed to TLS
   std::int64_t certificate_expires_at_ = 0;
   bool reused_ = false; // the question goes over the kept connection: its failure proves nothing
+  bool was_terminated_ = false; // the first new connection of this check
 };
 
 } // namespace weir::health

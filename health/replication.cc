@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "common/base/ascii.h"
 #include "common/base/log.h"
 #include "health/delay_command.h"
 
@@ -122,15 +123,27 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
   return true;
 }
 
-// A row belongs to the node whose backend_application_nameN it bears.
+// A row belongs to the node whose backend_application_nameN it bears. Otherwise it belongs to the
+// streaming standby that reports that name, if the name is unique.
 void Replication::learn_rows(const config::Config& config,
                              const std::vector<ReplicationRow>& rows) {
-  for (std::size_t id = 0; id < config.backends.size() && id < rows_.size(); ++id) {
+  std::vector<std::string> reported(std::min(config.backends.size(), rows_.size()));
+  for (std::size_t id = 0; id < reported.size(); ++id) {
+    shmem::Observation seen;
+    const bool answers =
+        observations_.read(static_cast<int>(id), seen) && seen.answer == shmem::Answer::Ok;
+    if (answers && seen.streams) reported[id] = seen.replication.name.view();
+  }
+  const auto lowered = [](const ReplicationRow& row) { return lower(row.application_name); };
+  for (std::size_t id = 0; id < reported.size(); ++id) {
     const std::string& name = config.backends[id].application_name;
-    const auto it = std::find_if(rows.begin(), rows.end(), [&](const ReplicationRow& row) {
-      return row.application_name == name;
-    });
-    rows_[id] = !name.empty() && it != rows.end() ? *it : ReplicationRow{};
+    auto row = name.empty() ? rows.end()
+                            : std::ranges::find(rows, name, &ReplicationRow::application_name);
+    const bool is_unique = !reported[id].empty() &&
+                           std::ranges::count(reported, reported[id]) == 1 &&
+                           std::ranges::count(rows, reported[id], lowered) == 1;
+    if (row == rows.end() && is_unique) row = std::ranges::find(rows, reported[id], lowered);
+    rows_[id] = row != rows.end() ? *row : ReplicationRow{};
   }
 }
 

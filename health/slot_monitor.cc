@@ -1,27 +1,10 @@
 #include "health/slot_monitor.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
-#include "common/base/sql_literal.h"
+#include "common/base/findings.h"
 
 namespace weir::health {
-namespace {
-
-std::string slot_warning(const std::string& name, std::int64_t bytes) {
-  constexpr std::int64_t kKilobyte = 1024;
-  const std::string size = bytes >= 10 * kKilobyte * kKilobyte
-                               ? fmt::format("{} MB", bytes / kKilobyte / kKilobyte)
-                               : fmt::format("{} kB", (bytes + kKilobyte - 1) / kKilobyte);
-  // PostgreSQL allows no character in a slot's name that needs escaping, but a server may be wrong.
-  const bool is_plain = name.find_first_of("'\\") == std::string::npos;
-  return fmt::format("replication slot \"{}\" is inactive and retains {} of WAL; if it is no "
-                     "longer needed, run on this node: SELECT pg_drop_replication_slot({});",
-                     name, size, is_plain ? "'" + name + "'" : sql_literal(name));
-}
-
-} // namespace
 
 std::optional<SlotMonitor::Report> SlotMonitor::answered(const ProbeAnswer& answer,
                                                          std::int64_t warning_size, Monotonic now) {
@@ -45,9 +28,9 @@ std::optional<SlotMonitor::Report> SlotMonitor::answered(const ProbeAnswer& answ
       entry.name.assign(slot.name);
       entry.retained_bytes = bytes;
     }
-    const bool is_large = warning_size > 0 && bytes >= warning_size;
-    if (is_large && warned_at_.try_emplace(slot.name, now).second)
-      report.warnings.push_back(slot_warning(slot.name, bytes));
+    const auto found = findings::test_inactive_slot(slot.name, bytes, warning_size);
+    if (found && warned_at_.try_emplace(slot.name, now).second)
+      report.warnings.push_back(found->message());
   }
   return report;
 }

@@ -1,7 +1,6 @@
 #include "health/wal_sampler.h"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "common/base/log.h"
 #include "common/base/lsn.h"
@@ -56,20 +55,8 @@ std::int64_t clock_us() {
   return monotonic_microseconds(monotonic_now());
 }
 
-const std::string& text_in(const SqlRow& row, std::size_t column) {
-  static const std::string null;
-  if (column >= row.size()) return null;
-  const std::optional<std::string>& cell = row[column];
-  return cell ? *cell : null;
-}
-
 std::uint64_t lsn_in(const SqlRow& row, std::size_t column) {
-  return parse_lsn(text_in(row, column)).value_or(0);
-}
-
-bool is_same_login(const ServerLogin& a, const ServerLogin& b) {
-  return std::tie(a.address, a.port, a.user, a.password, a.database, a.tls, a.tokens.table) ==
-         std::tie(b.address, b.port, b.user, b.password, b.database, b.tls, b.tokens.table);
+  return parse_lsn(cell_text(row, column)).value_or(0);
 }
 
 } // namespace
@@ -252,16 +239,15 @@ void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
 void WalSampler::on_primary(int node, const SqlRow& row) {
   constexpr std::size_t kColumnsWithFormat = 6;
   if (row.size() >= kColumnsWithFormat) {
-    format_ = {timeline_of_wal_file(text_in(row, 5)),
-               std::strtoull(text_in(row, 4).c_str(), nullptr, 10)};
+    format_ = {timeline_of_wal_file(cell_text(row, 5)), cell_number(row, 4)};
   }
   const PrimarySample sample{.sent_at_us = at(node).sent_at,
                              .inserted = record_end(lsn_in(row, 0), format_.page_size),
                              .flushed = lsn_in(row, 1),
-                             .snapshot = text_in(row, 2),
+                             .snapshot = cell_text(row, 2),
                              .timeline = format_.timeline,
                              .page_size = format_.page_size,
-                             .read_only = text_in(row, 3) == "on"};
+                             .read_only = cell_text(row, 3) == "on"};
   const SampleDemand wanted = demand(sample.sent_at_us);
   const bool follows_write = wanted.write >= horizons_.sampled_at_us();
   const bool follows_barrier = wanted.barrier >= horizons_.sampled_at_us();
@@ -286,15 +272,15 @@ void WalSampler::on_primary(int node, const SqlRow& row) {
 
 void WalSampler::on_standby(int node, const SqlRow& row) {
   const std::int64_t sent_at = at(node).sent_at;
-  const ServerId server = parse_server_id(text_in(row, 4));
-  const bool in_recovery = text_in(row, 3) == "t";
+  const ServerId server = parse_server_id(cell_text(row, 4));
+  const bool in_recovery = cell_text(row, 3) == "t";
   if (horizons_.server(node) != server)
     mapping_.server_reports().report(node, {server, in_recovery, sent_at / kMillisecond});
   horizons_.on_standby(node,
                        {.sent_at_us = sent_at,
                         .replayed = lsn_in(row, 0),
                         .received = lsn_in(row, 1),
-                        .xmin = std::strtoull(text_in(row, 2).c_str(), nullptr, 10),
+                        .xmin = cell_number(row, 2),
                         .timeline = timeline_of(node)},
                        server, !in_recovery);
   if (!in_recovery) on_promoted(node);
@@ -341,7 +327,7 @@ void WalSampler::on_survey(int node, std::int64_t sent_at, const Result<SqlRows>
   if (at(node).primary && !closed) silence_.on_answered();
   std::vector<std::string> texts;
   for (const SqlRow& row : rows.value_or(SqlRows{})) {
-    if (!row.empty() && row[0]) texts.push_back(text_in(row, 0));
+    if (!row.empty() && row[0]) texts.push_back(cell_text(row, 0));
   }
   if (closed) {
     on_closed(node);

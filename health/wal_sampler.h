@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "common/base/precise_timer.h"
+#include "common/base/io/precise_timer.h"
 #include "common/pgclient/server_query.h"
 #include "common/process/role_context.h"
 #include "common/shmem/mapping.h"

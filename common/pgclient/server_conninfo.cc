@@ -1,21 +1,17 @@
 #include "common/pgclient/server_conninfo.h"
 
 #include <fmt/format.h>
-#include <libpq-fe.h>
 
 #include <algorithm>
 #include <memory>
 
+#include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 
 namespace weir {
 namespace {
 
 constexpr std::string_view kSpace = " \t\n\r\f\v";
-
-bool is_space(char c) {
-  return kSpace.find(c) != std::string_view::npos;
-}
 
 tl::unexpected<Error> malformed(std::string_view what) {
   return fail(make_error(sqlstate::kInvalidParameterValue,
@@ -54,25 +50,30 @@ Result<ConninfoOptions> keywords(std::string_view text) {
   return settings;
 }
 
-Result<ConninfoOptions> uri(const std::string& text) {
-  char* raw_problem = nullptr;
-  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
-      PQconninfoParse(text.c_str(), &raw_problem), PQconninfoFree);
-  const std::unique_ptr<char, void (*)(void*)> problem(raw_problem, PQfreemem);
-  // libpq's message may quote a password.
-  if (options == nullptr) return malformed("invalid connection URI");
-  ConninfoOptions settings;
-  for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
-    if (option->val != nullptr) settings.push_back({option->keyword, option->val});
+} // namespace
+
+ConninfoOptions take_conninfo(PQconninfoOption* list) {
+  const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> owner(list, PQconninfoFree);
+  ConninfoOptions options;
+  for (; list != nullptr && list->keyword != nullptr; ++list) {
+    if (list->val != nullptr) options.push_back({list->keyword, list->val});
   }
-  return settings;
+  return options;
 }
 
-} // namespace
+std::string conninfo_option(const ConninfoOptions& options, std::string_view keyword) {
+  const auto last =
+      std::ranges::find(options.rbegin(), options.rend(), keyword, &ConninfoOption::keyword);
+  return last != options.rend() ? last->value : "";
+}
 
 Result<ConninfoOptions> parse_server_conninfo(std::string_view text) {
   const bool is_uri = text.starts_with("postgres://") || text.starts_with("postgresql://");
-  return is_uri ? uri(std::string(text)) : keywords(text);
+  if (!is_uri) return keywords(text);
+  // libpq's message may quote a password.
+  PQconninfoOption* const list = PQconninfoParse(std::string(text).c_str(), nullptr);
+  if (list == nullptr) return malformed("invalid connection URI");
+  return take_conninfo(list);
 }
 
 } // namespace weir

@@ -2,17 +2,11 @@
 // nothing here ever blocks. For what is asked rarely and one after the other; checks are health's.
 #pragma once
 
-#include <libpq-fe.h>
-
 #include <functional>
-#include <memory>
-#include <optional>
 #include <string>
-#include <vector>
 
-#include "common/base/event.h"
-#include "common/base/result.h"
-#include "common/security/libpq_tls.h"
+#include "common/base/io/event.h"
+#include "common/pgclient/async_connection.h"
 #include "common/security/login_token.h"
 
 namespace weir {
@@ -20,8 +14,8 @@ namespace weir {
 // Where and as whom.
 using ServerLogin = security::ServiceLogin;
 
-using SqlRow = std::vector<std::optional<std::string>>; // nothing: NULL
-using SqlRows = std::vector<SqlRow>;
+// A connection of the one can serve the other.
+bool is_same_login(const ServerLogin& a, const ServerLogin& b);
 
 class ServerQuery {
 public:
@@ -31,7 +25,6 @@ public:
   using Done = std::function<void(Result<SqlRows>)>;
 
   ServerQuery(EventLoop& loop, ServerLogin login);
-  ~ServerQuery();
   ServerQuery(const ServerQuery&) = delete;
   ServerQuery& operator=(const ServerQuery&) = delete;
 
@@ -55,32 +48,24 @@ private:
   enum class Stage { Closed, SettingUp, Ready }; // Closed includes the login
   // Lost: a pooler in front of the server does not keep prepared statements.
   enum class Statement { None, Preparing, Prepared, Lost };
-  struct Finish {
-    void operator()(PGconn* connection) const { PQfinish(connection); }
-  };
   void log_in();
   void connect();
   void login_failed();
-  void connecting();
-  void on_set_up();
+  void on_outcome(AsyncConnection::Outcome outcome);
   void send(const std::string& sql);
   void send_question();
   bool send_statement();
   void on_results();
-  void reading();
   void finish(Result<SqlRows> result);
   void failed(const char* what);
+  void close_with(const Error& error);
 
-  EventLoop& loop_;
   ServerLogin login_;
   security::LoginToken token_;
-  std::unique_ptr<PGconn, Finish> connection_;
-  FdEvent read_;
-  FdEvent write_;
+  AsyncConnection connection_;
   Timer deadline_;
   Timer start_;
   std::string sql_;
-  Result<SqlRows> answer_; // so far
   Done done_;
   std::function<void()> closed_;
   Stage stage_ = Stage::Closed;

@@ -99,32 +99,29 @@ TEST_F(Meter, ASampleWaitsForAnAnswerThatWasAskedForLater) {
   EXPECT_FALSE(meter_.waiting());
 }
 
-TEST(PositionHistory, ANewerServerBeginsANewHistory) {
-  PositionHistory history;
-  history.add(100, 10, 11);
-  history.add(200, 20, 21);
-  EXPECT_EQ(history.lag(150, 30, 31).most, 21);
-  history.add(120, 40, 41);
-  EXPECT_EQ(history.size(), 1U);
-  EXPECT_EQ(history.lag(110, 50, 51).most, -1);
-  EXPECT_EQ(history.lag(110, 50, 51).least, 9);
+// The meter limits the lag that the primary reports, so these two reveal its bounds.
+constexpr std::int64_t kNoLag = 0;
+constexpr std::int64_t kEndlessLag = INT64_MAX;
+
+TEST_F(Meter, ANewerServerBeginsANewHistory) {
+  primary(100);
+  primary(200);
+  EXPECT_EQ(measure(150, 200, -1, kEndlessLag).microseconds, kSecond + 3000);
+  primary(120);
+  EXPECT_EQ(measure(110, 120).microseconds, -1);
+  EXPECT_EQ(measure(110, 120, -1, kNoLag).microseconds, 1000);
 }
 
-TEST(PositionHistory, BoundsStayTrueWhenItIsThinnedOut) {
-  PositionHistory history;
-  constexpr int kCount = 5000;
-  for (int i = 0; i < kCount; ++i)
-    history.add(static_cast<std::uint64_t>(i), i * 1000, i * 1000 + 10);
-  EXPECT_LE(history.size(), 256U);
-  const std::int64_t now = kCount * 1000;
-  for (int i = 0; i < kCount; i += 7) {
-    // What comes after position i was written at (i + 1) * 1000.
-    const auto bounds = history.lag(static_cast<std::uint64_t>(i), now, now + 10);
-    const std::int64_t truth = now - (i + 1) * 1000;
-    EXPECT_LE(bounds.least, truth) << i;
-    EXPECT_TRUE(bounds.most == -1 || bounds.most >= truth) << i;
+TEST_F(Meter, BoundsStayTrueWhenTheHistoryIsThinnedOut) {
+  constexpr std::uint64_t kLast = 20000;
+  for (std::uint64_t lsn = 1; lsn <= kLast; ++lsn) primary(lsn);
+  for (std::uint64_t lsn = 1; lsn < kLast; lsn += 7) {
+    // Each position was written when the primary was asked for it.
+    const std::int64_t truth = static_cast<std::int64_t>(kLast - lsn - 1) * kSecond + 2000;
+    EXPECT_LE(measure(lsn, kLast, -1, kNoLag).microseconds, truth) << lsn;
+    EXPECT_GE(measure(lsn, kLast, -1, kEndlessLag).microseconds, truth) << lsn;
   }
-  EXPECT_EQ(history.lag(kCount - 2, now, now + 10).least, 990);
+  EXPECT_EQ(measure(kLast - 1, kLast, -1, kNoLag).microseconds, 1000);
 }
 
 TEST(DelayMessage, Table) {

@@ -1,0 +1,70 @@
+#include "common/pgclient/async_connection.h"
+
+#include "common/security/password_request.h"
+
+namespace weir {
+
+void AsyncConnection::close() {
+  socket_.release();
+  connection_.reset();
+  results_.clear();
+  awaits_results_ = false;
+}
+
+void AsyncConnection::connect(PGVerbosity verbosity) {
+  close();
+  was_accepted_ = began_tls_ = false;
+  // A forked process inherits the TLS session, but neither uses nor closes it.
+  connection_.reset(PQconnectStart(security::service_conninfo(login_).c_str()));
+  if (PQstatus(get()) == CONNECTION_BAD) return handler_(Outcome::LoginFailed);
+  PQsetErrorVerbosity(get(), verbosity);
+  PQsetNoticeProcessor(
+      get(), [](void*, const char*) {}, nullptr);
+  poll_when_writable();
+}
+
+void AsyncConnection::poll_when_writable() {
+  socket_.watch_write(loop_, PQsocket(get()), [this] { poll(); });
+  socket_.arm();
+}
+
+void AsyncConnection::poll() {
+  began_tls_ = began_tls_ || PQsslInUse(get()) != 0;
+  const security::NextLoginStep step = security::next_login_step(get(), login_);
+  if (step == security::NextLoginStep::Wait) return;
+  // First, because libpq replaces the socket when it retries with or without TLS.
+  socket_.release();
+  if (step == security::NextLoginStep::Refuse) return handler_(Outcome::PasswordWithheld);
+  switch (PQconnectPoll(get())) {
+  case PGRES_POLLING_WRITING: return poll_when_writable();
+  case PGRES_POLLING_READING:
+    was_accepted_ = true;
+    return socket_.watch_read(loop_, PQsocket(get()), [this] { poll(); });
+  case PGRES_POLLING_OK:
+    PQsetnonblocking(get(), 1);
+    socket_.watch_read(loop_, PQsocket(get()), [this] { read(); });
+    return handler_(Outcome::LoggedIn);
+  default: return handler_(Outcome::LoginFailed);
+  }
+}
+
+bool AsyncConnection::await_results(int sent) {
+  results_.clear();
+  // A few kilobytes always fit into an idle socket, unless the peer has gone.
+  awaits_results_ = sent != 0 && PQflush(get()) == 0;
+  return awaits_results_;
+}
+
+void AsyncConnection::read() {
+  if (PQconsumeInput(get()) == 0 || PQstatus(get()) != CONNECTION_OK)
+    return handler_(Outcome::Lost);
+  // PQgetResult() blocks unless the next result has arrived completely.
+  while (awaits_results_ && PQisBusy(get()) == 0) {
+    LibpqResult result(PQgetResult(get()));
+    awaits_results_ = result != nullptr;
+    if (!awaits_results_) return handler_(Outcome::Answered);
+    results_.push_back(std::move(result));
+  }
+}
+
+} // namespace weir

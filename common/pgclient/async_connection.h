@@ -1,0 +1,55 @@
+// A libpq connection on the event loop. It logs in, sends, and collects results, and never blocks.
+// Time limits, passwords and the meaning of a failure are up to its owner.
+#pragma once
+
+#include <functional>
+
+#include "common/base/io/event.h"
+#include "common/pgclient/libpq.h"
+#include "common/security/libpq_tls.h"
+
+namespace weir {
+
+class AsyncConnection {
+public:
+  // PasswordWithheld: see password_request.h. Lost also occurs between two queries.
+  enum class Outcome { LoggedIn, LoginFailed, PasswordWithheld, Answered, Lost };
+
+  // `login` must outlive this object. `handler` may destroy it. After a failure, get() has libpq's
+  // message until close().
+  AsyncConnection(EventLoop& loop, const security::ServiceLogin& login,
+                  std::function<void(Outcome)> handler)
+      : loop_(loop), login_(login), handler_(std::move(handler)) {}
+
+  // May report LoginFailed before it returns.
+  void connect(PGVerbosity verbosity);
+  void close();
+  // False if the connection is lost; no Answered follows then.
+  bool send(const std::string& sql) { return await_results(PQsendQuery(get(), sql.c_str())); }
+  // The same after another of libpq's PQsend functions, which has returned `sent`.
+  bool await_results(int sent);
+  // Of the last query, as far as they have arrived.
+  const std::vector<LibpqResult>& results() const { return results_; }
+  const PGresult* last_result() const { return results_.empty() ? nullptr : results_.back().get(); }
+  PGconn* get() const { return connection_.get(); }
+  // How far the last login came.
+  bool was_accepted() const { return was_accepted_; }
+  bool began_tls() const { return began_tls_; }
+
+private:
+  void poll_when_writable();
+  void poll();
+  void read();
+
+  EventLoop& loop_;
+  const security::ServiceLogin& login_;
+  std::function<void(Outcome)> handler_;
+  std::unique_ptr<PGconn, LibpqDeleter> connection_;
+  std::vector<LibpqResult> results_;
+  FdEvent socket_;
+  bool awaits_results_ = false;
+  bool was_accepted_ = false;
+  bool began_tls_ = false;
+};
+
+} // namespace weir
