@@ -8,6 +8,7 @@
 
 #include "common/base/check.h"
 #include "common/base/clock.h"
+#include "common/base/invariant.h"
 
 namespace weir::ledger::detail {
 namespace {
@@ -214,6 +215,7 @@ void Books::free_lease(int slot, LeaseRow& row) {
 }
 
 void Books::uncount(int slot, const LeaseRow& row) {
+  WEIR_INVARIANT(header_.pools[pool_of(row)].leased.load(kRelaxed) > 0);
   add_to_sums(pool_of(row), -1);
   Region::head(header_, slot).leased.fetch_sub(1, kRelaxed);
 }
@@ -242,6 +244,7 @@ WaitId Books::add_wait(int slot, std::uint32_t pool, std::int64_t since_ms) {
 
 void Books::free_wait(int slot, WaitRow& row) {
   row.state.store(WaitState::Free, std::memory_order_release);
+  WEIR_INVARIANT(header_.pools[pool_of(row)].waits.load(kRelaxed) > 0);
   header_.pools[pool_of(row)].waits.fetch_sub(1, kRelaxed);
   Region::head(header_, slot).waits.fetch_sub(1, kRelaxed);
 }
@@ -317,8 +320,7 @@ std::optional<std::uint32_t> Books::try_pool(const PoolName& wanted) {
   const auto user = name(header_.users, wanted.user);
   if (!database || !user) return std::nullopt;
   const std::uint64_t key = packed({*database, *user, static_cast<std::uint16_t>(wanted.node)});
-  const std::uint32_t used =
-      std::min<std::uint32_t>(header_.pools_used.load(kRelaxed), Ledger::kMaxPools);
+  const std::uint32_t used = header_.used_pools();
   std::uint32_t free = used;
   for (std::uint32_t i = 0; i < used; ++i) {
     const std::uint64_t there = header_.pools[i].key.load(kRelaxed);
@@ -347,8 +349,7 @@ std::optional<std::uint32_t> Books::pool(const PoolName& wanted) {
 
 // Pools without leases and waiters, and names without pools.
 void Books::forget_unused() {
-  const std::uint32_t used =
-      std::min<std::uint32_t>(header_.pools_used.load(kRelaxed), Ledger::kMaxPools);
+  const std::uint32_t used = header_.used_pools();
   for (std::uint32_t i = 0; i < used; ++i) {
     PoolEntry& entry = header_.pools[i];
     if (entry.key.load(kRelaxed) == 0 || entry.leased.load(kRelaxed) != 0 ||
@@ -382,8 +383,7 @@ void Books::recount() {
   };
   clear(header_.databases);
   clear(header_.users);
-  const std::uint32_t used =
-      std::min<std::uint32_t>(header_.pools_used.load(kRelaxed), Ledger::kMaxPools);
+  const std::uint32_t used = header_.used_pools();
   // Its owner may have died between the entry and the count: then it never came to be.
   if (used < header_.pools.size()) header_.pools[used].key.store(0, kRelaxed);
   for (std::uint32_t i = 0; i < used; ++i) {

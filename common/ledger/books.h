@@ -11,6 +11,7 @@
 // when it comes to life.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -59,6 +60,7 @@ struct WaitRow {
   std::int32_t called_child = -1;         // these only under the mutex
   LeaseId called_lease = -1;
   std::uint32_t called_life = 0;
+  std::uint32_t called_serial = 0;
   Limits limits;
 };
 
@@ -120,6 +122,10 @@ struct Header {
   std::array<PoolEntry, Ledger::kMaxPools> pools{};
   NameTable<Ledger::kMaxDatabases> databases;
   NameTable<Ledger::kMaxUsers> users;
+
+  std::uint32_t used_pools() const {
+    return std::min<std::uint32_t>(pools_used.load(std::memory_order_relaxed), Ledger::kMaxPools);
+  }
 };
 
 struct Region {
@@ -144,8 +150,6 @@ public:
   Books& operator=(const Books&) = delete;
 
   bool held() const { return lock_.held(); }
-  // Leases that came free by settling.
-  int freed() const { return freed_; }
 
   // Nothing: there is no room for the names, although unused ones were forgotten.
   std::optional<std::uint32_t> pool(const PoolName& name);
@@ -195,7 +199,7 @@ private:
   Header& header_;
   StepHook hook_;
   shmem::RobustLock lock_;
-  int freed_ = 0;
+  int freed_ = 0; // leases that came free by settling
 };
 
 inline constexpr auto kRelaxed = std::memory_order_relaxed;

@@ -10,16 +10,8 @@ namespace {
 
 constexpr Limit kTested[] = {Limit::Pool, Limit::Database, Limit::User, Limit::Node};
 
-std::int32_t count_of(const Counts& counts, Limit limit) {
-  switch (limit) {
-  case Limit::Database: return counts.database;
-  case Limit::User: return counts.user;
-  case Limit::Node: return counts.node;
-  default: return counts.pool;
-  }
-}
-
-std::int32_t& count_of(Counts& counts, Limit limit) {
+// `counts` is Counts, or const Counts.
+auto& count_of(auto& counts, Limit limit) {
   switch (limit) {
   case Limit::Database: return counts.database;
   case Limit::User: return counts.user;
@@ -140,8 +132,7 @@ bool passed_over(const Waiter& waiter, std::int64_t now_ms) {
 bool precedes(const Waiter& a, const Waiter& b) {
   if (!(a.pool == b.pool)) {
     const auto rank = [](const Waiter& one) {
-      return std::tuple(one.counts.beyond_share(), one.pool_gained_ms, one.pool.database,
-                        one.pool.user, one.pool.node);
+      return std::tuple(one.counts.beyond_share(), one.pool_gained_ms, one.pool);
     };
     return rank(a) < rank(b);
   }
@@ -221,21 +212,14 @@ void later(Victim& victim, std::int64_t moment) {
   if (victim.ask_again_ms == 0 || moment < victim.ask_again_ms) victim.ask_again_ms = moment;
 }
 
-using PartyKey = std::tuple<int, int, int>;
-
-PartyKey party_key(PoolKey pool) {
-  return {pool.database, pool.user, pool.node};
-}
-
 // The longest idle that is not in use.
 std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, Limit limit,
-                                  std::map<PartyKey, Party>& pools, std::int64_t now_ms,
+                                  std::map<PoolKey, Party>& pools, std::int64_t now_ms,
                                   Victim& victim) {
   std::optional<std::size_t> longest;
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!held[i].idle || held[i].called || !share(limit, held[i].pool, me.pool)) continue;
-    const std::int32_t more =
-        pools[party_key(held[i].pool)].beyond_share() - me.counts.beyond_share();
+    const std::int32_t more = pools[held[i].pool].beyond_share() - me.counts.beyond_share();
     const bool spares_it =
         held[i].pool == me.pool || more > 1 || (more == 1 && me.counts.pool == 0);
     std::int64_t free_at = held[i].since_ms + (spares_it ? kUnusedMs : kForgottenMs);
@@ -279,42 +263,43 @@ void from_other_child(const Party& mine, const Party& most, std::int64_t now_ms,
   victim.lease = most.lease;
 }
 
-// A sibling's lease of my pool that will probably come free soon: the one that changed hands last.
-std::optional<std::size_t> recently_free(std::span<const Held> held, const Waiter& me,
-                                         std::int64_t now_ms) {
-  std::optional<std::size_t> latest;
+// Leases in long transactions neither serve their child's waiters nor come free for a sibling. So
+// the children divide only the others, if a sibling has any.
+std::map<int, Party> children_of(std::span<const Held> held, const Waiter& me,
+                                 std::int64_t now_ms) {
+  const auto is_moving = [&](const Held& one) {
+    return one.idle || now_ms - one.since_ms < kStalledMs;
+  };
+  const bool sibling_moves = std::ranges::any_of(held, [&](const Held& one) {
+    return one.pool == me.pool && one.child != me.child && is_moving(one);
+  });
+  std::map<int, Party> children;
   for (std::size_t i = 0; i < held.size(); ++i) {
-    const Held& one = held[i];
-    const bool is_available = one.pool == me.pool && one.child != me.child && !one.called;
-    const bool has_paid_off = now_ms - one.gained_ms >= std::max(kStalledMs, kReconnectSliceMs);
-    if (!is_available || !has_paid_off || now_ms - one.since_ms >= kStalledMs) continue;
-    if (!latest || one.since_ms > held[*latest].since_ms) latest = i;
+    if (held[i].pool == me.pool && (!sibling_moves || is_moving(held[i])))
+      count(children[held[i].child], held, i, held[i].gained_ms, now_ms);
   }
-  return latest;
+  return children;
 }
 
 } // namespace
 
 Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
                      std::span<const Waiter> others, std::int64_t now_ms) {
-  std::map<PartyKey, Party> pools;
-  std::map<int, Party> children; // of my pool
+  std::map<PoolKey, Party> pools;
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!share(limit, held[i].pool, me.pool)) continue;
-    if (held[i].pool == me.pool) count(children[held[i].child], held, i, held[i].gained_ms, now_ms);
-    count(pools[party_key(held[i].pool)], held, i, held[i].pool_gained_ms, now_ms);
+    count(pools[held[i].pool], held, i, held[i].pool_gained_ms, now_ms);
   }
   Victim victim;
   victim.lease = unused(held, me, limit, pools, now_ms, victim);
   if (victim.lease) return victim;
-  const PartyKey my_key = party_key(me.pool);
-  const Party my_pool = pools[my_key];
+  const Party my_pool = pools[me.pool];
   Party wanting = my_pool;
   wanting.held = me.counts.pool; // with what is on its way from child to child
   wanting.share = me.counts.share;
   const Party* most = nullptr;
   for (const auto& [key, party] : pools) {
-    if (key == my_key) continue;
+    if (key == me.pool) continue;
     if (most == nullptr || party.beyond_share() > most->beyond_share() ||
         (party.beyond_share() == most->beyond_share() && party.gained_ms < most->gained_ms))
       most = &party;
@@ -336,6 +321,7 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
     later(victim, now_ms + kChildSliceMs);
     return victim;
   }
+  std::map<int, Party> children = children_of(held, me, now_ms);
   for (const Waiter& other : others) {
     const auto child = children.find(other.child);
     if (other.pool == me.pool && child != children.end())
@@ -355,9 +341,6 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
       most = &party;
   }
   if (most != nullptr) from_other_child(mine, *most, now_ms, victim);
-  if (me.demand.held == 0 && now_ms - me.since_ms >= kStalledMs) {
-    if (const auto lease = recently_free(held, me, now_ms)) victim.lease = lease;
-  }
   // What is on its way to somebody, or being closed, will be held again.
   const auto settled = std::count_if(held.begin(), held.end(), [&](const Held& one) {
     return !one.called && share(limit, one.pool, me.pool);

@@ -22,6 +22,7 @@
 // stopped.
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -99,7 +100,7 @@ struct PoolKey {
   std::uint16_t database = 0;
   std::uint16_t user = 0;
   std::uint16_t node = 0;
-  bool operator==(const PoolKey&) const = default;
+  auto operator<=>(const PoolKey&) const = default;
 };
 
 // Do pools A and B draw on the same slots of LIMIT?

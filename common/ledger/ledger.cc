@@ -136,7 +136,7 @@ void Ledger::wait_for(Books& books, int slot, const AcquireRequest& request, con
   row->offered_ms.store(0, kRelaxed);
   row->limits = request.limits;
   if (result.refused_by != Limit::Turn && !is_awaited(*header_, *row, now_ms))
-    call_in(books, me, result.refused_by, *row, now_ms, result);
+    call_in(me, result.refused_by, *row, now_ms, result);
 }
 
 // The held leases that LIMIT binds together with POOL, into held_ and held_rows_.
@@ -173,9 +173,9 @@ void Ledger::collect_held(Limit limit, PoolKey pool, const WaitRow& mine, std::i
   if (mine.called_ms.load(kRelaxed) != 0) called(mine); // in vain: another one now
 }
 
-void Ledger::call_in(Books& books, const Waiter& me, Limit limit, WaitRow& row, std::int64_t now_ms,
+// The mutex is held.
+void Ledger::call_in(const Waiter& me, Limit limit, WaitRow& row, std::int64_t now_ms,
                      AcquireResult& result) {
-  (void)books; // the mutex is held
   collect_held(limit, me.pool, row, now_ms);
   const Victim victim = choose_victim(me, limit, held_, waiters_, now_ms);
   result.ask_again_ms = victim.ask_again_ms;
@@ -189,7 +189,8 @@ void Ledger::call_in(Books& books, const Waiter& me, Limit limit, WaitRow& row, 
     return;
   }
   row.called_ms.store(now_ms, kRelaxed);
-  Region::head(*header_, row.called_child).calls.fetch_add(1, std::memory_order_release);
+  row.called_serial =
+      Region::head(*header_, row.called_child).calls.fetch_add(1, std::memory_order_release);
   result.wakes.add(row.called_child);
 }
 
@@ -225,6 +226,10 @@ std::int64_t Ledger::wanted_since(int slot, LeaseId lease) {
     if (competes && (oldest == 0 || since < oldest)) oldest = since;
   }
   return oldest;
+}
+
+bool Ledger::is_held(int slot, LeaseId lease) const {
+  return lease_row(*header_, slot, lease).state.load(kRelaxed) == LeaseState::Held;
 }
 
 void Ledger::mark_idle(int slot, LeaseId lease, std::int64_t now_ms) {
@@ -296,7 +301,8 @@ bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) 
           lease.life.load(kRelaxed) != row.called_life)
         continue;
       into.push_back({row.called_lease, lease.pool.load(kRelaxed) == row.pool.load(kRelaxed), child,
-                      static_cast<WaitId>(i), row.since_ms.load(kRelaxed), when});
+                      static_cast<WaitId>(i), row.since_ms.load(kRelaxed), when,
+                      row.called_serial});
     }
   }
   std::sort(into.begin(), into.end(),

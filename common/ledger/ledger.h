@@ -111,11 +111,9 @@ struct CallIn {
   WaitId waiter_wait = -1;
   std::int64_t since_ms = 0;  // since when the other waits
   std::int64_t called_ms = 0; // when it was asked for
+  std::uint32_t serial = 0;   // among the calls to this child; several can share a millisecond
   // What was given for one of them is not given for the other again.
-  bool is_same(const CallIn& other) const {
-    return waiter_child == other.waiter_child && waiter_wait == other.waiter_wait &&
-           called_ms == other.called_ms;
-  }
+  bool is_same(const CallIn& other) const { return serial == other.serial; }
 };
 
 // A lease of mine that is over a limit that was lowered: close it once it is idle, by force after a
@@ -186,8 +184,8 @@ struct Override {
 
 class Ledger {
 public:
-  static constexpr int kMaxDatabases = 1024;
-  static constexpr int kMaxUsers = 2048;
+  static constexpr int kMaxDatabases = 4096;
+  static constexpr int kMaxUsers = 4096;
   static constexpr int kMaxPools = 8192;
   static constexpr int kMaxOverrides = 256;
   static constexpr int kWaitsPerChild = 256;
@@ -215,6 +213,8 @@ public:
   // busy.
   std::optional<std::int32_t> capacity(const PoolName& name, const Limits& limits);
 
+  // It is neither free, closing nor on its way to a sibling. One load.
+  bool is_held(int slot, LeaseId lease) const;
   // One store each; a new lease is in use.
   void mark_idle(int slot, LeaseId lease, std::int64_t now_ms);
   void mark_in_use(int slot, LeaseId lease, std::int64_t now_ms);
@@ -308,8 +308,8 @@ private:
   explicit Ledger(detail::Header* header) : header_(header) {}
   void wait_for(detail::Books& books, int slot, const AcquireRequest& request, const Waiter& me,
                 std::uint32_t pool, std::int64_t now_ms, AcquireResult& result);
-  void call_in(detail::Books& books, const Waiter& me, Limit limit, detail::WaitRow& row,
-               std::int64_t now_ms, AcquireResult& result);
+  void call_in(const Waiter& me, Limit limit, detail::WaitRow& row, std::int64_t now_ms,
+               AcquireResult& result);
   void collect_held(Limit limit, PoolKey pool, const detail::WaitRow& mine, std::int64_t now_ms);
 
   detail::Header* header_;

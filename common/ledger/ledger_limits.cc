@@ -13,7 +13,6 @@ using detail::kRelaxed;
 namespace {
 
 using detail::Books;
-using detail::Header;
 using detail::LeaseRow;
 using detail::LeaseState;
 using detail::Name;
@@ -95,8 +94,7 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
   {
     Books books(*header_, hook_);
     if (!books.held()) return {Outcome::Busy, {}};
-    const std::uint32_t used =
-        std::min<std::uint32_t>(header_->pools_used.load(kRelaxed), kMaxPools);
+    const std::uint32_t used = header_->used_pools();
     pools.resize(used);
     for (std::uint32_t i = 0; i < used; ++i) {
       if (header_->pools[i].leased.load(kRelaxed) == 0) continue;
@@ -218,7 +216,7 @@ std::vector<PoolRow> Ledger::pools() {
   std::vector<PoolRow> all;
   Books books(*header_, hook_);
   if (!books.held()) return all;
-  const std::uint32_t used = std::min<std::uint32_t>(header_->pools_used.load(kRelaxed), kMaxPools);
+  const std::uint32_t used = header_->used_pools();
   for (std::uint32_t i = 0; i < used; ++i) {
     const auto& entry = header_->pools[i];
     if (entry.key.load(kRelaxed) == 0) continue;
@@ -260,20 +258,17 @@ std::optional<std::vector<PoolUse>> Ledger::usage(std::int64_t now_ms) {
   constexpr std::int64_t kBusyMs = 1000;
   Books books(*header_, hook_);
   if (!books.held()) return std::nullopt;
-  std::vector<PoolUse> all(std::min<std::uint32_t>(header_->pools_used.load(kRelaxed), kMaxPools));
+  std::vector<PoolUse> all(header_->used_pools());
   for (std::uint32_t i = 0; i < all.size(); ++i) {
     const auto& entry = header_->pools[i];
     const PoolKey key = books.key_of(i);
-    all[i] = {i,
-              entry.key.load(kRelaxed),
-              std::string(books.database_name(key)),
-              std::string(books.user_name(key)),
-              key.node,
-              entry.leased.load(kRelaxed),
-              0,
-              0,
-              0,
-              entry.cap.load(kRelaxed)};
+    all[i] = {.index = i,
+              .key = entry.key.load(kRelaxed),
+              .database = std::string(books.database_name(key)),
+              .user = std::string(books.user_name(key)),
+              .node = key.node,
+              .held = entry.leased.load(kRelaxed),
+              .cap = entry.cap.load(kRelaxed)};
   }
   for (int child = 0; child < header_->children; ++child) {
     for (const LeaseRow& row : Region::used_leases(*header_, child)) {

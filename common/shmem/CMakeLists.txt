@@ -1,1 +1,1 @@
-weir_library(weir_shmem USES weir_base)
+weir_library(weir_shmem RECURSE USES weir_base)

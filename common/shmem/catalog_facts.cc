@@ -3,7 +3,7 @@
 //   1 words in all (upper half), offset of the next slot of the bucket (lower half)
 //   2 generation (upper half), seconds when learnt (lower half)
 //   3 hash of the key
-//   4 epoch of the last change of everything
+//   4 epoch of the last change of everything in its database
 //   5 key: kind, length of database, length of name (a byte each), database, name; padded with
 //     zeros to whole words
 //   . epoch of the request, number of dependencies, then their indexes in the array of changes
@@ -31,8 +31,9 @@ struct CatalogFacts::Header {
   std::uint64_t magic;
   std::uint64_t bytes;
   std::uint64_t epoch;
-  std::uint64_t base;  // the epoch of the last bump_epoch()
-  std::uint64_t state; // generation (upper half), bytes of its arena in use (lower half)
+  std::uint64_t base;           // the epoch of the last bump_epoch()
+  std::uint64_t state;          // generation (upper half), bytes of its arena in use (lower half)
+  std::uint64_t shared_changes; // the count of those that affect all databases
   std::uint32_t buckets;
   std::uint32_t arena_bytes; // of each half
   std::uint32_t changes;     // entries of that array
@@ -73,7 +74,10 @@ template <typename Fact> auto texts_of(Fact& fact) {
                     &fact.on_use.tables_written,
                     &fact.on_write.parameters,
                     &fact.on_write.tables_read,
-                    &fact.on_write.tables_written};
+                    &fact.on_write.tables_written,
+                    &fact.on_use.locals,
+                    &fact.on_use.custom,
+                    &fact.on_write.custom};
 }
 
 std::uint64_t load(std::uint64_t& word, std::memory_order order = std::memory_order_relaxed) {
@@ -133,7 +137,6 @@ public:
       used_ = (used_ + 1) % 8;
     }
   }
-  void pad() { used_ = 0; }
 
 private:
   std::vector<std::uint64_t>& words_;
@@ -305,12 +308,19 @@ std::span<std::uint64_t> CatalogFacts::changes() const {
 }
 
 std::size_t CatalogFacts::change_index(std::string_view database, std::string_view name) const {
-  return make_key(0, database_of(database), FactKind::Relation, name.substr(0, kMaxNameBytes))[0] %
-         header_->changes;
+  const std::size_t first = header_->changes / 4;
+  return first +
+         make_key(0, database_of(database), FactKind::Relation, name.substr(0, kMaxNameBytes))[0] %
+             (header_->changes - first);
+}
+
+std::size_t CatalogFacts::database_index(std::string_view database) const {
+  return 2 * (std::hash<std::string_view>()(database_of(database)) % (header_->changes / 8));
 }
 
 // The second increment makes processes drop what they have copied in between.
-void CatalogFacts::record_change(std::span<std::uint64_t* const> words) const {
+void CatalogFacts::record_change(std::span<std::uint64_t* const> words,
+                                 std::uint64_t& count) const {
   const std::atomic_ref<std::uint64_t> epoch(header_->epoch);
   const std::uint64_t changed = ++epoch;
   for (std::uint64_t* word : words) {
@@ -318,10 +328,15 @@ void CatalogFacts::record_change(std::span<std::uint64_t* const> words) const {
     }
   }
   ++epoch;
+  ++std::atomic_ref<std::uint64_t>(count);
 }
 
 void CatalogFacts::bump_epoch() const {
-  if (valid()) record_change(std::array{&header_->base});
+  if (valid()) record_change(std::array{&header_->base}, header_->shared_changes);
+}
+
+void CatalogFacts::note_shared_change() const {
+  if (valid()) record_change({}, header_->shared_changes);
 }
 
 void CatalogFacts::invalidate(std::string_view database, std::span<const std::string> names) const {
@@ -329,16 +344,30 @@ void CatalogFacts::invalidate(std::string_view database, std::span<const std::st
   std::vector<std::uint64_t*> words;
   for (const std::string& name : names) words.push_back(&changes()[change_index(database, name)]);
   if (!names.empty()) words.push_back(&changes()[change_index(database, kAnyName)]);
-  record_change(words);
+  record_change(words, changes()[database_index(database) + 1]);
 }
 
-std::uint64_t CatalogFacts::base_epoch() const {
-  return valid() ? load(header_->base, std::memory_order_acquire) : 0;
+void CatalogFacts::invalidate_all(std::string_view database) const {
+  if (!valid()) return;
+  const std::size_t index = database_index(database);
+  record_change(std::array{&changes()[index]}, changes()[index + 1]);
+}
+
+std::uint64_t CatalogFacts::version(std::string_view database) const {
+  if (!valid()) return 1;
+  return 1 + load(header_->shared_changes, std::memory_order_acquire) +
+         load(changes()[database_index(database) + 1], std::memory_order_acquire);
+}
+
+std::uint64_t CatalogFacts::base_epoch(std::string_view database) const {
+  if (!valid()) return 0;
+  return std::max(load(header_->base, std::memory_order_acquire),
+                  load(changes()[database_index(database)], std::memory_order_acquire));
 }
 
 bool CatalogFacts::has_changed(std::string_view database, std::string_view name,
                                std::uint64_t epoch) const {
-  return !valid() || base_epoch() > epoch ||
+  return !valid() || base_epoch(database) > epoch ||
          load(changes()[change_index(database, name)], std::memory_order_acquire) > epoch;
 }
 
@@ -409,7 +438,7 @@ bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKi
                           std::string_view name, std::span<const SchemaFact> schemas,
                           std::uint32_t now, std::span<const std::string> dependencies,
                           std::string_view versions) const {
-  const std::uint64_t base = base_epoch();
+  const std::uint64_t base = base_epoch(database);
   if (!valid() || epoch < base || epoch > this->epoch()) return false;
   if (database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return false;
   static constexpr SchemaFact kAnySchema{};
@@ -489,8 +518,7 @@ CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::
                                  std::vector<std::uint64_t>& buffer, Origin* origin) const {
   if (origin != nullptr) *origin = {};
   if (!valid() || database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return {};
-  const std::vector<std::uint64_t> key =
-      make_key(load(header_->base, std::memory_order_acquire), database, kind, name);
+  const std::vector<std::uint64_t> key = make_key(base_epoch(database), database, kind, name);
   const std::uint32_t current = generation();
   const std::uint32_t previous = current - 1;
   if (!find_in(current, key, buffer) && !(previous != 0 && find_in(previous, key, buffer)))

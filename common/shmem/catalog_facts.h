@@ -13,6 +13,8 @@
 //
 // Behind the halves lies an array with the epoch of the last change for each hash of a name. A fact
 // lists the hashes that it depends on, and is valid while none has changed since it was requested.
+// Its first quarter has two words for each hash of a database: such an epoch, on which all facts of
+// the database depend, and a count of its changes.
 // The words of CatalogChecks come last.
 #pragma once
 
@@ -59,9 +61,15 @@ public:
   void bump_epoch() const;
   // The same for the facts of `database` that depend on one of these names, or on all.
   void invalidate(std::string_view database, std::span<const std::string> names) const;
-  // The epoch of the last bump_epoch().
-  std::uint64_t base_epoch() const;
-  // One of the two has affected this name after `epoch`.
+  // The same for all facts of `database`.
+  void invalidate_all(std::string_view database) const;
+  // Roles or privileges have changed, which no fact describes. Only version() changes.
+  void note_shared_change() const;
+  // Grows when one of these four calls has affected `database`, later than epoch(). Never 0.
+  std::uint64_t version(std::string_view database) const;
+  // The epoch of the last call that affected all facts of `database`.
+  std::uint64_t base_epoch(std::string_view database) const;
+  // A call has affected this name after `epoch`.
   bool has_changed(std::string_view database, std::string_view name, std::uint64_t epoch) const;
   CatalogChecks checks() const;
 
@@ -102,7 +110,8 @@ private:
 
   std::span<std::uint64_t> changes() const;
   std::size_t change_index(std::string_view database, std::string_view name) const;
-  void record_change(std::span<std::uint64_t* const> words) const;
+  std::size_t database_index(std::string_view database) const;
+  void record_change(std::span<std::uint64_t* const> words, std::uint64_t& count) const;
   bool is_current(std::span<const std::uint64_t>& value) const;
   std::uint64_t* head_of(std::uint32_t generation, std::uint64_t hash) const;
   std::uint64_t* slot_at(std::uint32_t generation, std::uint32_t offset) const;
@@ -127,6 +136,7 @@ public:
   void set_now(std::uint32_t now) { now_ = now; }
   void set_max_age(std::uint32_t seconds) { max_age_ = seconds; }
   std::uint64_t epoch() const { return facts_.epoch(); }
+  const CatalogFacts& facts() const { return facts_; }
 
   CatalogAnswer find(std::string_view database, FactKind kind,
                      std::string_view name) const override;

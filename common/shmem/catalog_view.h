@@ -20,6 +20,8 @@ struct Reach {
   // A partition or child table appears under the name of its root.
   std::string_view tables_read = {};
   std::string_view tables_written = {};
+  std::string_view custom = {}; // the bytes of parser::CustomSettings; empty if it has none
+  std::string_view locals = {};
 };
 
 // Stands before and after each name in a list of schemas. No identifier can contain it.

@@ -23,8 +23,6 @@ struct NodeWork {
 struct ChildRow {
   std::atomic<std::int32_t> pid{0};
   std::atomic<ChildState> state{ChildState::Empty};
-  // listens for clients now: not paused for being busier than the others
-  std::atomic<bool> accepting{false};
   std::atomic<std::int64_t> started_at{0};       // epoch seconds
   std::atomic<std::uint32_t> clients{0};         // connected now
   std::atomic<std::uint32_t> unauthenticated{0}; // of those clients
@@ -55,6 +53,8 @@ struct ChildRow {
   std::atomic<std::int32_t> arriving{0};
   // to each node: in use by clients, or being opened
   std::array<std::atomic<std::uint32_t>, kMaxNodes> connections{};
+  // statements that wait or run on each node
+  std::array<std::atomic<std::int32_t>, kMaxNodes> statements{};
   // of reads on each node, microseconds, smoothed
   std::array<std::atomic<std::uint32_t>, kMaxNodes> latency{};
 
@@ -71,7 +71,6 @@ struct ChildRow {
   void reset() {
     pid = 0;
     state = ChildState::Empty;
-    accepting = false;
     started_at = 0;
     clients = 0;
     unauthenticated = 0;
@@ -87,15 +86,9 @@ struct ChildRow {
     config_generation = 0;
     arriving = 0;
     for (auto& count : connections) count.store(0, std::memory_order_relaxed);
+    for (auto& count : statements) count.store(0, std::memory_order_relaxed);
     for (auto& time : latency) time.store(0, std::memory_order_relaxed);
   }
-};
-
-// The other running children, as one of them sees them before it accepts another client.
-struct Siblings {
-  int running = 0;
-  double mean_clients = 0;   // 0 without any
-  bool one_has_room = false; // nobody waits for a server connection there
 };
 
 } // namespace weir::shmem

@@ -19,9 +19,12 @@
 #include "common/shmem/cancel_mailbox.h"
 #include "common/shmem/child_rows.h"
 #include "common/shmem/client_counts.h"
-#include "common/shmem/database_counts.h"
+#include "common/shmem/counters/connection_events.h"
+#include "common/shmem/counters/database_counters.h"
+#include "common/shmem/counters/database_counts.h"
+#include "common/shmem/counters/failed_logins.h"
+#include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/database_recalls.h"
-#include "common/shmem/failed_logins.h"
 #include "common/shmem/host_cursors.h"
 #include "common/shmem/login_facts.h"
 #include "common/shmem/login_ids.h"
@@ -35,8 +38,8 @@
 #include "common/shmem/server_reports.h"
 #include "common/shmem/service_row.h"
 #include "common/shmem/session_rows.h"
-#include "common/shmem/statement_counts.h"
 #include "common/shmem/suspicions.h"
+#include "common/shmem/table_locks.h"
 #include "common/shmem/usage_table.h"
 #include "common/shmem/wal_positions.h"
 #include "common/shmem/warnings.h"
@@ -54,10 +57,12 @@ struct FailoverStatus {
   bool lossless = false;     // a failover now would keep every acknowledged commit
   FixedText<400> loss_cause; // why not; empty: unknown
   // Empty if there is nothing to report:
+  FixedText<400> lost_commits; // by an earlier promotion
   FixedText<800> blocked_commits;
   FixedText<400> synchronous_problem;
   FixedText<800> hang_risk; // after a promotion
   FixedText<1200> losses;   // other things that would not survive it
+  FixedText<160> progress;  // of a failover that has no obstacle
 };
 
 struct ServerStatus {
@@ -67,14 +72,17 @@ struct ServerStatus {
   std::atomic<std::uint64_t> pcp_beat{0};    // the same for PCP
   std::atomic<std::uint64_t> http_beat{0};
   std::atomic<std::uint64_t> budget_beat{0};
-  std::atomic<std::uint64_t> instance_id{0};       // random, set by the parent at the start
-  std::atomic<std::uint64_t> primary_changes{0};   // writer: the parent
+  std::atomic<std::uint64_t> instance_id{0};     // random, set by the parent at the start
+  std::atomic<std::uint64_t> primary_changes{0}; // writer: the parent
+  // The primary has the list of synchronous_mode, from whichever proxy. Writer: the parent.
+  std::atomic<bool> has_managed_list{false};
   Published<FailoverStatus> failover;              // writer: the parent
   Published<Warnings> warnings;                    // writer: the parent
   std::atomic<DiskSpace> disk_space{};             // writer: the parent
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
+  TableLocks table_locks{};
   std::atomic<std::int64_t> pooler_changed_at{0};  // PoolerState::changed_at, after it is published
   std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
   // Clients that children have disconnected for max_total_client_state_size.
@@ -84,10 +92,11 @@ struct ServerStatus {
   std::atomic<std::uint64_t> overload_refusals{0};
   std::atomic<std::uint64_t> limit_refusals{0};
   FailedLogins failed_logins;
+  ConnectionEvents events;
   // When RESET STATEMENTS last ran, in microseconds since the epoch. Older tables count as empty.
   std::atomic<std::int64_t> statements_reset_at{0};
   std::atomic<std::uint64_t> cache_generation{0}; // grows with each pcp_invalidate_query_cache
-  std::atomic<std::uint64_t> outside_ddl{0}; // counts the checks that found a changed definition
+  DatabaseCounters outside_ddl; // counts the checks that found a changed definition
   // By a hash of the database: until when code may have run DDL that no child has looked for. In
   // microseconds on the monotonic clock.
   std::array<std::atomic<std::int64_t>, 64> ddl_suspected_until{};
@@ -109,7 +118,6 @@ struct Head {
   NodeCounters looks; // the parent wants to know now what the node is, and not within a second
   // the node has no slot for a client that waits: every child closes what it has idle there
   NodeCounters idle_recalls;
-  RequestRing health_requests;
   NodeRequestDesk node_requests;
   WatchdogBoard watchdog;
   std::atomic<std::uint64_t> wishes;    // made on desks: the number of the last one

@@ -2,16 +2,12 @@
 
 #include <algorithm>
 
+#include "common/shmem/atomic_max.h"
+
 namespace weir::shmem {
 namespace {
 
 constexpr std::int64_t kVerdictSecondUs = 1'000'000;
-
-void advance_verdict_time(std::atomic<std::int64_t>& time_us, std::int64_t to_us) {
-  std::int64_t old = time_us;
-  while (old < to_us && !time_us.compare_exchange_weak(old, to_us)) {
-  }
-}
 
 } // namespace
 
@@ -22,14 +18,14 @@ std::optional<LoginVerdicts::Verdict> LoginVerdicts::find(Key key) const {
     if ((value ^ entry.check) == key.tag) newest = std::max(newest, value);
   }
   if (newest == 0) return std::nullopt;
-  return Verdict{Monotonic(std::chrono::microseconds(newest >> 4U)),
-                 static_cast<std::uint8_t>(newest & 7U), (newest & 8U) != 0};
+  return Verdict{Monotonic(std::chrono::microseconds(newest >> 5U)),
+                 static_cast<std::uint8_t>(newest & 7U), (newest & 8U) != 0, (newest & 16U) != 0};
 }
 
 void LoginVerdicts::store(Key key, Verdict verdict) {
-  const std::uint64_t value = static_cast<std::uint64_t>(monotonic_microseconds(verdict.began))
-                                  << 4U |
-                              (verdict.accepted ? 8U : 0U) | (verdict.method & 7U);
+  const std::uint64_t value =
+      static_cast<std::uint64_t>(monotonic_microseconds(verdict.began)) << 5U |
+      (verdict.was_slow ? 16U : 0U) | (verdict.accepted ? 8U : 0U) | (verdict.method & 7U);
   auto& entries = buckets_[key.bucket % buckets_.size()].entries;
   Entry* target = entries.data();
   for (Entry& entry : entries) {
@@ -59,11 +55,11 @@ bool LoginVerdicts::is_current(const Verdict& verdict, Monotonic now) const {
 }
 
 void LoginVerdicts::invalidate(Monotonic now) {
-  advance_verdict_time(revoked_through_us_, monotonic_microseconds(now));
+  raise_to(revoked_through_us_, monotonic_microseconds(now));
 }
 
 void LoginVerdicts::expire(Monotonic now) {
-  advance_verdict_time(invalid_through_us_, monotonic_microseconds(now));
+  raise_to(invalid_through_us_, monotonic_microseconds(now));
 }
 
 void LoginVerdicts::invalidate_soon(Monotonic now) {
@@ -71,7 +67,7 @@ void LoginVerdicts::invalidate_soon(Monotonic now) {
   std::int64_t last = scheduled_us_;
   while (last < now_us) {
     const std::int64_t next = std::max(now_us, last + kVerdictSecondUs);
-    advance_verdict_time(invalid_through_us_, next == now_us ? next : last);
+    raise_to(invalid_through_us_, next == now_us ? next : last);
     if (scheduled_us_.compare_exchange_weak(last, next)) return;
   }
 }

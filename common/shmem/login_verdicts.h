@@ -22,6 +22,7 @@ public:
     Monotonic began{};       // of the login, to the microsecond
     std::uint8_t method = 0; // what the server requested, 0 to 7
     bool accepted = false;
+    bool was_slow = false;
   };
 
   std::optional<Verdict> find(Key key) const;

@@ -13,8 +13,8 @@
 #include "common/base/clock.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/catalog_facts.h"
+#include "common/shmem/counters/statement_table.h"
 #include "common/shmem/recent_writes.h"
-#include "common/shmem/statement_table.h"
 
 namespace weir::shmem {
 namespace {
@@ -42,6 +42,11 @@ bool sensible(const MappingPlan& plan) {
          plan.sessions_per_child <= kMaxRows && plan.backends_per_child >= 1 &&
          plan.backends_per_child <= kMaxRows && plan.catalog_bytes <= kMaxCatalogBytes &&
          plan.ledger_bytes <= kMaxLedgerBytes && plan.recent_writes <= kMaxRows;
+}
+
+template <typename T> std::span<T> array_in(ChildPart& part, std::size_t offset, auto count) {
+  std::byte* start = reinterpret_cast<std::byte*>(&part) + offset;
+  return {std::launder(reinterpret_cast<T*>(start)), static_cast<std::size_t>(count)};
 }
 
 // Empties each row of a dead child that is in use.
@@ -96,7 +101,7 @@ Result<std::unique_ptr<Mapping>> Mapping::create(const MappingPlan& plan) {
 }
 
 Mapping::Mapping(const MappingPlan& plan, const Offsets& offsets, std::byte* base)
-    : plan_(plan), offsets_(offsets), base_(base), size_(offsets.total) {
+    : plan_(plan), offsets_(offsets), base_(base) {
   // All else is valid as the zeros that the kernel gives: not touching it is what makes it cheap.
   for (int slot = 0; slot < plan.children; ++slot) new (&child(slot).cancels) CancelMailbox();
   CatalogFacts::create(catalog_region());
@@ -104,7 +109,7 @@ Mapping::Mapping(const MappingPlan& plan, const Offsets& offsets, std::byte* bas
 }
 
 Mapping::~Mapping() {
-  ::munmap(base_, size_);
+  ::munmap(base_, bytes());
 }
 
 Head& Mapping::head() {
@@ -119,15 +124,11 @@ ChildPart& Mapping::child(int slot) {
 }
 
 std::span<SessionSlot> Mapping::session_rows(int slot) {
-  auto* rows = reinterpret_cast<std::byte*>(&child(slot)) + offsets_.sessions;
-  return {std::launder(reinterpret_cast<SessionSlot*>(rows)),
-          static_cast<std::size_t>(plan_.sessions_per_child)};
+  return array_in<SessionSlot>(child(slot), offsets_.sessions, plan_.sessions_per_child);
 }
 
 std::span<BackendSlot> Mapping::backend_rows(int slot) {
-  auto* rows = reinterpret_cast<std::byte*>(&child(slot)) + offsets_.backends;
-  return {std::launder(reinterpret_cast<BackendSlot*>(rows)),
-          static_cast<std::size_t>(plan_.backends_per_child)};
+  return array_in<BackendSlot>(child(slot), offsets_.backends, plan_.backends_per_child);
 }
 
 std::span<std::byte> Mapping::statement_region(int slot) {
@@ -150,12 +151,9 @@ std::span<BackendSlot> Mapping::used_backend_rows(int slot) {
 
 ReportDesk Mapping::report_desk(int slot) {
   ChildPart& part = child(slot);
-  auto* base = reinterpret_cast<std::byte*>(&part);
-  auto* acknowledged = std::launder(reinterpret_cast<ReportDesk::Word*>(base + offsets_.desk));
-  auto* words = std::launder(reinterpret_cast<ReportDesk::Word*>(base + offsets_.desk_text));
-  return {part.report,
-          {acknowledged, static_cast<std::size_t>(plan_.children)},
-          {words, report_bytes(plan_) / sizeof(ReportDesk::Word)}};
+  using Word = ReportDesk::Word;
+  return {part.report, array_in<Word>(part, offsets_.desk, plan_.children),
+          array_in<Word>(part, offsets_.desk_text, report_bytes(plan_) / sizeof(Word))};
 }
 
 SessionSlot& Mapping::session_row(int slot, int index) {
@@ -198,20 +196,6 @@ std::uint32_t Mapping::total_clients() {
   return sum;
 }
 
-Siblings Mapping::siblings(int slot) {
-  Siblings result;
-  std::uint64_t clients = 0;
-  for (int other = 0; other < plan_.children; ++other) {
-    const ChildRow& row = child_row(other);
-    if (other == slot || !row.running()) continue;
-    ++result.running;
-    clients += row.clients.load(std::memory_order_relaxed);
-    result.one_has_room = result.one_has_room || row.waiting.load(std::memory_order_relaxed) == 0;
-  }
-  if (result.running > 0) result.mean_clients = static_cast<double>(clients) / result.running;
-  return result;
-}
-
 void Mapping::reset_child(int slot) {
   ChildRow& row = child_row(slot);
   if (row.clients > 0) client_counts(slot).reset(); // otherwise its pages stay untouched
@@ -249,20 +233,6 @@ NodeTotals Mapping::totals(int node) {
   NodeTotals totals;
   for (int slot = 0; slot < children(); ++slot) counts(slot, node).add_to(totals);
   return totals;
-}
-
-void Mapping::reset_health() {
-  for (int node = 0; node < kMaxNodes; ++node) {
-    Observation seen;
-    if (observations().read(node, seen) && seen.answer != Answer::None) observations().repair(node);
-    ReplicationDelay delay;
-    if (observations().read_delay(node, delay) && delay.measured_at != 0)
-      observations().repair_delay(node);
-    CheckCounts checks;
-    if (observations().read_checks(node, checks) && checks.total != 0)
-      observations().repair_checks(node);
-    observations().repair_slots(node);
-  }
 }
 
 std::vector<std::int32_t> Mapping::backend_pids(int node) {

@@ -35,7 +35,7 @@ public:
 
   const MappingPlan& plan() const { return plan_; }
   int children() const { return plan_.children; }
-  std::size_t bytes() const { return size_; }
+  std::size_t bytes() const { return offsets_.total; }
 
   ServerStatus& status() { return head().status; }
   LoginFacts& login_facts() { return head().login_facts; }
@@ -59,7 +59,6 @@ public:
   std::uint64_t selects(int node);
   CacheTotals cache_totals();
   WatchdogBoard& watchdog() { return head().watchdog; }
-  RequestRing& health_requests() { return head().health_requests; }
   NodeRequestDesk& node_requests() { return head().node_requests; }
 
   // Of the child in SLOT, 0 … children() - 1.
@@ -108,21 +107,10 @@ public:
   std::vector<ServiceRow*> service_rows();
   // Clients over all children.
   std::uint32_t total_clients();
-  // What the child of SLOT needs to know of the others.
-  Siblings siblings(int slot);
-
-  // The parent: hands every request of every process to TAKE, at most one ring's length of each in
-  // one turn.
-  template <typename Take> void drain_requests(Take&& take) {
-    drain(head().health_requests, take);
-    for (int slot = 0; slot < plan_.children; ++slot) drain(requests(slot), take);
-  }
 
   // The parent, when the child of SLOT is gone: its rows are empty again, its cancels are dropped,
   // a restart is counted. What it had asked of the parent stays in its ring.
   void reset_child(int slot);
-  // The parent, when health is gone: its rows keep what it published last.
-  void reset_health();
 
 private:
   struct Offsets {
@@ -145,18 +133,9 @@ private:
   Head& head();
   ChildPart& child(int slot);
 
-  template <typename Take> static void drain(RequestRing& ring, Take& take) {
-    for (std::size_t i = 0; i < RequestRing::kCapacity; ++i) {
-      const auto request = ring.pop();
-      if (!request) return;
-      take(*request);
-    }
-  }
-
   MappingPlan plan_;
   Offsets offsets_;
   std::byte* base_;
-  std::size_t size_;
 };
 
 } // namespace weir::shmem

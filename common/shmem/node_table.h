@@ -33,6 +33,8 @@ private:
     std::atomic<std::uint64_t> count;
     std::atomic<std::int64_t> primary;
     std::atomic<bool> held;
+    std::atomic<bool> is_promoting;
+    std::atomic<std::int32_t> successor;
     std::array<std::atomic<std::uint64_t>, kNodeWords * kMaxNodes> words;
   };
 

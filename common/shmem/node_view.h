@@ -92,6 +92,7 @@ struct Node {
   std::int64_t changed_at = 0; // epoch seconds of the last change of status or role
   // of the primary: the next transaction's number before anybody could write there; 0: not known
   std::uint64_t first_xid = 0;
+  bool in_transition = false; // a change of the primary explains why it is out of service
 
   bool fenced() const { return admin == NodeAdmin::Fenced; }
   bool detached() const { return admin == NodeAdmin::Detached || fenced(); }
@@ -107,6 +108,14 @@ struct Node {
   }
 };
 
+// The standby that is about to become the primary. Clients of the standby route start nothing
+// there.
+struct Successor {
+  std::int32_t node = -1;
+  bool is_promoting = false; // it may become writable at any time, so their connections close
+  bool operator==(const Successor&) const = default;
+};
+
 // All nodes at one moment.
 struct NodeView {
   std::uint64_t epoch = 0;   // grows with each change
@@ -115,8 +124,11 @@ struct NodeView {
   // the primary is about to be another: nothing new begins there, and clients wait as if there were
   // none
   bool held = false;
+  Successor successor;
   std::array<Node, kMaxNodes> nodes{};
 
+  // `count` as a safe bound of `nodes`.
+  std::size_t size() const { return static_cast<std::size_t>(std::clamp(count, 0, kMaxNodes)); }
   bool has(int id) const { return id >= 0 && id < count; }
   const Node& at(int id) const { return nodes.at(static_cast<std::size_t>(id)); }
   Node& at(int id) { return nodes.at(static_cast<std::size_t>(id)); }

@@ -5,8 +5,9 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <vector>
 
-#include "common/shmem/check_counts.h"
+#include "common/shmem/counters/check_counts.h"
 #include "common/shmem/inactive_slots.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
@@ -74,7 +75,9 @@ struct Observation {
   std::int64_t disconnected_at_ms = 0;
   std::int64_t lsn_moved_at_ms = 0;
   std::uint32_t timeline = 0; // the newest that it writes or has received, 0: not known
-  std::uint64_t system = 0;   // the identifier that all servers of one cluster have, 0: not known
+  // It is from a standby's control file, which can lag behind its WAL.
+  bool timeline_may_be_higher = false;
+  std::uint64_t system = 0; // the identifier that all servers of one cluster have, 0: not known
   // of a writable server: the number of its next transaction, at the time of the last answer
   std::uint64_t next_xid = 0;
   std::int32_t max_connections = 0; // as the server offers, 0: not known
@@ -104,7 +107,6 @@ public:
   // Health only; it then wakes the parent.
   void publish(int node, const Observation& observation) {
     rows_.at(static_cast<std::size_t>(node)).publish(observation);
-    changes_.fetch_add(1, std::memory_order_release);
   }
   // False: INTO is untouched, see Published.
   bool read(int node, Observation& into) const {
@@ -125,6 +127,9 @@ public:
   bool read_checks(int node, CheckCounts& into) const {
     return checks_.at(static_cast<std::size_t>(node)).read(into);
   }
+  // Of the first `count` nodes, for reports.
+  std::vector<ReplicationDelay> delays(int count) const { return read_first(delays_, count); }
+  std::vector<CheckCounts> checks(int count) const { return read_first(checks_, count); }
   // Health only.
   void publish_slots(int node, const InactiveSlots& slots) {
     slots_.at(static_cast<std::size_t>(node)).publish(slots);
@@ -138,16 +143,15 @@ public:
   std::uint64_t dropped_addresses() const {
     return dropped_addresses_.load(std::memory_order_acquire);
   }
-  // Moves with each publish.
-  std::uint64_t changes() const { return changes_.load(std::memory_order_acquire); }
-  // The parent, when health is gone.
-  void repair(int node) { rows_.at(static_cast<std::size_t>(node)).repair(); }
-  void repair_delay(int node) { delays_.at(static_cast<std::size_t>(node)).repair(); }
-  void repair_checks(int node) { checks_.at(static_cast<std::size_t>(node)).repair(); }
-  void repair_slots(int node) { slots_.at(static_cast<std::size_t>(node)).repair(); }
 
 private:
-  std::atomic<std::uint64_t> changes_{0};
+  template <typename T>
+  static std::vector<T> read_first(const std::array<Published<T>, kMaxNodes>& rows, int count) {
+    std::vector<T> values(static_cast<std::size_t>(count));
+    for (std::size_t id = 0; id < values.size(); ++id) rows.at(id).read(values[id]);
+    return values;
+  }
+
   std::atomic<std::uint64_t> dropped_addresses_{0};
   std::array<Published<Observation>, kMaxNodes> rows_;
   std::array<Published<ReplicationDelay>, kMaxNodes> delays_;

@@ -28,7 +28,8 @@ enum class PoolerAction : std::uint8_t {
   Set,
   LimitStatement,
   CancelClient,
-  CancelStatement
+  CancelStatement,
+  EnforcePause // the TIMEOUT of a PAUSE has expired
 };
 
 // A limit that LIMIT STATEMENT has set.
@@ -57,6 +58,7 @@ struct DatabaseControl {
   // Microseconds of the monotonic clock; 0: never.
   std::int64_t killed_at = 0;
   std::int64_t reconnect_at = 0;
+  std::int64_t pause_enforced_at = 0;
 };
 
 struct PoolerState {
@@ -74,6 +76,7 @@ struct PoolerState {
 
   std::int64_t changed_at = 0;                // increases with each change
   PoolerAction shutdown = PoolerAction::None; // WaitForClients or WaitForServers
+  std::int64_t shutdown_at = 0;               // when that began
   bool suspended = false;
   DatabaseControl all;
   std::array<ClientKill, 64> client_kills{};
@@ -95,6 +98,9 @@ struct PoolerState {
     const DatabaseControl& own = of(database);
     return own.paused != PauseCause::None || (all.paused != PauseCause::None && !own.resumed) ||
            shutdown == PoolerAction::WaitForServers;
+  }
+  std::int64_t pause_enforced_at(std::string_view database) const {
+    return std::max(all.pause_enforced_at, of(database).pause_enforced_at);
   }
   // Connections that were opened earlier are outdated.
   std::int64_t reconnect_at(std::string_view database) const {

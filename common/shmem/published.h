@@ -68,14 +68,6 @@ public:
     return false;
   }
 
-  // The parent, once the writer is dead: publishes the last good value again, over what the dead
-  // one may have begun. `writing_` must never go back: a slow reader of that very copy would take
-  // it for whole.
-  void repair() {
-    T last;
-    if (read(last)) publish(last);
-  }
-
 private:
   // of the newest whole value; its lowest bit says which copy
   std::atomic<std::uint64_t> sequence_{0};

@@ -10,14 +10,24 @@ namespace weir::shmem {
 
 struct ReplicationFacts {
   FixedText<512> synchronous_list; // synchronous_standby_names
+  bool list_is_altered = false;    // it was set with ALTER SYSTEM
   bool commits_wait = false;       // the default synchronous_commit waits for that list
+  // A role or database whose own synchronous_commit does not, such as "database shop"; or empty.
+  FixedText<160> lazy_commits;
+  bool allows_alter_system = true;
+  bool has_loss_mark = false; // see cluster/failover/fork_check.h
   // Separated by spaces. Of a primary: all. Of a standby: the usable copies of failover slots.
   FixedText<512> logical_slots;
+  FixedText<512> defaults;           // see server_defaults.h
   bool has_patroni = false;          // a superuser's session has Patroni's name
   std::int64_t patroni_idle_ms = -1; // since its last statement; -1: unknown
 
   // Of a standby:
-  FixedText<64> name; // its application_name, in lower case; empty: unknown
+  FixedText<64> name;               // its application_name, in lower case; empty: unknown
+  bool has_other_name = false;      // its WAL receiver has one from PGAPPNAME or a service file
+  bool has_fixed_conninfo = false;  // primary_conninfo is on the command line
+  FixedText<512> downstream;        // the names of its own standbys, each between two spaces
+  bool has_recovery_target = false; // a promotion would end there
   std::int64_t apply_delay_ms = 0;
   bool replay_paused = false;
   std::uint64_t replayed = 0;
@@ -27,11 +37,18 @@ struct ReplicationFacts {
   // Of a primary:
   std::int32_t confirming = -1; // connected standbys that the list matches; -1: unknown
   std::uint64_t oldest_waiting_xid = 0;
-  std::uint64_t confirmed_lsn =
-      0; // the most that any of those standbys was seen to replay on this timeline
+  // The end of the last WAL record that any of those was seen to confirm, on this timeline.
+  std::uint64_t confirmed_lsn = 0;
   FixedText<128> subscriptions;      // the enabled ones
   FixedText<128> lazy_subscriptions; // those whose commits do not wait for a standby
+  bool is_read_only = false;         // default_transaction_read_only, for the role of the checks
 
+  // A switchover leaves the old primary so. The role's own setting would show on both servers.
+  bool is_closed_for(const ReplicationFacts& primary) const {
+    return is_read_only && !primary.is_read_only;
+  }
+  bool all_commits_wait() const { return commits_wait && lazy_commits.view().empty(); }
+  bool may_be_promoted() const { return !is_delayed() && !has_recovery_target; }
   // A standby that is kept behind on purpose. A shorter delay is treated as lag.
   bool is_delayed() const { return apply_delay_ms >= 5000; }
   // A standby connects to a new primary only when it has replayed the WAL that it has.

@@ -28,16 +28,12 @@ struct SessionRow {
   bool in_use = false;
   char status = 'I';          // transaction status as the client was last told: I, T or E
   std::uint8_t state = 0;     // ClientPhase; AwaitBackend and AwaitPrimary tell what it waits for
-  std::int16_t node = -1;     // whose server runs its statement now, -1: none
   std::int32_t peer_port = 0; // 0 with a Unix socket
   std::int32_t slot = -1; // index of this row among the child's, which BackendRow::session names
   std::int64_t connected_at = 0; // epoch seconds
-  std::int64_t state_since = 0;  // epoch seconds, 0: not told
   FixedText<64> database;
   FixedText<64> user;
   FixedText<48> peer; // numeric address, "[local]" with a Unix socket
-  // its first 31 bytes: a row costs less than 512 bytes with both its copies
-  FixedText<32> application_name;
 
   ClientPhase phase() const { return static_cast<ClientPhase>(state); }
 };
@@ -64,7 +60,6 @@ public:
     into.state = static_cast<std::uint8_t>(live & 0xffU);
     return true;
   }
-  void repair() { row_.repair(); }
 
 private:
   Published<SessionRow> row_;
@@ -73,8 +68,7 @@ private:
 
 struct BackendRow {
   bool in_use = false;
-  bool client_connected = false;  // a client has it now
-  bool load_balance_node = false; // it is the node for the reads of that client
+  bool client_connected = false; // a client has it now
   bool tls = false;
   std::int32_t node = -1;
   std::int32_t pid = 0;        // of the server process

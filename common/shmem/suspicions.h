@@ -2,7 +2,7 @@
 // never a verdict.
 #pragma once
 
-#include "common/shmem/node_counters.h"
+#include "common/shmem/counters/node_counters.h"
 
 namespace weir::shmem {
 

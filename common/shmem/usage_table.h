@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "common/shmem/counters/database_counts.h"
 #include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
 
@@ -14,10 +15,10 @@ namespace weir::shmem {
 
 // The row of a pool, of a statement in a pool, or of a statement that has a limit.
 struct UsageRow {
-  std::atomic<std::int32_t> count;      // connections, or the calls of a limited statement
-  std::atomic<std::int32_t> slow_count; // of a pool: those held by statements not known to be quick
-  std::atomic<std::int64_t> quick_at_us; // of a statement: when it last proved quick
-  std::atomic<std::int32_t> idle_count;  // of a statement: those that are idle in a transaction
+  // Connections, or the calls of a limited statement. A pool also counts its queued requests.
+  std::atomic<std::int32_t> count;
+  std::atomic<std::uint32_t> finished;                     // of a statement: its calls so far
+  std::array<std::atomic<std::int32_t>, kMaxPins> holders; // see child::Holders
   // Of a statement that is over its share: since when its first call waits (0: none does), and
   // when the child last looked at it. Both are microseconds on the monotonic clock.
   std::atomic<std::int64_t> deferred_since_us;
@@ -25,7 +26,7 @@ struct UsageRow {
   // Of a pool: the two latest statements. With two, each statement can tell if there is another.
   struct User {
     std::atomic<std::uint64_t> fingerprint;
-    std::atomic<std::int64_t> until_us;
+    std::atomic<std::int64_t> at_us;
   };
   std::array<User, 2> users;
 };
@@ -58,11 +59,10 @@ struct UsageTable {
   // The owner gives an unused row to that key.
   void assign(std::size_t row, std::uint64_t key) {
     rows[row].count.store(0, std::memory_order_relaxed);
-    rows[row].slow_count.store(0, std::memory_order_relaxed);
-    rows[row].idle_count.store(0, std::memory_order_relaxed);
-    rows[row].quick_at_us.store(0, std::memory_order_relaxed);
+    rows[row].finished.store(0, std::memory_order_relaxed);
+    for (auto& count : rows[row].holders) count.store(0, std::memory_order_relaxed);
     rows[row].deferred_since_us.store(0, std::memory_order_relaxed);
-    for (UsageRow::User& user : rows[row].users) user.until_us.store(0, std::memory_order_relaxed);
+    for (UsageRow::User& user : rows[row].users) user.at_us.store(0, std::memory_order_relaxed);
     keys[row].store(key, std::memory_order_release);
   }
   void clear() {

@@ -40,7 +40,7 @@ enum class NodeWish : std::uint8_t {
 BOOST_DESCRIBE_ENUM(NodeWish, None, Detach, Attach, Fence, Promote, Switch, Settle, Release)
 
 // The set of synchronous_mode, which the watchdog stores without reading it. See
-// cluster/synchronous_store.h.
+// cluster/synchronous/synchronous_store.h.
 using SynchronousText = FixedText<768>;
 struct SynchronousOffer {
   SynchronousText expected;
@@ -68,7 +68,7 @@ struct ParentWord {
   std::int32_t other = -1;
   FixedText<64> who;
   std::int64_t applied = 0;     // all decisions up to that serial are in effect here
-  std::int64_t pause_stamp = 0; // cluster/failover_pause.h
+  std::int64_t pause_stamp = 0; // cluster/failover/failover_pause.h
   SynchronousOffer synchronous;
 };
 

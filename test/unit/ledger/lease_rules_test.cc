@@ -468,7 +468,10 @@ TEST(lease_rules, a_stalled_child_gets_a_connection_that_keeps_coming_free) {
       {"although I hold as many", Limit::Pool, {mine, mine, stuck, in_use(1, 1, pool)}, 3},
       {"of the sibling that has one", Limit::Pool, {mine, stuck, stuck, in_use(1, 2, pool)}, 3},
       {"all are in long transactions", Limit::Pool, {mine, mine, stuck, stuck}, -1},
-      {"it has just moved", Limit::Pool, {mine, mine, stuck, in_use(1, 1, pool, 100)}, -1},
+      {"not from the stalled sibling that has most",
+       Limit::Pool,
+       {stuck, stuck, stuck, in_use(1, 2, pool, 100)},
+       3},
   };
   expect_victims(me, cases);
 }

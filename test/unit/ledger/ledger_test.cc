@@ -247,6 +247,19 @@ TEST(Ledger, a_connection_changes_hands) {
   EXPECT_EQ(ledger->orphans().at(0).backend_pid, 4711) << "its backend's pid goes along";
 }
 
+TEST(Ledger, two_calls_in_one_millisecond_are_not_the_same) {
+  SharedLedger ledger(plan());
+  Ask ask{.limits = limits(2)};
+  for (int i = 0; i < 2; ++i) ledger->mark_idle(0, ask.of(*ledger, 0).lease, 2);
+  ask.since = 100;
+  const WaitId wait = ask.of(*ledger, 1, 100).wait;
+  const CallIn first = call_ins(*ledger, 0, 100).at(0);
+  ledger->hand_over(0, first.lease, 100);
+  ASSERT_EQ(ledger->adopt(1, 0, first.lease, pool_of_ask, wait, 100).outcome, Outcome::Done);
+  ask.of(*ledger, 1, 100);
+  EXPECT_FALSE(call_ins(*ledger, 0, 100).at(0).is_same(first));
+}
+
 TEST(Ledger, what_nobody_adopts_is_the_givers_again) {
   SharedLedger ledger(plan());
   const Ask ask{.limits = limits(1)};

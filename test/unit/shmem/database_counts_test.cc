@@ -1,4 +1,4 @@
-#include "common/shmem/database_counts.h"
+#include "common/shmem/counters/database_counts.h"
 
 #include <gtest/gtest.h>
 

@@ -100,7 +100,6 @@ TEST(Mapping, parts_do_not_overlap) {
   add(mapping->node_table());
   add(mapping->observations());
   add(mapping->suspicions());
-  add(mapping->health_requests());
   for (int slot = 0; slot < 3; ++slot) {
     add(mapping->child_row(slot));
     add(mapping->cancel_mailbox(slot));
@@ -258,47 +257,11 @@ TEST(Mapping, a_slot_out_of_range_ends_the_process) {
   EXPECT_DEATH(mapping->backend_row(0, -1), "");
 }
 
-TEST(Mapping, requests_of_all_processes_are_drained_a_turn_at_a_time) {
+TEST(Mapping, clients_are_summed_over_the_children) {
   const auto mapping = map(small_plan());
-  mapping->health_requests().push({Request::Kind::NodeAsked, 100});
-  for (int slot = 0; slot < 3; ++slot)
-    mapping->requests(slot).push({Request::Kind::NodeSeen, slot});
-  std::multiset<int> nodes;
-  mapping->drain_requests([&](const Request& request) { nodes.insert(request.node); });
-  EXPECT_EQ(nodes, (std::multiset<int>{0, 1, 2, 100}));
-  // A producer that never stops does not keep the parent.
-  mapping->requests(0).push({Request::Kind::NodeSeen, 0});
-  std::size_t taken = 0;
-  mapping->drain_requests([&](const Request& request) {
-    ++taken;
-    mapping->requests(0).push(request);
-  });
-  EXPECT_EQ(taken, RequestRing::kCapacity);
-}
-
-TEST(Mapping, siblings_are_the_other_running_children) {
-  const auto mapping = map(small_plan());
-  Siblings siblings = mapping->siblings(0);
-  EXPECT_EQ(siblings.running, 0);
-  EXPECT_EQ(siblings.mean_clients, 0.0);
-  EXPECT_FALSE(siblings.one_has_room);
-  for (int slot = 0; slot < 3; ++slot) mapping->child_row(slot).state = ChildState::Running;
   mapping->child_row(0).clients = 100;
   mapping->child_row(1).clients = 4;
   mapping->child_row(2).clients = 7;
-  mapping->child_row(1).waiting = 1;
-  mapping->child_row(2).waiting = 2;
-  siblings = mapping->siblings(0);
-  EXPECT_EQ(siblings.running, 2);
-  EXPECT_DOUBLE_EQ(siblings.mean_clients, 5.5);
-  EXPECT_FALSE(siblings.one_has_room);
-  mapping->child_row(2).waiting = 0;
-  EXPECT_TRUE(mapping->siblings(0).one_has_room);
-  mapping->child_row(2).state = ChildState::Draining;
-  siblings = mapping->siblings(0);
-  EXPECT_EQ(siblings.running, 1);
-  EXPECT_DOUBLE_EQ(siblings.mean_clients, 4.0);
-  EXPECT_FALSE(siblings.one_has_room);
   EXPECT_EQ(mapping->total_clients(), 111U);
 }
 
@@ -312,8 +275,6 @@ TEST(Mapping, health_that_died_leaves_what_it_saw_last) {
     mapping->observations().publish(1, seen);
   });
   ASSERT_TRUE(health.ended_well());
-  EXPECT_EQ(mapping->observations().changes(), 2U);
-  mapping->reset_health();
   Observation now;
   ASSERT_TRUE(mapping->observations().read(1, now));
   EXPECT_EQ(now.lsn, 77U);

@@ -97,8 +97,8 @@ TEST(Published, a_writer_killed_midway_costs_readers_nothing) {
 }
 
 // The reader is in the middle of a copy; meanwhile the writer publishes once, begins that very
-// copy, dies, and the parent repairs.
-TEST(Published, repair_does_not_make_a_torn_copy_look_whole) {
+// copy, dies, and its successor publishes.
+TEST(Published, a_new_writer_does_not_make_a_torn_copy_look_whole) {
   const Shared<Published<Sample>> shared;
   shared->publish(Sample::of(1));
   int tries = 0;
@@ -110,25 +110,11 @@ TEST(Published, repair_does_not_make_a_torn_copy_look_whole) {
       shared->publish(Sample::of(3), die);
     });
     ASSERT_TRUE(writer.was_killed());
-    shared->repair();
+    shared->publish(Sample::of(2));
   }));
   EXPECT_TRUE(seen.whole());
   EXPECT_EQ(seen.words[0], 2U);
   EXPECT_EQ(tries, 2);
-}
-
-TEST(Published, repair_keeps_the_last_good_value) {
-  const Shared<Published<Sample>> shared;
-  shared->repair();
-  shared->publish(Sample::of(8));
-  Fork writer([&] { shared->publish(Sample::of(9), die); });
-  ASSERT_TRUE(writer.was_killed());
-  for (int i = 0; i < 3; ++i) {
-    shared->repair();
-    Sample seen;
-    ASSERT_TRUE(shared->read(seen));
-    EXPECT_EQ(seen.words, Sample::of(8).words);
-  }
 }
 
 TEST(Published, a_writer_that_is_always_quicker_is_given_up_on) {

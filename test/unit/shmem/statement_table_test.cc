@@ -1,4 +1,4 @@
-#include "common/shmem/statement_table.h"
+#include "common/shmem/counters/statement_table.h"
 
 #include <gtest/gtest.h>
 

@@ -9,7 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "common/shmem/histogram.h"
+#include "common/shmem/counters/histogram.h"
 
 namespace weir::shmem {
 
@@ -49,32 +49,32 @@ struct NodeTotals {
 class NodeCounts {
 public:
   // The slot's child only. A reason beyond the table is not counted.
-  void count(StatementClass kind) { add(statements_[static_cast<std::size_t>(kind)]); }
-  void count(ErrorClass kind) { add(errors_[static_cast<std::size_t>(kind)]); }
-  void count(SharedRead outcome) { add(shared_reads_[static_cast<std::size_t>(outcome)]); }
-  void count(Diversion cause) { add(diversions_[static_cast<std::size_t>(cause)]); }
+  void count(StatementClass kind) { add_as_owner(statements_[static_cast<std::size_t>(kind)]); }
+  void count(ErrorClass kind) { add_as_owner(errors_[static_cast<std::size_t>(kind)]); }
+  void count(SharedRead outcome) { add_as_owner(shared_reads_[static_cast<std::size_t>(outcome)]); }
+  void count(Diversion cause) { add_as_owner(diversions_[static_cast<std::size_t>(cause)]); }
   void count_decision(std::size_t reason) {
-    if (reason < kMaxReasons) add(decisions_[reason]);
+    if (reason < kMaxReasons) add_as_owner(decisions_[reason]);
   }
   void count_dry_run(std::size_t reason) {
-    if (reason < kMaxReasons) add(dry_runs_[reason]);
+    if (reason < kMaxReasons) add_as_owner(dry_runs_[reason]);
   }
   void count_as_primary(std::size_t reason) {
-    if (reason < kMaxReasons) add(as_primary_[reason]);
+    if (reason < kMaxReasons) add_as_owner(as_primary_[reason]);
   }
   void add_query(std::uint64_t microseconds) {
     query_times_.add(microseconds);
-    add(query_us_, microseconds);
+    add_as_owner(query_us_, microseconds);
   }
   // Anybody.
   void add_to(NodeTotals& totals) const {
-    sum(totals.statements, statements_);
-    sum(totals.errors, errors_);
-    sum(totals.decisions, decisions_);
-    sum(totals.dry_runs, dry_runs_);
-    sum(totals.as_primary, as_primary_);
-    sum(totals.shared_reads, shared_reads_);
-    sum(totals.diversions, diversions_);
+    add_counts(totals.statements, statements_);
+    add_counts(totals.errors, errors_);
+    add_counts(totals.decisions, decisions_);
+    add_counts(totals.dry_runs, dry_runs_);
+    add_counts(totals.as_primary, as_primary_);
+    add_counts(totals.shared_reads, shared_reads_);
+    add_counts(totals.diversions, diversions_);
     query_times_.add_to(totals.query_times);
     totals.query_us += query_us_.load(std::memory_order_relaxed);
   }
@@ -82,13 +82,6 @@ public:
 
 private:
   using Count = std::atomic<std::uint64_t>;
-  static void add(Count& count, std::uint64_t amount = 1) {
-    count.store(count.load(std::memory_order_relaxed) + amount, std::memory_order_relaxed);
-  }
-  template <std::size_t N>
-  static void sum(std::array<std::uint64_t, N>& into, const std::array<Count, N>& counts) {
-    for (std::size_t i = 0; i < N; ++i) into[i] += counts[i].load(std::memory_order_relaxed);
-  }
 
   std::array<Count, kStatementClasses> statements_{};
   std::array<Count, kErrorClasses> errors_{};

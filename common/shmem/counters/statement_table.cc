@@ -1,4 +1,4 @@
-#include "common/shmem/statement_table.h"
+#include "common/shmem/counters/statement_table.h"
 
 #include <algorithm>
 #include <bit>
@@ -9,6 +9,7 @@
 #include <new>
 
 #include "common/base/check.h"
+#include "common/base/text.h"
 
 namespace weir::shmem {
 namespace {
@@ -180,10 +181,7 @@ StatementName StatementRow::name() const {
   StatementName name;
   name.fingerprint = load_relaxed(fingerprint_);
   std::string_view rest(reinterpret_cast<const char*>(words.data()), sizeof(words));
-  for (std::string* part : {&name.database, &name.user, &name.text}) {
-    *part = rest.substr(0, rest.find('\0'));
-    rest.remove_prefix(std::min(rest.size(), part->size() + 1));
-  }
+  for (std::string* part : {&name.database, &name.user, &name.text}) *part = take_until(rest, '\0');
   std::atomic_thread_fence(std::memory_order_acquire);
   return name;
 }

@@ -8,9 +8,10 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
-#include "common/shmem/histogram.h"
+#include "common/shmem/counters/histogram.h"
 #include "common/shmem/node_view.h"
 
 namespace weir::shmem {
@@ -44,8 +45,7 @@ public:
   std::string_view database() const { return database_.view(); }
   // The slot's child only.
   void add(Traffic kind, std::uint64_t amount = 1) {
-    auto& count = now_[static_cast<std::size_t>(kind)];
-    count.store(count.load(std::memory_order_relaxed) + amount, std::memory_order_relaxed);
+    add_as_owner(now_[static_cast<std::size_t>(kind)], amount);
   }
   void add_query(std::uint64_t microseconds) {
     add(Traffic::QueryTime, microseconds);
@@ -56,28 +56,20 @@ public:
     wait_times_.add(microseconds);
   }
   void add_replay_wait(std::uint64_t microseconds) {
-    replay_wait_us_.store(replay_wait_us() + microseconds, std::memory_order_relaxed);
+    add_as_owner(replay_wait_us_, microseconds);
     replay_waits_.add(microseconds);
   }
-  void add_pin(std::size_t reason) {
-    auto& count = pins_.at(reason);
-    count.store(count.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-  }
+  void add_pin(std::size_t reason) { add_as_owner(pins_.at(reason)); }
   // Anybody.
   const Histogram& query_times() const { return query_times_; }
   const Histogram& wait_times() const { return wait_times_; }
   const Histogram& replay_waits() const { return replay_waits_; }
   std::uint64_t replay_wait_us() const { return replay_wait_us_.load(std::memory_order_relaxed); }
-  void add_pins_to(PinSums& sums) const {
-    for (std::size_t i = 0; i < kMaxPins; ++i) sums[i] += pins_[i].load(std::memory_order_relaxed);
-  }
+  void add_pins_to(PinSums& sums) const { add_counts(sums, pins_); }
   std::uint64_t of(Traffic kind) const {
     return now_[static_cast<std::size_t>(kind)].load(std::memory_order_relaxed);
   }
-  void add_to(TrafficSums& totals) const {
-    for (std::size_t i = 0; i < kTrafficKinds; ++i)
-      totals[i] += now_[i].load(std::memory_order_relaxed);
-  }
+  void add_to(TrafficSums& totals) const { add_counts(totals, now_); }
   // What was counted since the last full period began.
   void add_recent_to(TrafficSums& sums) const {
     for (std::size_t i = 0; i < kTrafficKinds; ++i) {
@@ -109,7 +101,7 @@ private:
 // it is there.
 class DatabaseTable {
 public:
-  static constexpr std::uint32_t kMaxDatabases = 1024;
+  static constexpr std::uint32_t kMaxDatabases = 4096;
 
   // The slot's child only: the row of DATABASE, a new one if need be; null if there is no room,
   // then it is not counted. A name longer than 63 bytes is cut, as servers do.
@@ -117,10 +109,12 @@ public:
     const std::uint32_t used = used_.load(std::memory_order_relaxed) % (kMaxDatabases + 1);
     FixedText<64> name;
     name.assign(database);
+    const auto hash = static_cast<std::uint32_t>(std::hash<std::string_view>()(name.view()));
     for (std::uint32_t i = 0; i < used; ++i) {
-      if (rows_[i].database_.view() == name.view()) return &rows_[i];
+      if (hashes_[i] == hash && rows_[i].database_.view() == name.view()) return &rows_[i];
     }
     if (used == kMaxDatabases) return nullptr;
+    hashes_[used] = hash;
     rows_[used].database_ = name;
     used_.store(used + 1, std::memory_order_release);
     return &rows_[used];
@@ -155,6 +149,8 @@ private:
   std::atomic<std::uint32_t> used_{0};
   std::atomic<std::int64_t> before_ms_{0};
   std::atomic<std::int64_t> current_ms_{0};
+  // Of the names. Apart from the rows, so that a login does not touch every row.
+  std::array<std::uint32_t, kMaxDatabases> hashes_{};
   std::array<DatabaseCounts, kMaxDatabases> rows_{};
 };
 
