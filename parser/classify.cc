@@ -11,7 +11,7 @@
 #include "parser/nesting.h"
 #include "parser/own_command.h"
 #include "parser/pg_tree.h"
-#include "parser/temp_routines.h"
+#include "parser/routines/temp_routines.h"
 
 namespace weir::parser {
 namespace {
@@ -19,6 +19,7 @@ namespace {
 // All that is not Unknown's own follows from that kind; the marks are for those who look at single
 // ones.
 void unknown(StatementFacts& facts) {
+  facts.exact_text_only = true;
   facts.statements.assign(1, Statement{});
   facts.statements.back().opaque_effects = true;
   facts.statements.back().mentions_temp = true;
@@ -64,10 +65,7 @@ void parse(std::string_view text, StatementFacts& facts) {
     Statement statement;
     FactWalker walker(slice(text, raw->stmt_location, raw->stmt_len), statement);
     walker.run(*raw->stmt);
-    if (walker.too_deep()) {
-      facts.exact_text_only = true;
-      return unknown(facts);
-    }
+    if (walker.too_deep()) return unknown(facts);
     facts.exact_text_only = facts.exact_text_only || walker.exact_text_only();
     facts.statements.push_back(std::move(statement));
     routines.add(*raw->stmt, facts);
@@ -86,12 +84,10 @@ StatementFacts classify(std::string_view text) {
   facts.fields_known = true;
   facts.hint = read_lead(text.substr(0, kMaxText)).hint;
   if (text.size() > kMaxText || text.find('\0') != std::string_view::npos || nests_too_deep(text)) {
-    facts.exact_text_only = true;
     unknown(facts);
   } else if (text.size() <= kSmallText) {
     parse(text, facts);
   } else if (!run_on_big_stack([&] { parse(text, facts); })) {
-    facts.exact_text_only = true;
     unknown(facts);
   }
   return facts;

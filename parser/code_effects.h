@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "parser/settings/custom_settings.h"
+
 namespace weir::parser {
 
 enum class Effect : std::uint8_t {
@@ -24,15 +26,15 @@ enum class Effect : std::uint8_t {
   CallsNextval,
   CallsCurrval, // or lastval()
   // Unknown code does not count as having the rest.
-  SetsHiddenState,   // OutlivesReset by a known statement, such as setseed() or LOAD
-  NeedsReset,        // hidden settings are unlikely: no pin, but the next client must not see them
-  SetsParameter,     // visibly, for the session or the transaction
-  SetsPassedName,    // a session parameter whose name is the first argument or a bound value
-  SetsUnknownName,   // a session parameter whose name is computed
-  MaySetUnknownName, // the same if a caller passes false for is_local
-  OtherLanguage,     // neither SQL nor PL/pgSQL, so it may keep state in variables
-  Excused,           // an operator's list stands in for a part of the analysis
-  FoldsSetting,      // an IMMUTABLE function reads a setting, so a cached plan contains its value
+  SetsHiddenState, // OutlivesReset by a known statement, such as setseed() or LOAD
+  NeedsReset,      // hidden settings are unlikely: no pin, but the next client must not see them
+  SetsParameter,   // visibly, for the session or the transaction
+  SetsPassedName,  // a session parameter whose name is the first argument or a bound value
+  SetsUnknownName, // a session parameter whose name is computed
+  OtherLanguage,   // neither SQL nor PL/pgSQL, so it may keep state in variables
+  Excused,         // an operator's list stands in for a part of the analysis
+  FoldsSetting,    // an IMMUTABLE function reads a setting, so a cached plan contains its value
+  CreatesTemp,     // a temporary relation, which may hide a permanent one
 };
 
 // In dynamic SQL, words with this prefix stand for the parts that are computed. The suffix marks an
@@ -87,6 +89,27 @@ public:
   }
   // The custom parameters, such as app.tenant, that it may set for the session. In lower case.
   const std::vector<std::string>& parameters() const { return parameters_; }
+  const CustomSettings& custom() const { return custom_; }
+  void add(const CustomSettings& custom) { custom_.add(custom); }
+  // It sets this parameter, at least until the end of the transaction.
+  void add_local_parameter(std::string_view name) {
+    custom_.set |= name.find(kPlaceholderPrefix) == name.npos ? setting_bit(name) : kAllSettings;
+  }
+  // SET LOCAL or its equal. A standby can run that for a custom parameter with a constant name.
+  void add_local_setting(const std::string& name) {
+    constexpr std::size_t kMaxLocals = 32;
+    add(Effect::ChangesTransaction, Effect::SetsParameter);
+    add_local_parameter(name);
+    if (std::ranges::find(locals_, name) != locals_.end()) return;
+    if (!is_plain_custom_name(name) || locals_.size() == kMaxLocals)
+      return add(Effect::NeedsPrimary);
+    locals_.push_back(name);
+  }
+  const std::vector<std::string>& locals() const { return locals_; }
+  // It is a plain read, except that it may set locals().
+  bool only_sets_locals() const {
+    return !locals_.empty() && bits_ == mask(Effect::ChangesTransaction, Effect::SetsParameter);
+  }
 
   template <typename... Effects> void add(Effect first, Effects... more) {
     bits_ |= mask(first, more...);
@@ -98,6 +121,7 @@ public:
     constexpr std::size_t kMaxParameters = 200;
     constexpr std::size_t kMaxNameBytes = 128;
     add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::SetsParameter);
+    add_local_parameter(name);
     if (name.find(kPlaceholderPrefix) != name.npos)
       return add_computed_name(is_passed(name) ? Effect::SetsPassedName : Effect::SetsUnknownName);
     if (name == "seed") add(Effect::OutlivesReset, Effect::SetsHiddenState);
@@ -111,6 +135,7 @@ public:
   void add_computed_name(Effect kind) {
     add(Effect::NeedsPrimary, Effect::ChangesSession, Effect::SetsParameter,
         Effect::UnknownParameters, kind);
+    custom_.set = kAllSettings;
   }
   // The caller may compute the name that it passes.
   void lose_passed_name() {
@@ -118,17 +143,27 @@ public:
   }
   void add(const CodeEffects& other) {
     for (const std::string& name : other.parameters_) add_parameter(name);
+    for (const std::string& name : other.locals_) add_local_setting(name);
     bits_ |= other.bits_;
     seen_ |= other.seen_;
+    custom_.add(other.custom_);
   }
   void restore(Bits bits) { bits_ = bits; }
   bool operator==(const CodeEffects& other) const {
-    return bits_ == other.bits_ && parameters_ == other.parameters_;
+    return bits_ == other.bits_ && parameters_ == other.parameters_ && locals_ == other.locals_ &&
+           custom_ == other.custom_;
   }
 
 private:
   template <typename... Effects> static constexpr Bits mask(Effects... effects) {
     return static_cast<Bits>(((1U << static_cast<unsigned>(effects)) | ...));
+  }
+  // It needs no quoting, and is neither computed nor one of pgweir's own.
+  static bool is_plain_custom_name(std::string_view name) {
+    constexpr std::size_t kMaxNameBytes = 128;
+    return name.size() <= kMaxNameBytes && name.find('.') != name.npos &&
+           name.find("pgweir") == name.npos &&
+           name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_.") == name.npos;
   }
   // The name is one placeholder, of an argument.
   static bool is_passed(std::string_view name) {
@@ -140,6 +175,8 @@ private:
   Bits bits_ = 0;
   Bits seen_ = 0;
   std::vector<std::string> parameters_;
+  std::vector<std::string> locals_;
+  CustomSettings custom_;
 };
 
 } // namespace weir::parser

@@ -34,6 +34,14 @@ bool is_named_object(PgQuery__ObjectType type) {
   }
 }
 
+bool affects_only_empty_schemas(const Message& statement) {
+  if (const auto* create = as<PgQuery__CreateSchemaStmt>(statement))
+    return create->n_schema_elts == 0;
+  const auto* drop = as<PgQuery__DropStmt>(statement);
+  return drop != nullptr && drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA &&
+         drop->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+}
+
 std::optional<Objects> changed_objects(const Message& statement, const Statement& facts) {
   // Operators can use this one to make pgweir read the catalog again.
   const auto* comment = as<PgQuery__CommentStmt>(statement);
@@ -43,6 +51,14 @@ std::optional<Objects> changed_objects(const Message& statement, const Statement
   if (is_any_of(statement, {"TruncateStmt", "GrantStmt", "GrantRoleStmt", "CommentStmt",
                             "AlterEnumStmt", "CreateRoleStmt", "CreateStatsStmt"}))
     return objects;
+  if (is_any_of(statement,
+                {"AlterRoleStmt", "AlterRoleSetStmt", "DropRoleStmt", "CreatedbStmt", "DropdbStmt",
+                 "AlterDatabaseStmt", "AlterDatabaseSetStmt", "AlterDefaultPrivilegesStmt"}))
+    return objects;
+  if (affects_only_empty_schemas(statement) || is_any_of(statement, {"CreateEnumStmt"})) {
+    add_names_in(statement, objects);
+    return objects;
+  }
   // Also the relations that it only refers to: they may get a child or a cascading foreign key.
   for (const auto* names : {&facts.relations, &facts.written_relations}) {
     for (const Name& name : *names) objects.push_back(name.name);
@@ -86,7 +102,34 @@ std::string_view unused_database(const Message& statement, const Statement& fact
              : "";
 }
 
+// These forms of ALTER TABLE do not wait for readers.
+bool takes_weak_lock(const PgQuery__Node* node) {
+  if (node->node_case != PG_QUERY__NODE__NODE_ALTER_TABLE_CMD) return false;
+  switch (node->alter_table_cmd->subtype) {
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_AttachPartition:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_ClusterOn:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrig:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_EnableTrig:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics:
+  case PG_QUERY__ALTER_TABLE_TYPE__AT_ValidateConstraint: return true;
+  default: return false;
+  }
+}
+
 } // namespace
+
+bool locks_exclusively(const Message& statement) {
+  constexpr int kAccessExclusiveLock = 8;
+  if (const auto* lock = as<PgQuery__LockStmt>(statement))
+    return lock->mode == kAccessExclusiveLock;
+  if (const auto* alter = as<PgQuery__AlterTableStmt>(statement))
+    return !std::all_of(alter->cmds, alter->cmds + alter->n_cmds, takes_weak_lock);
+  if (const auto* drop = as<PgQuery__DropStmt>(statement))
+    return drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
+  return is_any_of(statement, {"TruncateStmt", "RenameStmt", "AlterObjectSchemaStmt"});
+}
 
 void read_ddl(const Message& statement, Statement& out) {
   out.changed_objects = changed_objects(statement, out);

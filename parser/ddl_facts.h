@@ -8,5 +8,7 @@ namespace weir::parser {
 
 // Sets changed_objects and needs_unused_database. The names in `out` must be complete.
 void read_ddl(const Message& statement, Statement& out);
+// For Statement::locks_exclusively.
+bool locks_exclusively(const Message& statement);
 
 } // namespace weir::parser

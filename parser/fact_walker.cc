@@ -4,10 +4,10 @@
 
 #include "parser/classify.h"
 #include "parser/ddl_facts.h"
-#include "parser/dynamic_sql.h"
 #include "parser/names.h"
-#include "parser/routine.h"
-#include "parser/set_facts.h"
+#include "parser/routines/dynamic_sql.h"
+#include "parser/routines/routine.h"
+#include "parser/settings/set_facts.h"
 #include "parser/statement_facts.h"
 #include "parser/temp_use.h"
 #include "parser/walk.h"
@@ -65,8 +65,7 @@ bool is_modification(const Message& message) {
 const PgQuery__WithClause* with_clause(const Message& message) {
   const PgQuery__WithClause* with = nullptr;
   const auto* base = reinterpret_cast<const std::byte*>(&message);
-  for (unsigned i = 0; i < message.descriptor->n_fields; ++i) {
-    const ProtobufCFieldDescriptor& field = message.descriptor->fields[i];
+  for (const ProtobufCFieldDescriptor& field : fields_in_use(message)) {
     // A node that holds a WITH clause is no statement.
     if (field.descriptor != kType<PgQuery__WithClause> ||
         (field.flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
@@ -120,11 +119,9 @@ void FactWalker::statement(const Message& message) {
   visit(message, false);
   // pg_dump and drivers take the name from this view, and a probe shows all of its parameters.
   const std::vector<Name>& read = statement_.relations;
-  if (read.size() == 1 && read[0].name == "pg_settings" && statement_.functions.size() == 1) {
+  if (read.size() == 1 && read[0].name == "pg_settings" && statement_.functions.size() == 1)
     statement_.code.remove(Effect::SetsUnknownName);
-  } else if (!read.empty() && statement_.code.has(Effect::MaySetUnknownName)) {
-    statement_.code.add(Effect::SetsUnknownName); // is_local may be a column
-  }
+  statement_.locks_exclusively = locks_exclusively(message);
   statement_.temp_use = temp_use(message, statement_);
   if (const auto* insert = as<PgQuery__InsertStmt>(message))
     statement_.returning = has_returning(*insert);
@@ -279,7 +276,9 @@ void FactWalker::on_function(const PgQuery__FuncCall& call) {
     add_set_config_effects(call, statement_.code);
   }
   if (runs_query_text(name.name)) on_query_call(name.name, call);
-  if (!reads_replayed_setting(call)) add_once(statement_.functions, std::move(name));
+  if (const auto setting = replayed_setting_read_by(call))
+    return statement_.code.add(CustomSettings{.read = setting_bit(*setting)});
+  add_once(statement_.functions, std::move(name));
 }
 
 void FactWalker::on_query_call(std::string_view function, const PgQuery__FuncCall& call) {

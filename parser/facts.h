@@ -101,6 +101,8 @@ struct SetConfigCall {
   Argument name;
   Argument value;
   Argument is_local;
+  // `name` is a bound JSON array of [name, value] pairs, and there is one call for each.
+  bool is_list = false;
   bool operator==(const SetConfigCall&) const = default;
 };
 
@@ -192,6 +194,9 @@ struct Statement {
   // It fails while other connections to the database `identifier` exist.
   bool needs_unused_database = false;
   bool returning = false; // INSERT ... RETURNING
+  // It takes ACCESS EXCLUSIVE locks on `written_relations`, or drops `changed_objects`.
+  bool locks_exclusively = false;
+  bool makes_only_temp() const { return creates_temp && temp_use == TempUse::Names; }
   bool operator==(const Statement&) const = default;
 };
 

@@ -6,7 +6,9 @@
 #include "common/base/random.h"
 #include "parser/classify.h"
 #include "parser/fingerprint.h"
+#include "parser/hints.h"
 #include "parser/lexical.h"
+#include "parser/short_form.h"
 
 namespace weir::parser {
 namespace {
@@ -47,6 +49,22 @@ std::shared_ptr<Entry> parse_entry(std::string_view text) {
   auto entry = std::make_shared<Entry>();
   entry->facts = classify(text);
   entry->digest = make_digest(text, entry->facts);
+  return entry;
+}
+
+// For a text with a skeleton, so that none of its strings has a meaning of its own. Lists that
+// vary in their length or their NULLs miss the cache each time, and a parse of the whole text would
+// cost more than the server's work.
+std::shared_ptr<Entry> parse_short_form(std::string_view text) {
+  const std::string form = short_form(text);
+  if (form.empty() || form.size() > text.size() / 2) return parse_entry(text);
+  auto entry = std::make_shared<Entry>();
+  StatementFacts& facts = entry->facts = classify(form);
+  if (facts.exact_text_only || facts.statements.size() != 1 || facts.statements[0].guessed ||
+      !is_independent_of_values(facts.statements[0]))
+    return parse_entry(text);
+  facts.hint = read_lead(text).hint;
+  entry->digest = make_digest(text, facts);
   return entry;
 }
 
@@ -110,25 +128,20 @@ const std::shared_ptr<const Entry>* FactsCache::Table::find(std::string_view tex
 }
 
 void FactsCache::Table::insert(std::string_view text, std::shared_ptr<const Entry> entry) {
-  if (const auto it = index_.find(text); it != index_.end()) {
-    const auto line = it->second;
-    index_.erase(it);
-    bytes_ -= line->bytes;
-    lines_.erase(line);
-  }
+  if (const auto it = index_.find(text); it != index_.end()) drop(it->second);
   constexpr std::size_t kOverhead = 96; // of the list's node and the index
   const std::size_t bytes = sizeof(Line) + kOverhead + text.size() + memory_of(*entry);
   if (bytes > max_bytes_ || max_entries_ == 0) return;
   lines_.push_front({std::string(text), std::move(entry), bytes});
   bytes_ += bytes;
   index_.emplace(std::string_view(lines_.front().text), lines_.begin());
-  while (lines_.size() > max_entries_ || bytes_ > max_bytes_) drop_last();
+  while (lines_.size() > max_entries_ || bytes_ > max_bytes_) drop(std::prev(lines_.end()));
 }
 
-void FactsCache::Table::drop_last() {
-  index_.erase(std::string_view(lines_.back().text));
-  bytes_ -= lines_.back().bytes;
-  lines_.pop_back();
+void FactsCache::Table::drop(std::list<Line>::iterator line) {
+  index_.erase(std::string_view(line->text));
+  bytes_ -= line->bytes;
+  lines_.erase(line);
 }
 
 FactsCache::FactsCache(std::size_t max_entries, std::size_t max_bytes)
@@ -178,7 +191,8 @@ std::shared_ptr<const Entry> FactsCache::get(std::string_view text) {
     if (auto filled = get_by_pattern(text)) return filled;
   }
   ++counters_.misses;
-  auto entry = parse_entry(text);
+  auto entry =
+      !key.empty() && text.size() > kSmallText ? parse_short_form(text) : parse_entry(text);
   if (!kept) return entry;
   if (!key.empty() && !entry->facts.exact_text_only) {
     skeletons_.insert(key, entry);

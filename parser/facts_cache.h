@@ -15,20 +15,13 @@
 
 #include "parser/digest.h"
 #include "parser/facts.h"
-#include "parser/set_values.h"
+#include "parser/settings/set_values.h"
 
 namespace weir::parser {
 
-// Facts as they are shared by all texts that have them. The facts never change; the memo is the
-// caller's, for what it derives from them (KEY 0: unused). What depends on the text's literals must
-// not go in unless exact_text_only is set.
+// Facts as they are shared by all texts that have them. They never change.
 struct Entry {
-  struct Memo {
-    std::uint64_t key = 0;
-    std::uint32_t value = 0;
-  };
   StatementFacts facts;
-  mutable std::array<Memo, 4> memo{};
   // If set, a lasting entry that differs only in the values given to custom parameters.
   std::shared_ptr<const Entry> pattern{};
   Digest digest{}; // an entry with a pattern has none of its own
@@ -85,7 +78,7 @@ private:
     Usage usage() const { return {lines_.size(), bytes_}; }
 
   private:
-    void drop_last();
+    void drop(std::list<Line>::iterator line);
 
     std::size_t max_entries_;
     std::size_t max_bytes_;

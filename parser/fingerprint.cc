@@ -83,7 +83,7 @@ public:
 
   // A comment before the statement may be a hint, and that is all it can be.
   void lead() {
-    if (at_ == end_ || (!is_blank(*at_) && *at_ != '/' && *at_ != '-')) return;
+    if (at_ == end_ || (!is_space(*at_) && *at_ != '/' && *at_ != '-')) return;
     const Lead lead = read_lead({at_, static_cast<std::size_t>(end_ - at_)});
     at_ += lead.length;
     begin_ = at_;
@@ -149,7 +149,7 @@ private:
     constexpr std::string_view kFloat = "float";
     std::string_view before(out_begin_, out_);
     const auto trim = [&before] {
-      while (!before.empty() && is_blank(before.back())) before.remove_suffix(1);
+      while (!before.empty() && is_space(before.back())) before.remove_suffix(1);
     };
     trim();
     if (!before.ends_with('(')) return false;
@@ -188,7 +188,7 @@ private:
     // A string behind a string continues it (across lines); U& in front gives backslashes a
     // meaning.
     const char* before = out_;
-    while (before != out_begin_ && is_blank(before[-1])) --before;
+    while (before != out_begin_ && is_space(before[-1])) --before;
     if (before != out_begin_ && before[-1] == '\'') return false;
     if (unicode_prefix()) return false;
     const char* start = ++at_;
@@ -211,15 +211,9 @@ private:
 
   bool name() {
     if (unicode_prefix()) return false;
-    const auto* end =
-        at_ + 1 == end_ ? nullptr
-                        : static_cast<const char*>(
-                              std::memchr(at_ + 1, '"', static_cast<std::size_t>(end_ - at_ - 1)));
-    if (end == nullptr) return false;
-    const auto length = static_cast<std::size_t>(end + 1 - at_);
-    std::memcpy(out_, at_, length);
-    out_ += length;
-    at_ += length;
+    const char* const quote = std::find(at_ + 1, end_, '"');
+    if (quote == end_) return false;
+    out_ = std::copy(std::exchange(at_, quote + 1), quote + 1, out_);
     return true;
   }
 

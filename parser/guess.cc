@@ -9,7 +9,7 @@
 #include "common/base/ascii.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
-#include "parser/setting_names.h"
+#include "parser/settings/setting_names.h"
 
 namespace weir::parser {
 namespace {
@@ -104,6 +104,8 @@ private:
       text = boost::replace_all_copy(text.substr(1, text.size() - 2), "\"\"", "\"");
     if (token.kind == String) out_.now_like |= has_date_word(text);
     if (contains_temp(text)) out_.code.add(Effect::NeedsPrimary, Effect::ChangesSession);
+    if (token.kind == TokenKind::Word && (text == "temp" || text == "temporary"))
+      out_.code.add(Effect::CreatesTemp);
     words_.push_back({token.kind, std::move(text)});
   }
 

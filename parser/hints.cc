@@ -1,39 +1,30 @@
 #include "parser/hints.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "common/base/ascii.h"
+#include "common/base/number.h"
+#include "common/base/text.h"
 #include "parser/lexical.h"
 
 namespace weir::parser {
 namespace {
-
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-  return text;
-}
 
 // COMMENT is what stands between the marks.
 Hint read_hint(std::string_view comment) {
   constexpr std::string_view kPrefix = "pgweir:";
   constexpr std::string_view kNode = "node=";
   Hint hint;
-  comment = trim(comment);
+  comment = trim_spaces(comment);
   if (is_same_word(comment, "no load balance")) hint.kind = Hint::Kind::NoLoadBalance;
   if (!is_same_word(comment.substr(0, kPrefix.size()), kPrefix)) return hint;
-  const std::string_view what = trim(comment.substr(kPrefix.size()));
+  const std::string_view what = trim_spaces(comment.substr(kPrefix.size()));
   if (is_same_word(what, "primary")) hint.kind = Hint::Kind::Primary;
   if (is_same_word(what, "standby")) hint.kind = Hint::Kind::Standby;
   if (is_same_word(what.substr(0, kNode.size()), kNode)) {
-    const std::string_view digits = what.substr(kNode.size());
-    int node = -1;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), node);
-    if (error == std::errc() && end == digits.data() + digits.size() && node >= 0 &&
-        node <= kMaxHintNode) {
+    if (const auto node = number_between(what.substr(kNode.size()), 0, kMaxHintNode)) {
       hint.kind = Hint::Kind::Node;
-      hint.node = node;
+      hint.node = *node;
     }
   }
   return hint;
@@ -44,7 +35,7 @@ Hint read_hint(std::string_view comment) {
 Lead read_lead(std::string_view text) {
   Lead lead;
   while (lead.length < text.size()) {
-    if (is_blank(text[lead.length])) {
+    if (is_space(text[lead.length])) {
       ++lead.length;
       continue;
     }

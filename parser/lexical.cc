@@ -21,8 +21,8 @@ std::size_t dollar_tag(std::string_view text) {
 // The length up to and including the quote with which a string continues on another line, or 0.
 std::size_t continuation_length(std::string_view text) {
   std::size_t i = 0;
-  while (i < text.size() && (is_blank(text[i]) || text.substr(i).starts_with("--")))
-    i = is_blank(text[i]) ? i + 1 : text.find_first_of("\r\n", i);
+  while (i < text.size() && (is_space(text[i]) || text.substr(i).starts_with("--")))
+    i = is_space(text[i]) ? i + 1 : text.find_first_of("\r\n", i);
   const bool continues = i < text.size() && text[i] == '\'' &&
                          text.substr(0, i).find_first_of("\r\n") != std::string_view::npos;
   return continues ? i + 1 : 0;
@@ -30,13 +30,8 @@ std::size_t continuation_length(std::string_view text) {
 
 } // namespace
 
-bool is_blank(char c) {
-  return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
 bool is_word_start(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
-         static_cast<unsigned char>(c) >= 0x80;
+  return is_letter(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
 }
 
 bool is_word_part(char c) {
@@ -138,9 +133,9 @@ Token Lexer::next() {
   if (text_.empty()) return {};
   const char c = text_[0];
   if (is_word_start(c)) return word();
-  if (is_blank(c)) {
+  if (is_space(c)) {
     std::size_t i = 1;
-    while (i < text_.size() && is_blank(text_[i])) ++i;
+    while (i < text_.size() && is_space(text_[i])) ++i;
     return take(TokenKind::Blank, i);
   }
   if (is_digit(c)) return number();
@@ -155,12 +150,17 @@ Token Lexer::next() {
   return take(TokenKind::Symbol, 1);
 }
 
+Token Lexer::next_code() {
+  Token token = next();
+  while (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) token = next();
+  return token;
+}
+
 std::string_view without_tail(std::string_view text) {
   Lexer lexer(text);
   std::size_t end = 0;
-  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
-    if (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment || token.text == ";")
-      continue;
+  for (Token token = lexer.next_code(); token.kind != TokenKind::End; token = lexer.next_code()) {
+    if (token.text == ";") continue;
     end = static_cast<std::size_t>(token.text.data() - text.data()) + token.text.size();
   }
   return text.substr(0, end);

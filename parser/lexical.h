@@ -27,8 +27,6 @@ struct Token {
   std::string_view text; // lives as long as the lexer's text
 };
 
-// Blanks of the server's scanner.
-bool is_blank(char c);
 bool is_word_start(char c); // letters, '_' and all bytes from 0x80
 bool is_word_part(char c);  // those, digits and '$'
 
@@ -36,6 +34,7 @@ class Lexer {
 public:
   explicit Lexer(std::string_view text) : text_(text) {}
   Token next();
+  Token next_code(); // skips blanks and comments
 
 private:
   Token take(TokenKind kind, std::size_t length);

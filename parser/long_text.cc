@@ -5,7 +5,7 @@
 
 #include "common/base/ascii.h"
 #include "parser/classify.h"
-#include "parser/names.h"
+#include "parser/guess.h"
 
 namespace weir::parser {
 namespace {
@@ -33,35 +33,57 @@ void LongText::feed(std::string_view bytes) {
 void LongText::on_token(StreamToken token, std::string_view text) {
   if (unknown_) return;
   if (token == StreamToken::Symbol) {
-    if (text == ";" && depth_ == 0) return end_statement(false);
-    if (text == "(") ++depth_;
-    if (text == ")" && depth_-- == 0) {
+    const char symbol = text.front();
+    if (symbol == ';' && depth_ == 0) return end_statement(false);
+    if (symbol == '(') ++depth_;
+    if (symbol == ')' && depth_-- == 0) {
       unknown_ = true;
       return;
     }
   }
   if (token == StreamToken::Word && (!begun_ || creates_)) {
-    const std::string word = lower(text);
-    creates_ = creates_ || word == "create";
+    creates_ = creates_ || is_same_word(text, "create");
     // BEGIN ATOMIC: semicolons are part of the statement.
-    if (word == "atomic") unknown_ = true;
+    if (is_same_word(text, "atomic")) unknown_ = true;
   }
   begun_ = true;
-  words_.take(token, text);
+  short_form_.on_token(token, text);
 }
 
 void LongText::end_statement(bool last) {
   const bool alone = last && facts_.statements.empty();
-  if (begun_) {
-    // The parser tells more, the words cost less.
+  if (begun_ && !last_form_.empty() && last_form_ == short_form_.text()) {
+    ++facts_.runs.back().count;
+  } else if (begun_) {
+    last_form_.clear();
+    // The text itself tells more, and the short form is more often in the cache.
     Statement statement = alone ? parsed() : Statement{};
-    if (statement.kind == StatementKind::Unknown) statement = words_.finish();
-    if (statement.kind == StatementKind::Unknown && !alone) statement = parsed();
+    if (is_unclassified(statement)) statement = by_short_form();
+    if (is_unclassified(statement) && !alone) statement = parsed();
     add(std::move(statement));
   }
   begun_ = creates_ = false;
-  words_ = LongStatement();
+  short_form_.clear();
   lexer_.restart_kept();
+}
+
+Statement LongText::by_short_form() {
+  const std::string_view text = short_form_.text();
+  Statement statement;
+  if (!text.empty() && text.size() <= kMaxText && parsed_ <= kMaxParsed) {
+    const std::uint64_t misses = cache_.counters().misses;
+    statement = cache_.get(text)->facts.statements.front();
+    if (cache_.counters().misses > misses) parsed_ += text.size();
+  }
+  if (!text.empty() && is_unclassified(statement)) statement = guess_code(text);
+  if (!is_independent_of_values(statement)) return {};
+  last_form_ = text;
+  // A PREPARE cannot be repeated from its short form. The rest would only keep it from merging.
+  statement.argument.clear();
+  statement.body = StatementKind::Unknown;
+  statement.fields.clear();
+  statement.temp_use = TempUse::Unclear;
+  return statement;
 }
 
 // Without its comments it may not be long. Kind Unknown: it is, or is not understood.
@@ -72,7 +94,8 @@ Statement LongText::parsed() {
   if (text.ends_with(';')) text.remove_suffix(1);
   StatementFacts facts = classify(text);
   // What pgweir would have answered itself went to a server.
-  if (facts.statements.size() != 1 || facts.statements.front().kind == StatementKind::PoolShow)
+  if (facts.statements.size() != 1 || facts.statements.front().kind == StatementKind::PoolShow ||
+      facts.statements.front().kind == StatementKind::Unknown)
     return {};
   facts.statements.front().fields.clear(); // so that it can be merged
   return std::move(facts.statements.front());
@@ -109,7 +132,7 @@ void LongText::add(Statement statement) {
   const auto index = static_cast<std::uint32_t>(same - list.begin());
   if (facts_.runs.empty() || facts_.runs.back().index != index) facts_.runs.push_back({index, 0});
   ++facts_.runs.back().count;
-  unknown_ = same->kind == StatementKind::Unknown || list.size() > kMaxStatements ||
+  unknown_ = is_unclassified(*same) || list.size() > kMaxStatements ||
              facts_.runs.size() > kMaxRuns || names_ > kMaxNamesOfText;
 }
 

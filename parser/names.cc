@@ -11,10 +11,6 @@ namespace {
 
 constexpr std::size_t kMaxDateText = 128; // the server refuses longer dates
 
-bool is_letter(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
 template <std::size_t N>
 bool in(const std::array<std::string_view, N>& table, std::string_view name) {
   return std::find(table.begin(), table.end(), name) != table.end();
@@ -101,15 +97,13 @@ bool is_reg_type(std::string_view type) {
 
 bool has_date_word(std::string_view literal, std::size_t doubled) {
   if (literal.size() - doubled > kMaxDateText) return false;
-  std::size_t i = 0;
-  while (i < literal.size()) {
-    if (!is_letter(literal[i])) {
-      ++i;
-      continue;
-    }
-    const std::size_t start = i;
-    while (i < literal.size() && is_letter(literal[i])) ++i;
-    if (is_date_word(literal.substr(start, i - start))) return true;
+  for (std::size_t end = 1; end <= literal.size(); ++end) {
+    // Each of the words ends in one of two rare letters.
+    const char last = static_cast<char>(literal[end - 1] | ('a' - 'A'));
+    if ((last != 'w' && last != 'y') || (end < literal.size() && is_letter(literal[end]))) continue;
+    std::size_t start = end - 1;
+    while (start > 0 && is_letter(literal[start - 1])) --start;
+    if (is_date_word(literal.substr(start, end - start))) return true;
   }
   return false;
 }

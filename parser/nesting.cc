@@ -4,6 +4,7 @@
 #include <array>
 #include <vector>
 
+#include "common/base/ascii.h"
 #include "parser/lexical.h"
 
 namespace weir::parser {
@@ -33,13 +34,8 @@ constexpr std::array kKeywords = {
 };
 
 Meaning meaning_of_word(std::string_view word) {
-  std::array<char, 9> lower{};
-  if (word.size() > lower.size()) return Meaning::Plain;
-  std::transform(word.begin(), word.end(), lower.begin(),
-                 [](char c) { return static_cast<char>(c | 0x20); });
-  const std::string_view key(lower.data(), word.size());
-  const auto it = std::find_if(kKeywords.begin(), kKeywords.end(),
-                               [&](const Keyword& k) { return k.word == key; });
+  const auto it =
+      std::ranges::find_if(kKeywords, [&](const Keyword& k) { return is_same_word(word, k.word); });
   return it == kKeywords.end() ? Meaning::Plain : it->meaning;
 }
 
@@ -124,35 +120,28 @@ bool is_operator_part(char c) {
   return std::string_view("~!@#^&|`?+-*/%<>=").find(c) != std::string_view::npos;
 }
 
-// The run of operator characters that the tokens seen last make up.
-class OperatorRun {
-public:
-  // False: too long.
-  bool add(const Token& token) {
-    if (token.kind != TokenKind::Symbol && !token.text.starts_with("/*")) {
-      length_ = 0;
-      return true;
-    }
-    for (const char c : token.text) {
-      length_ = is_operator_part(c) ? length_ + 1 : 0;
-      if (length_ > kMaxOperatorRun) return false;
-    }
+// `run` counts the operator characters with which the tokens so far end. False: too many.
+bool extend_operator_run(const Token& token, std::size_t& run) {
+  if (token.kind != TokenKind::Symbol && !token.text.starts_with("/*")) {
+    run = 0;
     return true;
   }
-
-private:
-  std::size_t length_ = 0;
-};
+  for (const char c : token.text) {
+    run = is_operator_part(c) ? run + 1 : 0;
+    if (run > kMaxOperatorRun) return false;
+  }
+  return true;
+}
 
 } // namespace
 
 bool nests_too_deep(std::string_view text) {
   if (text.size() <= kMaxNesting) return false; // a token has a byte at least
   Estimate estimate;
-  OperatorRun run;
+  std::size_t run = 0;
   Lexer lexer(text);
   for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
-    if (!run.add(token)) return true;
+    if (!extend_operator_run(token, run)) return true;
     if (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) continue;
     estimate.add(meaning_of(token));
     if (token.text == ";") estimate.end_statement();

@@ -1,21 +1,14 @@
 #include "parser/own_command.h"
 
-#include <algorithm>
+#include <charconv>
 #include <string>
 
+#include "common/base/ascii.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
 
 namespace weir::parser {
 namespace {
-
-std::string lower_word(std::string_view word) {
-  std::string out(word);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
 
 // The tokens that count. A text is most often no command at all, so nothing is read ahead.
 class Reader {
@@ -23,16 +16,12 @@ public:
   explicit Reader(std::string_view text) : lexer_(text) { next(); }
 
   const Token& token() const { return token_; }
-  void next() {
-    do {
-      token_ = lexer_.next();
-    } while (token_.kind == TokenKind::Blank || token_.kind == TokenKind::Comment);
-  }
+  void next() { token_ = lexer_.next_code(); }
   // The word that comes next, in lower case; empty if it is none.
   std::string word() const {
     constexpr std::size_t kLongest = 63;
     const bool is_word = token_.kind == TokenKind::Word && token_.text.size() <= kLongest;
-    return is_word ? lower_word(token_.text) : std::string();
+    return is_word ? lower(token_.text) : std::string();
   }
   // Moves on if the next token is this word or symbol.
   bool take(std::string_view wanted) {
@@ -51,22 +40,14 @@ private:
   Token token_;
 };
 
-int digit_of(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return 99;
-}
-
 // The byte that up to MOST digits of BASE at TEXT stand for; they are taken off.
 std::optional<char> byte_of(std::string_view& text, int base, std::size_t most) {
-  int value = 0;
-  std::size_t count = 0;
-  while (count < most && count < text.size() && digit_of(text[count]) < base)
-    value = value * base + digit_of(text[count++]);
-  text.remove_prefix(count);
+  unsigned value = 0;
+  const char* const end = text.data() + std::min(most, text.size());
+  const char* const stop = std::from_chars(text.data(), end, value, base).ptr;
+  text.remove_prefix(static_cast<std::size_t>(stop - text.data()));
   value &= 0xff;
-  if (count == 0 || value == 0) return std::nullopt;
+  if (value == 0) return std::nullopt;
   return static_cast<char>(value);
 }
 
@@ -165,8 +146,7 @@ std::optional<std::string> read_option_value(Reader& reader) {
   const Token token = reader.token();
   if (token.kind == TokenKind::Symbol) return "true";
   reader.next();
-  return token.kind == TokenKind::String ? value_of(lower_word(token.text))
-                                         : lower_word(token.text);
+  return token.kind == TokenKind::String ? value_of(lower(token.text)) : lower(token.text);
 }
 
 // The other modes wait for durability, which only a server can confirm. TIMEOUT is ignored, because
@@ -202,8 +182,7 @@ bool is_own_verb(std::string_view word) {
 }
 
 bool is_plain(std::string_view text) {
-  return std::all_of(text.begin(), text.end(),
-                     [](char c) { return c != '\\' && static_cast<unsigned char>(c) < 0x80; });
+  return is_ascii(text) && text.find('\\') == std::string_view::npos;
 }
 
 } // namespace

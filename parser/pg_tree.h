@@ -6,6 +6,7 @@
 #include <pg_query.h>
 #include <pg_query.pb-c.h>
 
+#include <memory_resource>
 #include <string>
 #include <string_view>
 
@@ -16,16 +17,7 @@ using MessageType = ProtobufCMessageDescriptor;
 
 class PgTree {
 public:
-  explicit PgTree(const std::string& text) : result_(pg_query_parse_protobuf(text.c_str())) {
-    if (result_.error != nullptr) return;
-    tree_ = pg_query__parse_result__unpack(
-        nullptr, result_.parse_tree.len,
-        reinterpret_cast<const std::uint8_t*>(result_.parse_tree.data));
-  }
-  ~PgTree() {
-    if (tree_ != nullptr) pg_query__parse_result__free_unpacked(tree_, nullptr);
-    pg_query_free_protobuf_parse_result(result_);
-  }
+  explicit PgTree(const std::string& text);
   PgTree(const PgTree&) = delete;
   PgTree& operator=(const PgTree&) = delete;
 
@@ -33,7 +25,7 @@ public:
   const PgQuery__ParseResult* get() const { return tree_; }
 
 private:
-  PgQueryProtobufParseResult result_;
+  std::pmr::monotonic_buffer_resource memory_{8192}; // of the whole tree
   PgQuery__ParseResult* tree_ = nullptr;
 };
 
@@ -60,7 +52,6 @@ WEIR_PG_MESSAGE(ClosePortalStmt, close_portal_stmt);
 WEIR_PG_MESSAGE(ClusterStmt, cluster_stmt);
 WEIR_PG_MESSAGE(ColumnRef, column_ref);
 WEIR_PG_MESSAGE(CommentStmt, comment_stmt);
-WEIR_PG_MESSAGE(CommonTableExpr, common_table_expr);
 WEIR_PG_MESSAGE(CopyStmt, copy_stmt);
 WEIR_PG_MESSAGE(CreateFunctionStmt, create_function_stmt);
 WEIR_PG_MESSAGE(CreateSeqStmt, create_seq_stmt);
@@ -71,10 +62,10 @@ WEIR_PG_MESSAGE(CreateTableSpaceStmt, create_table_space_stmt);
 WEIR_PG_MESSAGE(CreatedbStmt, createdb_stmt);
 WEIR_PG_MESSAGE(DeallocateStmt, deallocate_stmt);
 WEIR_PG_MESSAGE(DeclareCursorStmt, declare_cursor_stmt);
-WEIR_PG_MESSAGE(DefElem, def_elem);
 WEIR_PG_MESSAGE(DeleteStmt, delete_stmt);
 WEIR_PG_MESSAGE(DiscardStmt, discard_stmt);
 WEIR_PG_MESSAGE(DoStmt, do_stmt);
+WEIR_PG_MESSAGE(CreateSchemaStmt, create_schema_stmt);
 WEIR_PG_MESSAGE(DropStmt, drop_stmt);
 WEIR_PG_MESSAGE(DropSubscriptionStmt, drop_subscription_stmt);
 WEIR_PG_MESSAGE(DropTableSpaceStmt, drop_table_space_stmt);

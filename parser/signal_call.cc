@@ -1,8 +1,7 @@
 #include "parser/signal_call.h"
 
-#include <charconv>
-
 #include "common/base/ascii.h"
+#include "common/base/number.h"
 #include "parser/lexical.h"
 
 namespace weir::parser {
@@ -34,11 +33,7 @@ public:
   }
 
 private:
-  void next() {
-    do {
-      token_ = lexer_.next();
-    } while (token_.kind == TokenKind::Blank || token_.kind == TokenKind::Comment);
-  }
+  void next() { token_ = lexer_.next_code(); }
   bool at_statement_end() const { return token_.kind == TokenKind::End || token_.text == ";"; }
   bool take(TokenKind kind) {
     if (token_.kind != kind) return false;
@@ -105,10 +100,7 @@ std::optional<SignalCall> read_signal_call(std::string_view text, std::size_t sk
 }
 
 std::optional<std::int32_t> read_process_id(std::string_view digits) {
-  std::int32_t number = 0;
-  const char* end = digits.data() + digits.size();
-  const auto [stop, error] = std::from_chars(digits.data(), end, number);
-  return error == std::errc() && stop == end && number > 0 ? std::optional(number) : std::nullopt;
+  return number_between(digits, 1, INT32_MAX);
 }
 
 } // namespace weir::parser

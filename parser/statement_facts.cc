@@ -5,7 +5,7 @@
 #include "common/base/ascii.h"
 #include "parser/names.h"
 #include "parser/pg_version.h"
-#include "parser/set_facts.h"
+#include "parser/settings/set_facts.h"
 #include "parser/statement_kind.h"
 #include "parser/walk.h"
 

@@ -10,10 +10,16 @@ namespace weir::parser {
 namespace {
 
 constexpr std::size_t kMaxOperator = 64; // the server refuses longer ones
+// With three, the first and the last of the values that are told have the same neighbors as before.
+constexpr std::size_t kMaxRepeatedValues = 3;
 
 bool is_operator(char c) {
   constexpr std::string_view kChars = "+-*/<>=~!@#%^&|`?";
   return kChars.find(c) != std::string_view::npos;
+}
+
+bool ends_value(char c) {
+  return c == ',' || c == ')' || c == ':';
 }
 
 bool is_line_end(char c) {
@@ -29,6 +35,10 @@ void StreamLexer::restart_kept() {
 }
 
 void StreamLexer::keep(std::string_view bytes) {
+  if (!kept_whole_) {
+    blank_ = 0;
+    return;
+  }
   if (blank_ != 0 && !kept_.empty() && kept_.size() < kMaxKept) kept_ += blank_;
   blank_ = 0;
   const std::size_t room = kMaxKept - std::min(kMaxKept, kept_.size());
@@ -43,9 +53,49 @@ void StreamLexer::grow(char c) {
 
 void StreamLexer::feed(std::string_view bytes) {
   for (std::size_t i = 0; i < bytes.size() && !broken_; ++i) {
-    i += skip(bytes.substr(i));
+    const bool between_tokens = state_ == State::Normal && !after_string_;
+    i += between_tokens ? read_plain_tokens(bytes.substr(i)) : skip(bytes.substr(i));
     if (i < bytes.size()) step(bytes[i]);
   }
+}
+
+// A shortcut for the tokens that make up bulk data. It stops before any other, and before one that
+// the next bytes could continue. Returns how many bytes it has read.
+std::size_t StreamLexer::read_plain_tokens(std::string_view bytes) {
+  std::size_t at = 0;
+  std::size_t commas = 0; // of a list in which all values so far are of the kind `last`
+  StreamToken last = StreamToken::Symbol;
+  while (at < bytes.size()) {
+    const char c = bytes[at];
+    std::size_t end = at + 1;
+    if (ends_value(c) || c == '(') {
+      sink_.on_token(StreamToken::Symbol, {&bytes[at], 1});
+      commas = 0;
+    } else if (is_digit(c) || c == '\'') {
+      while (c != '\'' && end < bytes.size() && is_digit(bytes[end])) ++end;
+      if (c == '\'') end = std::min(bytes.find('\'', end), bytes.size()) + 1;
+      if (end >= bytes.size() || !ends_value(bytes[end])) break;
+      const StreamToken value = c == '\'' ? StreamToken::String : StreamToken::Number;
+      const bool continues = bytes[end] == ',';
+      if (std::exchange(last, value) != value || !continues) commas = 0;
+      if (commas < kMaxRepeatedValues) {
+        sink_.on_token(value, {});
+        if (continues) sink_.on_token(StreamToken::Symbol, ",");
+      }
+      commas += continues ? 1 : 0;
+      end += continues ? 1 : 0;
+    } else if (c == ' ' || c == '\n') {
+      if (blank_ != '\n') blank_ = c;
+      at = end;
+      continue;
+    } else {
+      break;
+    }
+    if (kept_whole_) keep(bytes.substr(at, end - at));
+    blank_ = 0;
+    at = end;
+  }
+  return at;
 }
 
 // Most of a long text is literals and comments: how many bytes of it mean nothing?
@@ -118,6 +168,10 @@ bool StreamLexer::in_token(char c) {
     state_ = State::Operator;
     return on_operator(c);
   case State::Number: return on_number(c);
+  case State::Parameter:
+    if (is_digit(c)) return keep(c), true;
+    state_ = State::Normal;
+    return false;
   case State::StringQuote:
     if (c == '\'') {
       keep(c);
@@ -221,9 +275,8 @@ void StreamLexer::on_tag(char c) {
   keep(c);
   if (token_.size() == 1 && is_digit(c)) {
     token_.clear();
-    previous_ = c;
-    state_ = State::Number;
-    sink_.on_token(StreamToken::Number, "$");
+    state_ = State::Parameter;
+    sink_.on_token(StreamToken::Parameter, {});
     return;
   }
   const bool first = token_.size() == 1;
@@ -262,7 +315,7 @@ void StreamLexer::on_block_comment(char c) {
 }
 
 void StreamLexer::normal(char c) {
-  if (is_blank(c)) {
+  if (is_space(c)) {
     if (is_line_end(c) || blank_ == 0) blank_ = is_line_end(c) ? '\n' : ' ';
     return;
   }

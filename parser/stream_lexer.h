@@ -1,7 +1,7 @@
 // Tokens of SQL text that streams by and may be cut anywhere, as the server's scanner finds them
-// with standard_conforming_strings on and an encoding in which no byte of a longer character looks
-// like ASCII. Beside them it keeps the beginning of what is no comment, so that a text that is long
-// for its comments alone can be parsed after all.
+// with standard_conforming_strings on and an ASCII-safe encoding. Of a list of numbers or strings,
+// only a few may be told. The lexer also keeps the beginning of the text without comments, so that
+// a text that is long only for its comments can be parsed.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,8 @@ enum class StreamToken : std::uint8_t {
   Name,        // "quoted", without quotes
   EscapedName, // U&"...": what it says is not told
   String,      // told at its first quote, without text, of whatever form; a continued one once
-  Number,      // told at its beginning, without text; "$": a parameter
+  Number,      // told at its beginning, without text
+  Parameter,   // $1, without text
   Operator,    // a run of operator characters up to a comment
   Symbol,      // one character
 };
@@ -56,6 +57,7 @@ private:
     Word,
     UnicodePrefix, // u& : of a literal or name, if a quote follows
     Number,
+    Parameter,
     String,
     Backslash,   // in E'...'
     StringQuote, // a quote in a string: its end, or the first of two
@@ -68,6 +70,7 @@ private:
     Operator,
   };
 
+  std::size_t read_plain_tokens(std::string_view bytes);
   std::size_t skip(std::string_view bytes);
   void step(char c);
   bool in_literal(char c);

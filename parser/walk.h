@@ -2,40 +2,51 @@
 // forgotten: what is new in a grammar is visited like everything else.
 #pragma once
 
+#include <pg_query.pb-c.h>
 #include <protobuf-c/protobuf-c.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 namespace weir::parser {
+
+// The fields that can have a value. A Node has one for each kind of node, and only one is set.
+inline std::span<const ProtobufCFieldDescriptor> fields_in_use(const ProtobufCMessage& message) {
+  const ProtobufCMessageDescriptor* type = message.descriptor;
+  if (type != &pg_query__node__descriptor) return {type->fields, type->n_fields};
+  const ProtobufCFieldDescriptor* field = protobuf_c_message_descriptor_get_field(
+      type, reinterpret_cast<const PgQuery__Node&>(message).node_case);
+  return {field, field != nullptr ? 1U : 0U};
+}
+
+// The messages or strings in that field; they may be null. Empty for a field of another type.
+inline std::span<const void* const> pointers_in(const ProtobufCMessage& message,
+                                                const ProtobufCFieldDescriptor& field) {
+  if (field.type != PROTOBUF_C_TYPE_MESSAGE && field.type != PROTOBUF_C_TYPE_STRING) return {};
+  const auto* base = reinterpret_cast<const std::byte*>(&message);
+  const auto* value = reinterpret_cast<const void* const*>(base + field.offset);
+  if (field.label == PROTOBUF_C_LABEL_REPEATED)
+    return {static_cast<const void* const*>(*value),
+            *reinterpret_cast<const std::size_t*>(base + field.quantifier_offset)};
+  const bool is_other_alternative =
+      (field.flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
+      *reinterpret_cast<const std::uint32_t*>(base + field.quantifier_offset) != field.id;
+  return {value, is_other_alternative ? 0U : 1U};
+}
 
 // Calls VISIT(const ProtobufCMessage&) for each message directly below MESSAGE and
 // TEXT(std::string_view) for each string field, in the order of the fields.
 template <typename Visit, typename Text>
 void for_each_child(const ProtobufCMessage& message, Visit&& visit, Text&& text) {
-  const auto* base = reinterpret_cast<const std::byte*>(&message);
-  const ProtobufCMessageDescriptor& type = *message.descriptor;
-  for (unsigned i = 0; i < type.n_fields; ++i) {
-    const ProtobufCFieldDescriptor& field = type.fields[i];
-    const bool is_message = field.type == PROTOBUF_C_TYPE_MESSAGE;
-    if (!is_message && field.type != PROTOBUF_C_TYPE_STRING) continue;
-    const void* const* values = reinterpret_cast<const void* const*>(base + field.offset);
-    std::size_t count = 1;
-    if (field.label == PROTOBUF_C_LABEL_REPEATED) {
-      count = *reinterpret_cast<const std::size_t*>(base + field.quantifier_offset);
-      values = static_cast<const void* const*>(*values);
-    } else if ((field.flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
-               *reinterpret_cast<const std::uint32_t*>(base + field.quantifier_offset) !=
-                   field.id) {
-      continue;
-    }
-    for (std::size_t k = 0; k < count; ++k) {
-      if (values[k] == nullptr) continue;
-      if (is_message) {
-        visit(*static_cast<const ProtobufCMessage*>(values[k]));
+  for (const ProtobufCFieldDescriptor& field : fields_in_use(message)) {
+    for (const void* value : pointers_in(message, field)) {
+      if (value == nullptr) continue;
+      if (field.type == PROTOBUF_C_TYPE_MESSAGE) {
+        visit(*static_cast<const ProtobufCMessage*>(value));
       } else {
-        text(std::string_view(static_cast<const char*>(values[k])));
+        text(std::string_view(static_cast<const char*>(value)));
       }
     }
   }

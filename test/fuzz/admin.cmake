@@ -1,3 +1,3 @@
-fuzz_target(command weir_admin)
-fuzz_target(console weir_admin)
-fuzz_target(census weir_admin)
+fuzz_target(command weir_console)
+fuzz_target(console weir_console)
+fuzz_target(census weir_console)

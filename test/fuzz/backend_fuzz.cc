@@ -41,12 +41,7 @@ void error_fields(Bytes bytes) {
   WEIR_CHECK(again && again->to_error() == error);
 }
 
-void rows(char tag, Bytes bytes) {
-  if (tag == 'T') {
-    const auto row = wire::parse_row_description(bytes);
-    WEIR_CHECK(!row || 2 + row->columns.size() * 19 <= bytes.size());
-    return;
-  }
+void data_row(Bytes bytes) {
   const auto row = wire::parse_data_row(bytes);
   if (!row) return;
   std::string out;
@@ -75,27 +70,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       WEIR_CHECK(key->key.size() + 4 == bytes.size());
     break;
   case 'Z': wire::parse_ready_for_query(bytes); break;
-  case 'C':
-    if (const auto text = wire::parse_command_complete(bytes))
-      WEIR_CHECK(text->size() + 1 == bytes.size());
-    break;
   case 'E':
   case 'N': error_fields(bytes); break;
-  case 'T':
-  case 'D': rows(tag, bytes); break;
+  case 'D': data_row(bytes); break;
   case 'A': wire::parse_notification(bytes); break;
-  case 'G':
-  case 'H':
-  case 'W':
-    if (const auto copy = wire::parse_copy_response(bytes)) {
-      WEIR_CHECK(copy->column_formats.size() + 3 == bytes.size());
-    }
-    break;
-  case 'v':
-    if (const auto negotiate = wire::parse_negotiate_protocol_version(bytes)) {
-      WEIR_CHECK(negotiate->options.size() + 8 <= bytes.size());
-    }
-    break;
   default: break;
   }
   return 0;

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <filesystem>
 
-#include "cli/setup/bundle.h"
 #include "common/base/check.h"
+#include "tools/deploy/bundle.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::setup;

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string>
 
+#include "analysis/catalog/catalog_graph.h"
+#include "analysis/catalog/object_version.h"
 #include "common/base/check.h"
-#include "lb/catalog/catalog_graph.h"
-#include "lb/catalog/object_version.h"
 
 namespace {
 
@@ -50,7 +50,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     rows.push_back(std::move(row));
   }
   // Every round gets the same rows, so the lookup must end by itself.
-  const auto objects = lb::parse_catalog_rows(rows, lb::Policy());
+  const auto objects = lb::parse_catalog_rows(rows, lb::ObjectLists());
   while (objects && !graph.requests().empty()) {
     const auto versions = lb::parse_versions(rows, graph.requests().size());
     graph.add(*objects, versions.value_or(std::vector<std::int64_t>(graph.requests().size())));

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "common/admin/census.h"
+#include "child/admin/census.h"
 #include "common/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

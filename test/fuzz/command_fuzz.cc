@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/admin/pgpool_command.h"
-#include "common/admin/show_parameters.h"
+#include "child/admin/pgpool_command.h"
+#include "child/admin/show_parameters.h"
 
 namespace {
 

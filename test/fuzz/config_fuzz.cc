@@ -6,9 +6,9 @@
 #include <string>
 
 #include "common/base/check.h"
-#include "common/config/describe.h"
 #include "common/config/diff.h"
 #include "common/config/loader.h"
+#include "common/config/reference/describe.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::config;
@@ -26,7 +26,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   WEIR_CHECK(outcome.errors.size() <= 101);
   if (outcome.config == nullptr) return 0;
   WEIR_CHECK(outcome.config->max_pool == 3 && outcome.config->backends.size() <= 128);
-  WEIR_CHECK(!describe(*outcome.config).empty() && !pool_status_items(*outcome.config).empty());
+  WEIR_CHECK(!describe(*outcome.config).empty());
   WEIR_CHECK(diff(*outcome.config, *outcome.config).empty());
   return 0;
 }

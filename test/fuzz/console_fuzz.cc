@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/admin/console_command.h"
+#include "child/admin/console_command.h"
 
 namespace {
 

@@ -27,7 +27,7 @@ void check(const weir::watchdog::EtcdResult<weir::watchdog::EtcdAnswer>& answer)
           answer->compacted >= 0);
   for (const auto& key : answer->keys) {
     require(key.created >= 0 && key.modified >= 0 && key.lease >= 0);
-    require(weir::watchdog::from_base64(weir::watchdog::to_base64(key.value)) == key.value);
+    require(weir::base64_decode(weir::base64_encode(key.value)) == key.value);
   }
 }
 

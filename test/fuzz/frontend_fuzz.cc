@@ -80,12 +80,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       same(out, bytes);
     }
     break;
-  case 'F':
-    if (const auto message = wire::parse_function_call(bytes)) {
-      WEIR_CHECK(bytes.size() >= 10 + 4 * message->argument_count);
-    }
-    break;
-  case 'f': wire::parse_copy_fail(bytes); break;
   case 'p':
     if (const auto password = wire::parse_password(bytes)) {
       wire::encode_password(out, *password);

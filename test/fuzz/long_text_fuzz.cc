@@ -1,7 +1,7 @@
 // A text that streams by is taken for what it is: the pieces do not matter, and whatever the parser
-// knows of a text that both can look at, the words have told as well: each statement in its order
-// with its kind, its settings, every name that may run code, and that there is nothing to fear.
-// Words are also tried alone, where short texts would be parsed.
+// knows of a text that both can look at, the short forms have told as well: each statement in its
+// order with its kind, its settings, every name that may run code, and that there is nothing to
+// fear. The short form is also tried alone, where short texts would be parsed.
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
@@ -23,7 +23,8 @@ using namespace weir::parser;
 }
 
 StatementFacts look(std::string_view text, std::size_t piece) {
-  LongText scan;
+  static FactsCache cache;
+  LongText scan(cache);
   for (std::size_t at = 0; at < text.size(); at += piece) scan.feed(text.substr(at, piece));
   return scan.finish();
 }
@@ -44,6 +45,7 @@ bool has(const std::vector<Name>& list, const Name& name) {
 }
 
 void compare(const Statement& told, const Statement& real, std::string_view text) {
+  if (told.guessed) return; // the short form did not parse; guess_code() has its own target
   if (real.kind != told.kind || real.identifier != told.identifier ||
       real.transaction != told.transaction || real.all != told.all)
     wrong("another statement", text);
@@ -74,19 +76,11 @@ void compare(const Statement& told, const Statement& real, std::string_view text
   all(real.types, told.types, "a type");
 }
 
-// All statements by their words alone, as if none were short enough for the parser.
-void words_alone(std::string_view text) {
-  struct Words : StreamSink {
-    LongStatement statement;
-    void on_token(StreamToken token, std::string_view token_text) override {
-      statement.take(token, token_text);
-    }
-  } words;
-  StreamLexer lexer(words);
-  lexer.feed(text);
-  if (!lexer.finish()) return;
-  const Statement told = words.statement.finish();
-  if (told.kind == StatementKind::Unknown) return;
+// As if the statement were too long for the parser.
+void short_form_alone(std::string_view text) {
+  const StatementFacts facts = classify(short_form(text));
+  const Statement& told = facts.statements.at(0);
+  if (facts.statements.size() != 1 || told.guessed || !is_independent_of_values(told)) return;
   const StatementFacts parsed = classify(text);
   if (parsed.statements.at(0).kind == StatementKind::Unknown)
     return; // no statement at all, or one of another grammar: the server refuses it
@@ -95,6 +89,12 @@ void words_alone(std::string_view text) {
       parsed.statements[0].select_into)
     wrong("something to fear", text);
   compare(told, parsed.statements[0], text);
+  // The cache routes by these facts.
+  const Statement& real = parsed.statements[0];
+  if (real.row_locks && !told.row_locks) wrong("a lock", text);
+  for (const std::uint32_t field : real.fields) {
+    if (std::count(told.fields.begin(), told.fields.end(), field) == 0) wrong("a field", text);
+  }
 }
 
 } // namespace
@@ -102,7 +102,12 @@ void words_alone(std::string_view text) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0 || size > 4096) return 0;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  words_alone(text);
+  short_form_alone(text);
+  // Beyond what it keeps, the lexer takes a shortcut.
+  const std::string behind_much =
+      "SELECT '" + std::string(StreamLexer::kMaxKept, 'x') + "'," + std::string(text);
+  if (!same(look(behind_much, behind_much.size()), look(behind_much, 2)))
+    wrong("the shortcut matters", text);
   const StatementFacts told = look(text, size);
   if (!same(told, look(text, 1)) || !same(told, look(text, 7))) wrong("the pieces matter", text);
   if (told.statements.at(0).kind == StatementKind::Unknown) return 0;

@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "common/base/check.h"
-#include "common/base/pem.h"
+#include "common/base/tls/pem.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto blocks = weir::pem_blocks({"f", {data, data + size}}, weir::kPemCertificate);

@@ -2,10 +2,10 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "cli/rejoin/formats.h"
-#include "cli/rejoin/standby_names.h"
-#include "cli/rejoin/wal_files.h"
 #include "common/base/check.h"
+#include "tools/rejoin/formats.h"
+#include "tools/rejoin/standby_names.h"
+#include "tools/rejoin/wal_files.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::rejoin;

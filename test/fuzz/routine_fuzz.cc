@@ -6,8 +6,8 @@
 #include "common/base/check.h"
 #include "common/base/lsn.h"
 #include "parser/guess.h"
-#include "parser/routine.h"
-#include "parser/setting_names.h"
+#include "parser/routines/routine.h"
+#include "parser/settings/setting_names.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::parser;

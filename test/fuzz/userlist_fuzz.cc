@@ -6,7 +6,7 @@
 
 #include "common/auth/password_file.h"
 #include "common/base/check.h"
-#include "common/config/userlist.h"
+#include "common/config/syntax/userlist.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::config;

@@ -30,8 +30,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto parsed = auth::Secret::parse(text, "key");
   WEIR_CHECK(parsed || text.starts_with("AES"));
   const std::string_view line = text.substr(0, text.find('\n'));
-  if (const auto bytes = auth::base64_decode(line)) {
-    WEIR_CHECK(auth::base64_decode(auth::base64_encode(*bytes)) == bytes);
+  if (const auto bytes = base64_decode(line)) {
+    WEIR_CHECK(base64_decode(base64_encode(*bytes)) == bytes);
   }
   static_cast<void>(auth::decrypt_aes_password(line, "key"));
   const std::string password(line.substr(0, line.find('\0')));

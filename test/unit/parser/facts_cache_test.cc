@@ -220,12 +220,5 @@ TEST(FactsCache, AnEntryOutlivesItsPlace) {
   EXPECT_NE(cache.get("SELECT * FROM a"), entry);
 }
 
-TEST(FactsCache, TheMemoIsTheCallers) {
-  FactsCache cache;
-  cache.get("SELECT 1")->memo[0] = {7, 42};
-  EXPECT_EQ(cache.get("SELECT 2")->memo[0].key, 7U);
-  EXPECT_EQ(cache.get("SELECT 2")->memo[0].value, 42U);
-}
-
 } // namespace
 } // namespace weir::parser

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
 #include <string>
 #include <vector>
 
@@ -9,7 +10,8 @@ namespace weir::parser {
 namespace {
 
 StatementFacts look(const std::string& text, std::size_t piece = std::string::npos) {
-  LongText scan;
+  static FactsCache cache;
+  LongText scan(cache);
   for (std::size_t at = 0; at < text.size(); at += piece == std::string::npos ? text.size() : piece)
     scan.feed(std::string_view(text).substr(at, piece));
   return scan.finish();
@@ -30,6 +32,7 @@ const char* kind_text(StatementKind kind) {
   case Kind::Insert: return "insert";
   case Kind::Update: return "update";
   case Kind::Delete: return "delete";
+  case Kind::Merge: return "merge";
   case Kind::Select: return "select";
   case Kind::CopyOut: return "copy query";
   case Kind::CopyOther: return "copy";
@@ -49,7 +52,7 @@ const char* kind_text(StatementKind kind) {
 }
 
 std::string shown(const Statement& s) {
-  std::string out = kind_text(s.kind);
+  std::string out = s.guessed && s.kind == StatementKind::Unknown ? "guessed" : kind_text(s.kind);
   if (!s.identifier.empty()) out += " " + s.identifier;
   for (const SetChange& set : s.sets)
     out += (set.scope == SetScope::Local ? " local[" : " [") + set.replay + "]";
@@ -85,8 +88,7 @@ struct Row {
   const char* facts;
 };
 
-// By their words, since there is too much of them to be parsed: ~ stands for that. Rather too many
-// names than too few, and unknown for whatever is odd.
+// By their short forms, since there is too much of them to be parsed: ~ stands for that.
 const std::vector<Row> kWords = {
     {"INSERT INTO t VALUES (1, 'a'), (2, 'b'), (~);", "insert w:t"},
     {"insert into app.\"T x\" (a, \"b\") values ($1, $2), ($3, 'it''s'), (~)", "insert w:app.T x"},
@@ -107,15 +109,15 @@ const std::vector<Row> kWords = {
     {"DELETE FROM s.t USING u JOIN v USING (id) WHERE a IN (~)", "delete w:s.t r:u v"},
     {"SELECT a, count(*), t.* FROM t WHERE id IN (~) AND b LIKE ('x') ORDER BY a, b LIMIT 5 -- end",
      "select r:t f:count"},
-    {"SELECT (f)(1), ~", "select"},
+    {"SELECT (f)(1), ~", "guessed"},
     {"VALUES (1), (~)", "select"},
     {"(SELECT 1) UNION ALL SELECT a FROM t WHERE a IN (~)", "select r:t"},
     {"/* a /* b */ 'c */ INSERT INTO t VALUES (-1, - 2, 3 - -4, .5, ~)", "insert w:t"},
     {"INSERT INTO t VALUES ('--', '/*', ';', 'DROP TABLE x', ~)", "insert w:t"},
     {"SELECT extract(epoch FROM a), substring(a from 1), a IS DISTINCT FROM b FROM t WHERE a IN (~)",
-     "select r:t f:extract substring"},
+     "select r:t f:pg_catalog.extract pg_catalog.substring"},
     {"SELECT interval '1', timestamp with time zone '2', double precision '3', a AT TIME ZONE 'x', ~",
-     "select t:pg_catalog.interval pg_catalog.timestamptz pg_catalog.float8"},
+     "select f:pg_catalog.timezone t:pg_catalog.interval pg_catalog.timestamptz pg_catalog.float8"},
     {"SELECT 1 + ANY (ARRAY[~]), rank() OVER (PARTITION BY a), coalesce(1, 2), max(a) FILTER (WHERE true) FROM t",
      "select r:t f:rank max"},
     {"SELECT a -> 'b' ->> 'c' @> '{}' || x FROM t WHERE a <-> b IN (~)", "select r:t"},
@@ -135,12 +137,12 @@ const std::vector<Row> kWords = {
      "update modifying w:u v t"},
     {"WITH x AS (UPDATE u SET a = 1) SELECT * FROM x WHERE a IN (~)", "select modifying w:u"},
     {"INSERT INTO t WITH x AS (SELECT 1) SELECT * FROM x WHERE a IN (~)", "insert w:t"},
-    {"WITH x AS (SELECT 1) MERGE INTO t USING x ON a IN (~) WHEN MATCHED THEN DELETE", "unknown"},
+    {"WITH x AS (SELECT 1) MERGE INTO t USING x ON a IN (~) WHEN MATCHED THEN DELETE", "merge w:t"},
     // COPY, PREPARE
     {"COPY (SELECT a FROM t WHERE a IN (~)) TO STDOUT WITH (FORMAT csv)", "copy query r:t"},
     {"COPY (DELETE FROM t WHERE a IN (~) RETURNING a) TO STDOUT", "copy w:t"},
-    {"COPY (SELECT a FROM t WHERE a IN (~)) TO '/tmp/x'", "unknown"},
-    {"COPY (SELECT a FROM t WHERE a IN (~)) TO PROGRAM 'x'", "unknown"},
+    {"COPY (SELECT a FROM t WHERE a IN (~)) TO '/tmp/x'", "copy r:t"},
+    {"COPY (SELECT a FROM t WHERE a IN (~)) TO PROGRAM 'x'", "copy r:t"},
     {"PREPARE p AS SELECT f(a) FROM t WHERE a IN (~)", "prepare p r:t f:f"},
     {"PREPARE \"P\" (int, app.t) AS INSERT INTO t VALUES (~)",
      "prepare P w:t t:pg_catalog.int4 app.t"},
@@ -150,11 +152,11 @@ const std::vector<Row> kWords = {
     {"SELECT a INTO x FROM t WHERE a IN (~)", "unknown"},
     {"SELECT set_config('a', 'b', false), ~", "unknown"},
     {"SELECT pg_catalog.\"set_config\"('a', 'b', false), ~", "unknown"},
-    {"SELECT setseed(0.5), ~", "unknown"},
+    {"SELECT setseed(0.5), ~", "select f:setseed"},
     {"INSERT INTO pg_temp.t VALUES (~)", "unknown"},
-    {"SELECT * FROM f() AS (a app.t) WHERE a IN (~)", "unknown"},
-    {"SELECT * FROM f() x (a app.t) WHERE a IN (~)", "unknown"},
-    {"SELECT app.t (3) '1', ~", "unknown"},
+    {"SELECT * FROM f() AS (a app.t) WHERE a IN (~)", "select f:f t:app.t"},
+    {"SELECT * FROM f() x (a app.t) WHERE a IN (~)", "select f:f t:app.t"},
+    {"SELECT app.t (3) '1', ~", "select t:app.t"},
     {"SELECT U&\"f\"(1), ~", "unknown"},
     {"CALL f(~)", "unknown"},
     {"SELECT 1 ### ~", "select"},
@@ -213,6 +215,11 @@ TEST(LongText, Parsed) {
   for (const Row& row : kParsed) EXPECT_EQ(shown(look(row.text)), row.facts) << row.text;
 }
 
+TEST(LongText, MergingKeepsAReadOfACustomParameter) {
+  const StatementFacts facts = look("SELECT f(1); SELECT current_setting('app.x', true)");
+  EXPECT_EQ(facts.statements.back().code.custom().read, setting_bit("app.x"));
+}
+
 TEST(LongText, CommentsDoNotCount) {
   const std::string comment =
       "/*" + std::string(100000, '\'') + "*/ -- " + std::string(100000, '"') + "\n";
@@ -235,11 +242,39 @@ TEST(LongText, PiecesDoNotMatter) {
   }
 }
 
+TEST(LongText, IrregularRowsAndChainsStayExact) {
+  const char* const values[] = {"NULL", "-1", "'x'::date", "now()", "ARRAY[1, 2, 3]", "DEFAULT"};
+  std::mt19937 random(1);
+  std::string rows = "INSERT INTO t VALUES (0)";
+  std::string cases = "UPDATE t SET a = CASE";
+  std::string terms = "DELETE FROM t WHERE false";
+  std::string selects = "INSERT INTO t SELECT 0 FROM u";
+  for (int row = 0; row < 3000; ++row) {
+    rows += ", (1";
+    for (int column = 0; column < 8; ++column) (rows += ", ") += values[random() % 6];
+    rows += ")";
+    cases += std::string(" WHEN id = 7 AND b THEN ") + values[random() % 5];
+    terms += std::string(" OR (a = 1 AND b = ") + values[random() % 5] + ")";
+    selects += " UNION ALL SELECT 123456 FROM u";
+  }
+  EXPECT_EQ(shown(look(rows + ", (g())")), "insert w:t f:now g t:date");
+  EXPECT_EQ(shown(look(cases + " END FROM u")), "update w:t r:u f:now t:date");
+  EXPECT_EQ(shown(look(terms)), "delete w:t f:now t:date");
+  EXPECT_EQ(shown(look(selects)), "insert w:t r:u");
+}
+
+TEST(LongText, TooManyDifferentItemsAreGuessed) {
+  std::string text = "SELECT f(0)";
+  for (int i = 0; i < 6000; ++i) text += ", 1 AS column_" + std::to_string(i);
+  EXPECT_EQ(shown(look(text + " FROM t")), "guessed r:t f:f");
+  EXPECT_EQ(shown(look(text + " INTO TEMP x FROM t")), "unknown");
+}
+
 TEST(LongText, KeepsLittleOfMuch) {
   std::string text = "INSERT INTO t VALUES (1, 'x')";
   for (int i = 0; i < 100000; ++i) text += ", (" + std::to_string(i) + ", 'some text')";
   EXPECT_EQ(shown(look(text, 65536)), "insert w:t");
-  EXPECT_EQ(shown(look("INSERT INTO t VALUES (" + std::string(100000, 'a') + ")")), "unknown");
+  EXPECT_EQ(shown(look("INSERT INTO t VALUES (" + std::string(100000, 'a') + ")")), "insert w:t");
   std::string many;
   for (int i = 0; i < 10000; ++i) many += "INSERT INTO t VALUES (1, 'x');";
   EXPECT_EQ(shown(look(many, 65536)), "insert w:t = 0x10000");

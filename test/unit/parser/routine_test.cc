@@ -1,11 +1,11 @@
-#include "parser/routine.h"
+#include "parser/routines/routine.h"
 
 #include <gtest/gtest.h>
 
-#include "parser/bound_set_cache.h"
-#include "parser/bound_sets.h"
 #include "parser/classify.h"
 #include "parser/guess.h"
+#include "parser/settings/bound_set_cache.h"
+#include "parser/settings/bound_sets.h"
 
 namespace weir::parser {
 namespace {
@@ -246,13 +246,15 @@ TEST(DdlFacts, ChangedObjectsAndUnusedDatabases) {
            {"ALTER TABLE a RENAME TO b", "a b"},
            {"CREATE FUNCTION f(t) RETURNS int LANGUAGE sql AS ''", "f t int4"},
            {"GRANT ALL ON a TO u", ""},
-           {"DROP SCHEMA s", "*"},
+           {"DROP SCHEMA s", "s"},
+           {"DROP SCHEMA s CASCADE", "*"},
+           {"CREATE SCHEMA s CREATE TABLE t ()", "*"},
            {"CREATE EXTENSION e", "*"},
-           {"DROP DATABASE d", "* d"},
+           {"DROP DATABASE d", "d"},
            {"ALTER DATABASE d RENAME TO e", "* d"},
-           {"ALTER DATABASE d SET TABLESPACE t", "* d"},
-           {"CREATE DATABASE e TEMPLATE \"D\"", "* D"},
-           {"CREATE DATABASE e", "* template1"},
+           {"ALTER DATABASE d SET TABLESPACE t", "d"},
+           {"CREATE DATABASE e TEMPLATE \"D\"", "D"},
+           {"CREATE DATABASE e", "template1"},
        }) {
     const Statement ddl = classify(text).statements.at(0);
     std::vector<Name> objects;

@@ -1,4 +1,4 @@
-#include "parser/bound_set_cache.h"
+#include "parser/settings/bound_set_cache.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "parser/plpgsql.h"
+#include "parser/routines/plpgsql.h"
 
 #include <fmt/format.h>
 #include <pg_query.h>

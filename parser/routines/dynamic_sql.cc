@@ -1,4 +1,4 @@
-#include "parser/dynamic_sql.h"
+#include "parser/routines/dynamic_sql.h"
 
 #include <boost/algorithm/string/replace.hpp>
 #include <charconv>
@@ -10,7 +10,7 @@
 #include "parser/guess.h"
 #include "parser/lexical.h"
 #include "parser/nesting.h"
-#include "parser/routine.h"
+#include "parser/routines/routine.h"
 
 namespace weir::parser {
 namespace {
@@ -179,9 +179,7 @@ bool hides_code(const std::string& text) {
 // The effects of a statement that cannot be analyzed, by its first word. DDL and EXPLAIN do not
 // change settings, unless the unknown part adds a statement. A reset covers that case.
 CodeEffects effects_by_kind(const std::string& text) {
-  Lexer lexer(text);
-  Token token = lexer.next();
-  while (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) token = lexer.next();
+  const Token token = Lexer(text).next_code();
   const std::string word = token.kind == TokenKind::Word ? lower(token.text) : std::string();
   static constexpr std::string_view kDdl[] = {"alter", "analyze", "cluster", "comment", "create",
                                               "drop",  "grant",   "refresh", "reindex", "revoke"};

@@ -1,4 +1,4 @@
-#include "parser/set_values.h"
+#include "parser/settings/set_values.h"
 
 #include <algorithm>
 #include <array>
@@ -63,8 +63,7 @@ bool SetValues::read(std::string_view text) {
   const char* copied = text.data();
   bool starts_statement = true;
   bool in_set = false;
-  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
-    if (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) continue;
+  for (Token token = lexer.next_code(); token.kind != TokenKind::End; token = lexer.next_code()) {
     if (may_have_escapes(token)) return false;
     if (starts_statement) in_set = is_same_word(token.text, "set");
     starts_statement = token.text == ";";

@@ -22,4 +22,7 @@ struct PlpgsqlSource {
 };
 Statement analyze_plpgsql(const PlpgsqlSource& source);
 
+// The PL/pgSQL body has an exception handler for the error with which a standby refuses a write.
+bool catches_refused_write(std::string_view body);
+
 } // namespace weir::parser

@@ -26,8 +26,8 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
 // What any other call of set_config() may do.
 void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code);
 
-// It is current_setting() of a custom parameter, or of a built-in one such as TimeZone that has the
-// same value on every node.
-bool reads_replayed_setting(const PgQuery__FuncCall& call);
+// The name in a call of current_setting(), if it is a custom parameter or a built-in one such as
+// TimeZone that has the session's value on every node.
+std::optional<std::string> replayed_setting_read_by(const PgQuery__FuncCall& call);
 
 } // namespace weir::parser

@@ -1,10 +1,10 @@
-#include "parser/temp_routines.h"
+#include "parser/routines/temp_routines.h"
 
 #include <optional>
 #include <span>
 #include <vector>
 
-#include "parser/routine.h"
+#include "parser/routines/routine.h"
 
 namespace weir::parser {
 namespace {

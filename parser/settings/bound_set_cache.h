@@ -7,8 +7,8 @@
 #include <span>
 #include <string>
 
-#include "parser/bound_sets.h"
 #include "parser/facts_cache.h"
+#include "parser/settings/bound_sets.h"
 
 namespace weir::parser {
 

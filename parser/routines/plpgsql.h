@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "parser/routine.h"
+#include "parser/routines/routine.h"
 
 namespace weir::parser {
 

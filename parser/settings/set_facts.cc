@@ -1,13 +1,15 @@
-#include "parser/set_facts.h"
+#include "parser/settings/set_facts.h"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 
 #include "common/base/ascii.h"
-#include "parser/bound_sets.h"
+#include "common/base/sql_literal.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
+#include "parser/settings/bound_sets.h"
+#include "parser/settings/setting_list.h"
 
 namespace weir::parser {
 namespace {
@@ -145,6 +147,17 @@ Tristate boolean_of(const std::string& value) {
   return value == "f" || value == std::string(1, '\0') ? Tristate::No : tristate_of(lower(value));
 }
 
+std::optional<SetConfigCall> read_list_call(const PgQuery__SelectStmt& select) {
+  const PgQuery__FuncCall* call = call_of(select.target_list[0]);
+  if (select.n_target_list != 1 || call == nullptr || !is_set_config(*call)) return std::nullopt;
+  const auto is_local = read_argument(call->args[2]);
+  const auto parameter = setting_list_parameter(*call, *select.from_clause[0]);
+  if (!parameter || !is_local || boolean_of(is_local->value.value_or("")) != Tristate::Yes)
+    return std::nullopt;
+  return SetConfigCall{
+      .name = {*parameter, {}}, .value = {}, .is_local = *is_local, .is_list = true};
+}
+
 // All arguments must be constants.
 std::optional<SetChange> change_of(const SetConfigCall& call) {
   const Tristate local = boolean_of(call.is_local.value.value_or(""));
@@ -165,12 +178,6 @@ std::optional<SetChange> change_of(const SetConfigCall& call) {
   return change;
 }
 
-std::string quoted_name(std::string_view name) {
-  std::string out = "\"";
-  for (const char c : name) out.append(c == '"' ? 2 : 1, c);
-  return out + '"';
-}
-
 // The schemas of SET search_path as set_config would take them; false if one of them cannot be said
 // there.
 bool path_text(const PgQuery__VariableSetStmt& set, std::string& out) {
@@ -181,7 +188,7 @@ bool path_text(const PgQuery__VariableSetStmt& set, std::string& out) {
       return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$';
     });
     if (schema.empty() && set.n_args > 1) return false;
-    out += (i == 0 ? "" : ", ") + (simple ? schema : quoted_name(schema));
+    out += (i == 0 ? "" : ", ") + (simple ? schema : double_quoted(schema));
   }
   return set.n_args > 0;
 }
@@ -284,11 +291,15 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
                                                       Statement& out) {
   // Anything beside the target list may keep the calls from being made, or make them more than
   // once.
-  if (select.n_target_list == 0 || select.n_from_clause > 0 || select.where_clause != nullptr ||
+  if (select.n_target_list == 0 || select.n_from_clause > 1 || select.where_clause != nullptr ||
       select.n_group_clause > 0 || select.having_clause != nullptr || select.n_sort_clause > 0 ||
       select.limit_count != nullptr || select.limit_offset != nullptr ||
       select.with_clause != nullptr || select.larg != nullptr || select.into_clause != nullptr ||
       select.n_distinct_clause > 0 || select.n_locking_clause > 0 || select.n_window_clause > 0) {
+    return {};
+  }
+  if (select.n_from_clause == 1) {
+    if (auto list = read_list_call(select)) out.bound_sets = {std::move(*list)};
     return {};
   }
   std::vector<const PgQuery__FuncCall*> calls;
@@ -310,6 +321,15 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
 std::optional<Statement> bind_set_config(const Statement& select,
                                          std::span<const BoundValue> values) {
   Statement bound = select;
+  if (!select.bound_sets.empty() && select.bound_sets.front().is_list) {
+    const auto number = static_cast<std::size_t>(select.bound_sets.front().name.parameter);
+    auto calls =
+        number <= values.size() ? read_setting_list(values[number - 1].value_or("")) : std::nullopt;
+    if (!calls) return std::nullopt;
+    bound = {}; // its other names only take the list apart
+    bound.kind = StatementKind::Select;
+    bound.bound_sets = std::move(*calls);
+  }
   for (SetConfigCall call : std::exchange(bound.bound_sets, {})) {
     for (SetConfigCall::Argument* argument : {&call.name, &call.value, &call.is_local}) {
       const auto number = static_cast<std::size_t>(argument->parameter);
@@ -332,27 +352,24 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
     return argument ? argument->value : std::nullopt;
   };
   const std::optional<std::string> name = constant(0);
-  code.add(Effect::NeedsPrimary, Effect::ChangesTransaction, Effect::SetsParameter);
+  code.add_local_setting(name ? parameter_named(*name) : std::string(kPlaceholderPrefix));
   if (boolean_of(constant(2).value_or("")) == Tristate::Yes && lower(name.value_or("")) != "seed")
     return;
   if (name) return code.add_parameter(parameter_named(*name));
   const bool is_passed = call.n_args == 3 && read_argument(call.args[0]);
-  if (is_passed) return code.add_computed_name(Effect::SetsPassedName);
-  const auto scope =
-      call.n_args == 3 ? without_cast(call.args[2])->node_case : PG_QUERY__NODE__NODE__NOT_SET;
-  const bool has_passed_scope =
-      scope == PG_QUERY__NODE__NODE_PARAM_REF || scope == PG_QUERY__NODE__NODE_COLUMN_REF;
-  code.add_computed_name(has_passed_scope ? Effect::MaySetUnknownName : Effect::SetsUnknownName);
+  code.add_computed_name(is_passed ? Effect::SetsPassedName : Effect::SetsUnknownName);
 }
 
-bool reads_replayed_setting(const PgQuery__FuncCall& call) {
+std::optional<std::string> replayed_setting_read_by(const PgQuery__FuncCall& call) {
   const bool builtin = call.n_funcname == 1 || string_of(call.funcname[0]) == "pg_catalog";
   if (!builtin || string_of(call.funcname[call.n_funcname - 1]) != "current_setting" ||
       call.n_args == 0)
-    return false;
-  const auto name = read_argument(call.args[0]);
-  return name && name->value &&
-         (name->value->find('.') != std::string::npos || is_same_on_all_nodes(lower(*name->value)));
+    return std::nullopt;
+  const auto argument = read_argument(call.args[0]);
+  if (!argument || !argument->value) return std::nullopt;
+  std::string name = lower(*argument->value);
+  const bool is_replayed = name.find('.') != std::string::npos || is_same_on_all_nodes(name);
+  return is_replayed ? std::optional(std::move(name)) : std::nullopt;
 }
 
 } // namespace weir::parser

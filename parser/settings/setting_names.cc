@@ -1,4 +1,4 @@
-#include "parser/setting_names.h"
+#include "parser/settings/setting_names.h"
 
 #include <algorithm>
 
@@ -59,13 +59,13 @@ std::string_view read_first_argument(std::string_view text) {
     return taken;
   };
   const auto is_quote = [](char c) { return c == '\'' || c == '$'; };
-  take_while(is_blank);
+  take_while(is_space);
   const bool is_parameter = text.size() > 1 && text[0] == '$' && is_digit(text[1]);
   const std::string_view quote = is_parameter ? "" : take_while(is_quote);
   const std::string_view name = take_while(is_parameter ? is_word_part : is_setting_character);
   if (!is_parameter && (quote.empty() || take_while(is_quote) != quote)) return {};
   if (text.starts_with("::")) take_while([](char c) { return c == ':' || is_word_part(c); });
-  take_while(is_blank);
+  take_while(is_space);
   return text.starts_with(',') || text.starts_with(')') ? name : std::string_view();
 }
 

@@ -1,4 +1,4 @@
-#include "parser/routine.h"
+#include "parser/routines/routine.h"
 
 #include <map>
 
@@ -6,12 +6,12 @@
 #include "common/base/sql_literal.h"
 #include "parser/big_stack.h"
 #include "parser/classify.h"
-#include "parser/dynamic_sql.h"
 #include "parser/guess.h"
 #include "parser/lexical.h"
 #include "parser/nesting.h"
-#include "parser/plpgsql.h"
-#include "parser/setting_names.h"
+#include "parser/routines/dynamic_sql.h"
+#include "parser/routines/plpgsql.h"
+#include "parser/settings/setting_names.h"
 
 namespace weir::parser {
 namespace {
@@ -43,15 +43,14 @@ Statement unknown_code() {
 
 void add_settings(const Statement& statement, CodeEffects& code) {
   for (const SetChange& change : statement.sets) {
-    code.add(NeedsPrimary, ChangesTransaction, SetsParameter);
+    code.add_local_setting(change.parameter);
     if (change.scope == SetScope::Session) code.add_parameter(change.parameter);
   }
 }
 
 void add_ddl(const Statement& statement, CodeEffects& code) {
   code.add(NeedsPrimary, ChangesSession, MayUnpin, CallsNextval);
-  if (!statement.creates_temp || statement.temp_use != TempUse::Names)
-    code.add(RunsDdl, WritesAnywhere);
+  if (!statement.makes_only_temp()) code.add(RunsDdl, WritesAnywhere);
 }
 
 // What a session tracks for a client's own statement, and cannot see in code.
@@ -61,6 +60,9 @@ void add_kind(const Statement& statement, CodeEffects& code) {
   case Empty:
   case Unknown:
   case Select: break;
+  case Set:
+    if (statement.sets.empty() || statement.opaque_effects) code.add(NeedsPrimary);
+    return;
   case Ddl: return add_ddl(statement, code);
   case OtherWrite:
   case Vacuum: return code.add(NeedsPrimary, WritesAnywhere);
@@ -84,6 +86,7 @@ Statement summarize(const StatementFacts& facts) {
     merge_code(statement, summary);
     add_kind(statement, summary.code);
     add_settings(statement, summary.code);
+    if (statement.creates_temp) summary.code.add(CreatesTemp);
     if (statement.mentions_temp) summary.code.add(NeedsPrimary, ChangesSession);
     if (statement.kind == StatementKind::Unknown && !statement.guessed)
       summary.code.add(CodeEffects::unknown_sql());
@@ -262,6 +265,22 @@ Statement analyze_plpgsql(const PlpgsqlSource& source) {
     run_on_big_stack(analyze);
   }
   return summary ? std::move(*summary) : guess_code(source.body);
+}
+
+bool catches_refused_write(std::string_view body) {
+  std::string previous;
+  Lexer lexer(body);
+  for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
+    if (token.kind == TokenKind::Blank) continue;
+    std::string word = lower(token.text);
+    const bool is_named = (previous == "when" || previous == "or") &&
+                          (word == "others" || word == "read_only_sql_transaction" ||
+                           word == "invalid_transaction_state");
+    if (is_named || (previous == "sqlstate" && (word == "'25006'" || word == "'25000'")))
+      return true;
+    previous = std::move(word);
+  }
+  return false;
 }
 
 } // namespace weir::parser

@@ -1,0 +1,20 @@
+// A bound list yields only local settings with constant names and values.
+#include <cstdint>
+#include <cstdlib>
+
+#include "parser/settings/bound_sets.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace weir::parser;
+  Statement select;
+  select.bound_sets = {{.name = {1, {}}, .value = {}, .is_local = {0, "true"}, .is_list = true}};
+  const BoundValue list = std::string_view(reinterpret_cast<const char*>(data), size);
+  const std::optional<Statement> bound = bind_set_config(select, {&list, 1});
+  if (!bound) return 0;
+  for (const SetChange& change : bound->sets) {
+    if (change.scope != SetScope::Local || !change.has_literal ||
+        change.replay.find('\0') != std::string::npos)
+      std::abort();
+  }
+  return 0;
+}
