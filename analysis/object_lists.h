@@ -1,0 +1,65 @@
+// What the configuration says about functions and tables by their names.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "analysis/object_relations.h"
+#include "common/config/pattern.h"
+
+namespace weir::lb {
+
+struct ObjectListSettings {
+  std::vector<std::string> read_only_function_list;
+  std::vector<std::string> write_function_list;
+  std::vector<std::string> session_safe_function_list;
+  bool caches_results = false;
+  std::vector<std::string> cache_safe_tables;
+  std::vector<std::string> cache_unsafe_tables;
+};
+
+// What the two function lists say of one function. Unlisted: nothing, the catalogue decides.
+enum class FunctionListing { Unlisted, ReadOnly, Write };
+
+// What the query cache's two table lists say of one relation. Unsafe wins.
+enum class CacheListing : std::uint8_t { Unlisted, Safe, Unsafe };
+
+using Patterns = std::vector<config::Pattern>;
+// Adds each invalid text to `problems`, under the name `parameter`.
+void compile_into(Patterns& patterns, const std::vector<std::string>& texts, const char* parameter,
+                  std::string& problems);
+bool any_matches(const Patterns& patterns, std::string_view text);
+
+class ObjectLists {
+public:
+  // With read_only_function_list, every function not in it is a write and write_function_list is
+  // without effect. A call qualified by a schema is looked for as "schema.name"; for writes, and in
+  // pg_catalog, as the bare name too.
+  FunctionListing function_listing(std::string_view schema, std::string_view name) const;
+
+  // session_safe_function_list has the name, or "schema.name".
+  bool is_session_safe(std::string_view schema, std::string_view name) const;
+
+  bool caches_results() const { return caches_results_; }
+  // The lists may have the name, or "schema.name".
+  CacheListing cache_listing(std::string_view schema, std::string_view name) const;
+
+  // Empty except with dml_adaptive.
+  const ObjectRelations& relations() const { return relations_; }
+
+protected:
+  void compile_lists(const ObjectListSettings& settings, std::string& problems);
+  void set_relations(ObjectRelations relations) { relations_ = std::move(relations); }
+
+private:
+  Patterns read_only_functions_;
+  Patterns write_functions_;
+  Patterns safe_functions_;
+  Patterns cache_safe_tables_;
+  Patterns cache_unsafe_tables_;
+  ObjectRelations relations_;
+  bool caches_results_ = false;
+};
+
+} // namespace weir::lb
