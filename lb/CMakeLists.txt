@@ -1,1 +1,1 @@
-weir_library(weir_lb RECURSE USES weir_base weir_parser weir_shmem weir_config PkgConfig::RE2)
+weir_library(weir_lb USES weir_analysis)

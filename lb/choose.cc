@@ -13,16 +13,12 @@ double weight_of(const shmem::NodeView& view, std::size_t id) {
   return std::isfinite(weight) && weight > 0 ? weight : 0;
 }
 
-std::size_t node_count(const shmem::NodeView& view) {
-  return static_cast<std::size_t>(std::clamp<int>(view.count, 0, shmem::kMaxNodes));
-}
-
 constexpr double kExplore = 1.0 / 16;
 constexpr std::uint32_t kMostLatency = 1U << 30U;
 
 NodeSet with_weight(const shmem::NodeView& view, const NodeSet& allowed) {
   NodeSet nodes;
-  for (std::size_t id = 0; id < node_count(view); ++id)
+  for (std::size_t id = 0; id < view.size(); ++id)
     nodes[id] = allowed.test(id) && weight_of(view, id) > 0;
   return nodes;
 }
@@ -85,13 +81,13 @@ std::uint32_t smoothed_latency(std::uint32_t smoothed, std::int64_t sample) {
 
 int choose(const shmem::NodeView& view, const NodeSet& allowed, double random_unit) {
   double total = 0;
-  for (std::size_t id = 0; id < node_count(view); ++id) {
+  for (std::size_t id = 0; id < view.size(); ++id) {
     if (allowed.test(id)) total += weight_of(view, id);
   }
   if (!(total > 0)) return -1;
   double mark = random_unit * total;
   int last = -1; // rounding may carry the mark past the end: then the last one with weight
-  for (std::size_t id = 0; id < node_count(view); ++id) {
+  for (std::size_t id = 0; id < view.size(); ++id) {
     if (!allowed.test(id)) continue;
     const double weight = weight_of(view, id);
     if (weight == 0) continue;

@@ -104,17 +104,18 @@ void ClusterLoad::update(const shmem::NodeView& view, std::int64_t now) {
   if (elapsed < kPeriod) return;
   updated_at_ = now;
   recent_reads_ *= std::exp(-static_cast<double>(elapsed) / kSlackTime);
-  double best = HUGE_VAL;
   for (int id = 0; id < view.count; ++id) {
-    if (node(id).is_comparable() && view.at(id).weight > 0 && eligible_node(view, id))
-      best = std::min(best, node(id).slowdown());
+    double target = 1;
+    double best_slowdown = HUGE_VAL;
+    for (int other = 0; other < view.count; ++other) {
+      const bool serves_reads = view.at(other).weight > 0 && eligible_node(view, other);
+      if (!serves_reads || !node(other).is_comparable()) continue;
+      target = std::min(target, node(id).factor_beside(node(other)));
+      best_slowdown = std::min(best_slowdown, node(other).slowdown());
+    }
+    node(id).update_factor(target, elapsed, now);
+    if (id == view.primary) node(id).make_room_for_writes(best_slowdown);
   }
-  // The primary gives way sooner, because every write and every sample waits in its queue.
-  constexpr double kPrimaryTolerance = 1.25;
-  constexpr double kStandbyTolerance = 3;
-  for (int id = 0; id < view.count; ++id)
-    node(id).update_factor(best, id == view.primary ? kPrimaryTolerance : kStandbyTolerance,
-                           elapsed, now);
 }
 
 } // namespace weir::lb

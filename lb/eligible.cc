@@ -1,5 +1,7 @@
 #include "lb/eligible.h"
 
+#include <utility>
+
 namespace weir::lb {
 namespace {
 
@@ -14,12 +16,8 @@ bool is_well(const shmem::NodeView& view, int id, Candidates candidates) {
   return has_role(view, id, candidates) && view.nodes[static_cast<std::size_t>(id)].usable();
 }
 
-int count_of(const shmem::NodeView& view) {
-  return view.count < shmem::kMaxNodes ? view.count : shmem::kMaxNodes;
-}
-
 bool any_is_well(const shmem::NodeView& view) {
-  for (int id = 0; id < count_of(view); ++id) {
+  for (int id = 0; std::cmp_less(id, view.size()); ++id) {
     if (is_well(view, id, Candidates::Readable)) return true;
   }
   return false;
@@ -28,7 +26,7 @@ bool any_is_well(const shmem::NodeView& view) {
 } // namespace
 
 bool eligible_node(const shmem::NodeView& view, int id, Candidates candidates) {
-  if (id < 0 || id >= count_of(view)) return false;
+  if (id < 0 || std::cmp_greater_equal(id, view.size())) return false;
   if (is_well(view, id, candidates)) return true;
   return has_role(view, id, candidates) &&
          view.nodes[static_cast<std::size_t>(id)].keeps_connections() && !any_is_well(view);
@@ -36,11 +34,7 @@ bool eligible_node(const shmem::NodeView& view, int id, Candidates candidates) {
 
 NodeSet eligible(const shmem::NodeView& view, Candidates candidates) {
   NodeSet set;
-  for (int id = 0; id < count_of(view); ++id) {
-    if (is_well(view, id, candidates)) set.set(static_cast<std::size_t>(id));
-  }
-  if (set.any() || any_is_well(view)) return set;
-  for (int id = 0; id < count_of(view); ++id) {
+  for (int id = 0; std::cmp_less(id, view.size()); ++id) {
     if (eligible_node(view, id, candidates)) set.set(static_cast<std::size_t>(id));
   }
   return set;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lb/judge.h"
+#include "analysis/judge.h"
 
 namespace weir::lb {
 namespace {

@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
+#include "analysis/resolve.h"
 #include "common/shmem/catalog_view.h"
 #include "lb/policy.h"
-#include "lb/resolve.h"
 #include "lb/session_routing.h"
 #include "lb/target.h"
 #include "parser/facts.h"

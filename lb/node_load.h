@@ -30,11 +30,17 @@ public:
   static constexpr double kLeastFactor = 0.05;
   static constexpr double kSlowFactor = 0.25; // at or below it, leaving is worth a new connection
 
-  // A statement of any kind starts to wait or run there. Returns how many do so now.
-  int on_start() { return ++running_; }
+  // A statement of any kind starts to wait or run there. Returns how many do so in all children.
+  int on_start() {
+    write_part_ += (1 - write_part_) / kWriteSpan;
+    return ++running_ + running_elsewhere_;
+  }
   void on_end() { --running_; }
+  int running() const { return running_; } // in this child
+  void set_running_elsewhere(int count) { running_elsewhere_ = count; }
   // In addition for a read. `concurrency` is the result of its on_start().
   void on_read_start(std::int64_t now) {
+    write_part_ -= 1 / kWriteSpan;
     tried_at_ = now;
     if (++unanswered_ == kStallReads) stalled_at_ = now;
   }
@@ -50,30 +56,39 @@ public:
   bool is_measured() const { return measured_at_ != 0; }
   // The time that a read would take now, as a multiple of its usual time. At least 1.
   double slowdown() const;
-  // That time, plus the delay that the read would cause to the other statements there.
+  // That time, plus the delay that it would cause to the others there.
   std::int64_t cost(std::int64_t usual_time, std::int64_t now) const;
 
-  // Compares the node with the fastest one. `elapsed` is the time since the last call.
-  void update_factor(double best_slowdown, double tolerated_ratio, std::int64_t elapsed,
-                     std::int64_t now);
-  // The part of its weight that the node gets: 1 unless it is a clear outlier, or recently was. A
+  // Below 1 if its reads take several times as long as the other node's would at the same
+  // concurrency. A queue, such as a larger weight produces, does not make a node slower.
+  double factor_beside(const NodeLoad& other) const;
+  // `target` is the least factor_beside(), and `elapsed` the time since the last call.
+  void update_factor(double target, std::int64_t elapsed, std::int64_t now);
+  // For the primary, after update_factor(). Writes can run nowhere else, so while it has many, it
+  // gives up reads as soon as they take longer than on the best node, whatever the load there is.
+  void make_room_for_writes(double best_slowdown);
+  // The part of its weight that the node gets: 1 unless it is slow, or recently was. A
   // node at kLeastFactor also has 0 for a while after each read, or it would hold most clients.
   double factor(std::int64_t now) const { return now - tried_at_ < rest_ ? 0 : factor_; }
-  // It is no outlier, but has not yet got its whole weight back.
+  // It is not slow, but has not yet got its whole weight back.
   bool is_recovering() const { return factor_ < 1 && factor_ == ceiling_; }
 
 private:
   static constexpr std::int64_t kMostUnmeasuredTurns = 32;
+  static constexpr double kWriteSpan = 128;      // statements
   static constexpr std::int64_t kStallReads = 3; // fewer could all be long by themselves
 
   bool has_stalled(std::int64_t now) const;
+  double factor_for(double own, double theirs, double tolerated_ratio) const;
 
   int running_ = 0;
+  int running_elsewhere_ = 0;
   std::int64_t unmeasured_turns_ = 0;
   // Moving averages. That of the logarithm is not upset by a single slow read.
   double log_slowdown_ = 0;
   double concurrency_ = 1;
   double usual_time_ = 0;
+  double write_part_ = 0; // of its statements: those that are not measured reads
   std::int64_t measured_at_ = 0;
   std::int64_t tried_at_ = 0;
   std::int64_t unanswered_ = 0; // reads that have started since one last ended

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "lb/objection.h"
+#include "parser/names.h"
 
 namespace weir::lb {
 namespace {
@@ -16,12 +17,6 @@ using parser::Statement;
 using parser::StatementKind;
 using parser::TransactionModes;
 using parser::Tristate;
-
-// In a block that is open on a standby these are the block's own.
-bool of_the_block(std::string_view parameter) {
-  return parameter == "transaction_isolation" || parameter == "transaction_read_only" ||
-         parameter == "transaction_deferrable";
-}
 
 // A SET that a standby takes as the primary would, and that has no part in what a transaction may
 // do.
@@ -59,6 +54,29 @@ bool is_read(const Statement& statement, const RouteItem& item) {
   }
 }
 
+// What client pools send to clear a session.
+bool clears_session(const Statement& statement) {
+  using enum StatementKind;
+  if (statement.kind == Discard) return true;
+  if (statement.kind == Unlisten || statement.kind == CloseCursor || statement.kind == Deallocate)
+    return statement.all;
+  const bool only_calls =
+      statement.kind == Select && statement.relations.empty() && !objection_of_features(statement);
+  return only_calls && statement.functions.size() == 1 &&
+         statement.functions.front().name == "pg_advisory_unlock_all";
+}
+
+// A standby accepts these too, but they affect where later transactions may run.
+bool sets_session_default(const Statement& statement) {
+  const auto is_one = [](const SetChange& change) {
+    const std::string_view name = change.parameter;
+    return name == "session_characteristics" || name.starts_with("default_transaction_") ||
+           name == "role" || name == "session_authorization";
+  };
+  return !statement.sets.empty() && !statement.opaque_effects &&
+         std::ranges::all_of(statement.sets, is_one);
+}
+
 bool read_committed(TransactionModes::Isolation isolation) {
   return isolation == TransactionModes::Isolation::Unset ||
          isolation == TransactionModes::Isolation::ReadCommitted ||
@@ -83,7 +101,7 @@ public:
 
   // BLOCK is what is open or held when the exchange begins, with these modes.
   Walk(const SessionRouting& session, Block block, const TransactionModes& modes)
-      : session_(session), block_(block), modes_(modes) {}
+      : session_(session), block_(block), modes_(modes), opened_(block == Block::Open) {}
   Walk(const SessionRouting& session, Block block) : Walk(session, block, session.block_modes) {}
 
   // A read from now on may mean something else than its facts were resolved for.
@@ -110,13 +128,22 @@ public:
         (declares || is_read(statement, item)))
       return item.kept_by_write;
     if (declares && !statement.with_hold) return read(statement, item.resolved);
+    if (stands_in_for_primary() && (clears_session(statement) || sets_session_default(statement))) {
+      state_changed_ = stands_in_ = true;
+      return std::nullopt;
+    }
     const bool sets = statement.kind == StatementKind::Set ||
                       statement.kind == StatementKind::Reset ||
                       (statement.kind == StatementKind::Select && !statement.sets.empty());
     if (sets && (block_ != Block::None || session_.no_primary || tunes_read)) return set(statement);
     switch (statement.kind) {
     case StatementKind::Empty: return std::nullopt;
-    case StatementKind::Select:
+    case StatementKind::Select: {
+      const bool sets_locals = session_.reads_back_locals && item.resolved != nullptr &&
+                               !item.resolved->only_locals.empty();
+      stands_in_ |= sets_locals;
+      return read(statement, item.resolved, sets_locals);
+    }
     case StatementKind::CopyOut: return read(statement, item.resolved);
     case StatementKind::Explain:
       return statement.body == StatementKind::Select ? read(statement, item.resolved)
@@ -147,6 +174,8 @@ public:
     if (modes_.read_only == Tristate::No || !(usual || repeatable)) return Reason::BeginReadWrite;
     if (modes_.read_only == Tristate::Unset && session_.transactions_kept)
       return Reason::TransactionsKept;
+    if (modes_.read_only == Tristate::Unset && session_.transactions_on_primary)
+      return Reason::TransactionRouting;
     if (const auto objection = objection_of_session(session_)) return objection;
     if (session_.may_have_temp) return Reason::TempObjects;
     block_ = Block::Open;
@@ -159,12 +188,20 @@ public:
   bool only_empty() const { return only_empty_; }
   // Adds the modes of the transaction in which the exchange runs.
   Target with_modes(Target target) const {
+    target.stands_in = stands_in_;
+    if (!opened_) return target;
     target.read_only = session_.allows_ties && modes_.read_only == Tristate::Yes;
     target.repeatable = target.read_only && (repeatable_ || is_repeatable(modes_));
     return target;
   }
 
 private:
+  // There is no primary, and the session has nothing on one.
+  bool stands_in_for_primary() const {
+    const bool has_state = session_.may_have_temp || objection_of_session(session_).has_value();
+    return session_.primary_is_missing && block_ == Block::None && !has_state;
+  }
+
   // No write can follow, so the transaction may depend on its standby.
   bool may_tie() const {
     return session_.allows_ties && block_ != Block::None && modes_.read_only == Tristate::Yes;
@@ -213,12 +250,14 @@ private:
     return read(executed, item.executed_resolved);
   }
 
-  std::optional<Reason> read(const Statement& statement, const Resolved* resolved) const {
-    if (const auto objection = objection_of_features(statement)) return objection;
+  std::optional<Reason> read(const Statement& statement, const Resolved* resolved,
+                             bool sets_locals = false) const {
+    const auto feature = objection_of_features(statement);
+    if (feature && !(sets_locals && feature == Reason::OpaqueStatement)) return feature;
     if (const auto objection = objection_of_session(session_)) return objection;
     if (session_.may_have_temp && may_name_temp(statement, session_)) return Reason::TempObjects;
     if (resolved == nullptr) return Reason::CatalogPending;
-    if (resolved->verdict != Verdict::Plain) return resolved->reason;
+    if (resolved->verdict != Verdict::Plain && !sets_locals) return resolved->reason;
     if (session_.may_have_temp && resolved->late_names) return Reason::TempObjects;
     if (block_ != Block::None && !may_tie() && (statement.now_like || resolved->tells_time))
       return Reason::NowInBlock;
@@ -231,11 +270,12 @@ private:
     const std::string_view name = statement.identifier;
     if (same_everywhere(name)) return std::nullopt;
     const bool read_only = modes_.read_only == Tristate::Yes || name != "transaction_read_only";
-    if (block_ != Block::None && read_only && of_the_block(name)) return std::nullopt;
+    if (block_ != Block::None && read_only && parser::is_transaction_setting(name))
+      return std::nullopt;
     const auto& own = session_.session_parameters;
     const bool is_own = std::find(own.begin(), own.end(), name) != own.end();
     // A client that checks for a writable server should wait for one.
-    const bool shows_role = of_the_block(name) || name == "in_hot_standby";
+    const bool shows_role = name == "transaction_read_only" || name == "in_hot_standby";
     if (!is_own && (!session_.no_primary || shows_role)) return Reason::NodeSetting;
     return state_changed_ ? std::optional(Reason::StateThenRead) : std::nullopt;
   }
@@ -272,9 +312,10 @@ private:
   const SessionRouting& session_;
   Block block_;
   TransactionModes modes_;
-  bool opened_ = false;
+  bool opened_;             // a transaction is open, or was during the exchange
   bool repeatable_ = false; // it has opened a REPEATABLE READ transaction
   bool state_changed_ = false;
+  bool stands_in_ = false;
   bool only_empty_ = true;
   bool has_read_ = false;
   bool set_before_begin_ = false;
@@ -308,22 +349,19 @@ std::optional<Objection> walk_all(std::span<const RouteItem> items, Walk& walk,
 }
 
 // The hint that counts: one for the primary before all others.
-Hint find_hint(std::span<const RouteItem> items) {
+Hint find_hint(std::span<const RouteItem> items, const SessionRouting& session) {
+  if (objection_of_hint(session.block_hint)) return session.block_hint;
   Hint found;
   for (const RouteItem& item : items) {
     const Hint& hint = item.facts->hint;
-    if (hint.kind == Hint::Kind::NoLoadBalance || hint.kind == Hint::Kind::Primary) return hint;
+    if (objection_of_hint(hint)) return hint;
     if (found.kind == Hint::Kind::None) found = hint;
   }
-  return found;
+  return found.kind != Hint::Kind::None ? found : session.block_hint;
 }
 
 Target make_target(Scope scope, Reason reason, Reason cause) {
-  Target target;
-  target.scope = scope;
-  target.reason = reason;
-  target.cause = cause;
-  return target;
+  return {.scope = scope, .reason = reason, .cause = cause};
 }
 
 Target make_target(Scope scope, Reason reason) {
@@ -332,6 +370,10 @@ Target make_target(Scope scope, Reason reason) {
 
 Target block_moves(Reason cause) {
   return make_target(Scope::Primary, Reason::BlockMoves, cause);
+}
+
+bool may_balance(const SessionRouting& session, const Policy& policy) {
+  return policy.load_balance() && !session.primary_route;
 }
 
 bool all_pool_show(std::span<const RouteItem> items) {
@@ -365,7 +407,8 @@ Target route_aborted(std::span<const RouteItem> items, const SessionRouting& ses
 
 Target route_in_standby_block(std::span<const RouteItem> items, const SessionRouting& session) {
   if (const auto objection = objection_of_text(session)) return block_moves(*objection);
-  if (const auto objection = objection_of_hint(find_hint(items))) return block_moves(*objection);
+  if (const auto objection = objection_of_hint(find_hint(items, session)))
+    return block_moves(*objection);
   Walk walk(session, Walk::Block::Open);
   const auto objection = walk_all(items, walk);
   return objection ? block_moves(objection->cause)
@@ -376,7 +419,7 @@ Target route_idle(std::span<const RouteItem> items, const SessionRouting& sessio
                   const Policy& policy) {
   if (const auto objection = objection_of_text(session))
     return make_target(Scope::Primary, *objection);
-  const Hint hint = find_hint(items);
+  const Hint hint = find_hint(items, session);
   if (const auto objection = objection_of_hint(hint))
     return make_target(Scope::Primary, *objection);
   Walk walk(session, session.block_held ? Walk::Block::Opening : Walk::Block::None);
@@ -388,17 +431,18 @@ Target route_idle(std::span<const RouteItem> items, const SessionRouting& sessio
     return make_target(Scope::Primary, objection->reason, objection->cause);
   }
   if (!policy.load_balance()) return make_target(Scope::Primary, Reason::LoadBalanceOff);
+  if (session.primary_route) return primary_route_target();
   if (hint.kind == Hint::Kind::Node && hint.node >= 0) {
     Target target = make_target(Scope::Node, Reason::HintNode);
     target.node = hint.node;
-    return walk.opened() ? walk.with_modes(target) : target;
+    return walk.with_modes(target);
   }
   if (walk.only_empty()) return make_target(Scope::AnyReadable, Reason::NothingToRun);
   const Reason cause = walk.opened() ? Reason::BeginBalanced : Reason::PlainRead;
   const bool standby = hint.kind == Hint::Kind::Standby;
   Target target = make_target(Scope::AnyReadable, standby ? Reason::HintStandby : cause, cause);
   target.prefer_standby = standby;
-  return walk.opened() ? walk.with_modes(target) : target;
+  return walk.with_modes(target);
 }
 
 bool only_reads(std::span<const RouteItem> items) {
@@ -416,13 +460,13 @@ bool only_reads(std::span<const RouteItem> items) {
 Target route_in_primary_block(std::span<const RouteItem> items, const SessionRouting& session,
                               const Policy& policy) {
   const Target stays = make_target(Scope::SameNode, Reason::InTransaction);
-  if (!session.reads_aside || items.empty() || !policy.load_balance() || !only_reads(items))
+  if (!session.reads_aside || items.empty() || !may_balance(session, policy) || !only_reads(items))
     return stays;
   const auto stays_for = [](Reason cause) {
     return make_target(Scope::SameNode, Reason::InTransaction, cause);
   };
   if (const auto objection = objection_of_text(session)) return stays_for(*objection);
-  const Hint hint = find_hint(items);
+  const Hint hint = find_hint(items, session);
   if (const auto objection = objection_of_hint(hint)) return stays_for(*objection);
   // Without modes, because the read runs outside the transaction.
   Walk walk(session, Walk::Block::Open, {});
@@ -458,11 +502,13 @@ Target route(std::span<const RouteItem> items, const SessionRouting& session,
 bool may_hold(const Statement& begin, const SessionRouting& session, const Policy& policy) {
   if (begin.kind != StatementKind::Begin || begin.opaque_effects || !begin.sets.empty())
     return false;
-  if (!policy.load_balance() || session.transaction_status != 'I' || objection_of_text(session))
+  if (!may_balance(session, policy) || session.transaction_status != 'I' ||
+      objection_of_text(session))
     return false;
   TransactionModes modes = with_defaults(begin.transaction, session.default_modes);
   // SET TRANSACTION READ ONLY may follow.
-  if (is_repeatable(modes) && modes.read_only == Tristate::Unset) modes.read_only = Tristate::Yes;
+  const bool needs_read_only = is_repeatable(modes) || session.transactions_on_primary;
+  if (needs_read_only && modes.read_only == Tristate::Unset) modes.read_only = Tristate::Yes;
   return !Walk(session, Walk::Block::Opening, modes).open();
 }
 

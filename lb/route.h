@@ -5,8 +5,8 @@
 #include <optional>
 #include <span>
 
+#include "analysis/resolve.h"
 #include "lb/policy.h"
-#include "lb/resolve.h"
 #include "lb/session_routing.h"
 #include "lb/target.h"
 #include "parser/facts.h"

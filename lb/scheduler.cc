@@ -25,7 +25,6 @@ bool waits_by_timeout(const ReadRequest& read, const PrimaryOption& primary,
   constexpr std::int64_t kStrictTimeout = 50'000;
   // A standby that has passed the barrier lacks only unflushed WAL, which can take much longer.
   constexpr std::int64_t kUnflushedTimeout = 10'000;
-  if (read.in_transaction && !read.strict && standby.lack == Lack::Write) return false;
   // A client that only reads has no use for a move to a standby that has stalled.
   if (standby.lack == Lack::EarlierRead && primary.has_weight && standby.wait >= read.timeout)
     return false;

@@ -33,6 +33,11 @@ struct SessionRouting {
   // the session's state, and disable_load_balance_on_write lets plain reads run on a standby beside
   // it.
   bool reads_aside = false;
+  // After this exchange the child can read the parameters that code has set locally on a standby.
+  bool reads_back_locals = false;
+  bool primary_route = false;           // route = primary
+  bool transactions_on_primary = false; // transaction_routing = primary
+  parser::Hint block_hint;              // of the open transaction's BEGIN
   // Something was written, and disable_load_balance_on_write keeps on the primary since:
   // transactions that may write, or all reads.
   bool transactions_kept = false;
@@ -71,6 +76,8 @@ struct SessionRouting {
   // whether they change the session's state: see Effects::unverified.
   bool unverified_effects = false;
   bool no_primary = false; // the primary is held, or all nodes are checked and there is none
+  bool primary_is_missing =
+      false; // the latter, and the session holds no connection to a former one
   // Bound to its primary connection for a reason that only the child knows.
   bool pinned = false;
 };

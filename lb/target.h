@@ -1,9 +1,9 @@
 // Where an exchange goes, with a named reason that every log line, SHOW and test speaks.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 
+#include "analysis/reason.h"
 #include "common/base/enum_text.h"
 
 namespace weir::lb {
@@ -13,19 +13,6 @@ namespace weir::lb {
 // already is. Node: the one a hint names. Local: answered by pgweir (SHOW POOL_NODES).
 enum class Scope : std::uint8_t { Primary, AnyReadable, SameNode, Node, Local };
 BOOST_DESCRIBE_ENUM(Scope, Primary, AnyReadable, SameNode, Node, Local)
-
-enum class Reason : std::uint8_t {
-#define REASON(name, text) name,
-#include "lb/reasons.def"
-#undef REASON
-};
-inline constexpr std::size_t kReasonCount = 0
-#define REASON(name, text) +1
-#include "lb/reasons.def"
-#undef REASON
-    ;
-const char* reason_text(Reason reason);
-const char* reason_name(Reason reason);
 
 struct Target {
   Scope scope = Scope::Primary;
@@ -42,6 +29,20 @@ struct Target {
   // It runs in a READ ONLY transaction that may keep cursors and its timestamp on a standby.
   bool read_only = false;
   bool repeatable = false; // that transaction is REPEATABLE READ
+  // On the primary it would need a probe or pin the session. On a standby it leaves only settings.
+  bool stands_in = false;
 };
+
+// With route = primary, of what could have run on a standby.
+constexpr Target primary_route_target() {
+  return {.scope = Scope::Primary, .reason = Reason::PrimaryRoute, .cause = Reason::PrimaryRoute};
+}
+// With route = standby, of every statement.
+constexpr Target standby_route_target(Scope scope = Scope::AnyReadable) {
+  return {.scope = scope,
+          .reason = Reason::StandbyRoute,
+          .prefer_standby = true,
+          .cause = Reason::StandbyRoute};
+}
 
 } // namespace weir::lb

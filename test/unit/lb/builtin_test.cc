@@ -1,4 +1,4 @@
-#include "lb/builtin.h"
+#include "analysis/builtin.h"
 
 #include <gtest/gtest.h>
 #include <re2/re2.h>

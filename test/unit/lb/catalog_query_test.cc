@@ -6,7 +6,8 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "lb/catalog/catalog_graph.h"
+#include "analysis/catalog/catalog_graph.h"
+#include "lb/policy.h"
 #include "test/support/paths.h"
 
 namespace weir::lb {

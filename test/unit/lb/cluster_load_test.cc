@@ -1,5 +1,5 @@
 // Runs ClusterLoad and place_read() in a seeded simulation. Each server has one processor and a
-// queue, the clients are divided between two proxies, and every read must see every write.
+// queue, the clients are divided between two children, and every read must see every write.
 #include "lb/cluster_load.h"
 
 #include <gtest/gtest.h>
@@ -88,6 +88,9 @@ private:
   void execute(Client& client, int node, bool is_read) {
     const auto index = static_cast<std::size_t>(node);
     NodeLoad& load = client.proxy.node(node);
+    for (ClusterLoad& other : proxies_) {
+      if (&other != &client.proxy) load.set_running_elsewhere(other.node(node).running());
+    }
     const int concurrency = load.on_start();
     if (is_read) load.on_read_start(now_);
     std::int64_t& free_at = free_at_.at(index);
@@ -128,6 +131,16 @@ TEST_P(ReadSimulation, FewClientsFollowTheWeightsAndRarelyMove) {
     EXPECT_NEAR(tally.share(0), 0.125, 0.02);
     EXPECT_NEAR(tally.share(2), 0.625, 0.02);
     EXPECT_LT(tally.moves, tally.statements / 20);
+  }
+}
+
+// Some servers are saturated and the others half idle, so only the queues differ.
+TEST_P(ReadSimulation, AQueueDoesNotChangeTheShares) {
+  for (const int clients : {4, 48, 150}) {
+    const Tally tally = Simulation(GetParam(), {1, 2, 2}, {clients}).run(10 * kSecond);
+    EXPECT_NEAR(tally.share(0), 0.2, 0.02) << clients;
+    EXPECT_NEAR(tally.share(2), 0.4, 0.02) << clients;
+    EXPECT_NEAR(Simulation(GetParam(), {2, 1, 1}, {clients}).run(10 * kSecond).share(0), 0.5, 0.02);
   }
 }
 

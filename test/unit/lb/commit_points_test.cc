@@ -1,4 +1,4 @@
-#include "lb/commit_points.h"
+#include "analysis/commit_points.h"
 
 #include <gtest/gtest.h>
 

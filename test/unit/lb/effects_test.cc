@@ -1,4 +1,4 @@
-#include "lb/effects.h"
+#include "analysis/effects.h"
 
 #include <gtest/gtest.h>
 

@@ -20,7 +20,6 @@ Policy with_patterns(std::vector<std::string> patterns) {
 TEST(Policy, TheDefaultBalancesAndListsNothing) {
   const Policy policy;
   EXPECT_TRUE(policy.load_balance());
-  EXPECT_FALSE(policy.per_statement());
   EXPECT_FALSE(policy.matches_primary_pattern("SELECT 1"));
   EXPECT_EQ(policy.function_listing("", "f"), FunctionListing::Unlisted);
 }
@@ -28,10 +27,8 @@ TEST(Policy, TheDefaultBalancesAndListsNothing) {
 TEST(Policy, SwitchesAreCarried) {
   PolicySettings settings;
   settings.load_balance_mode = false;
-  settings.statement_level_load_balance = true;
   const Policy policy = compiled(settings);
   EXPECT_FALSE(policy.load_balance());
-  EXPECT_TRUE(policy.per_statement());
 }
 
 TEST(Policy, PatternsAreAnchoredAndBlindToCase) {
@@ -134,13 +131,12 @@ TEST(Policy, EmptyPatternsDoNotCount) {
 TEST(Policy, OfAConfiguration) {
   config::Config config;
   config.load_balance_mode = true;
-  config.statement_level_load_balance = true;
   config.write_function_list = {"f"};
   config.primary_routing_query_pattern_list = {"select 1"};
   config.backend_clustering_mode = "streaming_replication";
   const auto policy = compile_policy(config);
   ASSERT_TRUE(policy.has_value());
-  EXPECT_TRUE(policy->load_balance() && policy->per_statement());
+  EXPECT_TRUE(policy->load_balance());
   EXPECT_EQ(policy->function_listing("", "f"), FunctionListing::Write);
   EXPECT_TRUE(policy->matches_primary_pattern("SELECT 1"));
   config.backend_clustering_mode = "raw";

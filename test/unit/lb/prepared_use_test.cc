@@ -1,4 +1,4 @@
-#include "lb/prepared_use.h"
+#include "analysis/prepared_use.h"
 
 #include <gtest/gtest.h>
 

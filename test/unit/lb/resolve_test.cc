@@ -1,8 +1,9 @@
-#include "lb/resolve.h"
+#include "analysis/resolve.h"
 
 #include <gtest/gtest.h>
 
-#include "lb/catalog/catalog_graph.h"
+#include "analysis/catalog/catalog_graph.h"
+#include "parser/classify.h"
 #include "test/unit/lb/support.h"
 
 namespace weir::lb {
@@ -417,19 +418,21 @@ TEST_F(Resolve, Operators) {
 }
 
 TEST_F(Resolve, BetweenStandsForComparisons) {
+  const auto comparing = [this](const std::string& words) {
+    return resolved(parser::classify("SELECT 1 " + words + " 2 AND 3").statements.front());
+  };
   for (const char* name :
        {"BETWEEN", "NOT BETWEEN", "BETWEEN SYMMETRIC", "NOT BETWEEN SYMMETRIC"}) {
-    expect_plain(operating({"", name}));
+    expect_plain(comparing(name));
   }
   catalog_.add(FactKind::Operator, ">=", {"public", false, false, false});
-  expect_doubt(operating({"", "BETWEEN"}), Reason::UserOperator);
+  expect_doubt(comparing("BETWEEN"), Reason::UserOperator);
 }
 
 TEST_F(Resolve, BetweenAsksForItsComparisons) {
   FakeCatalog empty;
-  Statement statement = statement_of(StatementKind::Select);
-  statement.operators.push_back({"", "BETWEEN"});
-  const Resolved result = resolve(facts_of(statement), {"db", path_, true, false}, policy_, empty);
+  const auto facts = parser::classify("SELECT 1 BETWEEN 2 AND 3, 1 NOT BETWEEN 2 AND 3");
+  const Resolved result = resolve(facts, {"db", path_, true, false}, policy_, empty);
   EXPECT_EQ(result.verdict, Verdict::Unknown);
   EXPECT_EQ(result.missing.size(), 4U);
 }
@@ -477,12 +480,10 @@ TEST_F(Resolve, TypesWhoseValuesAreNamesMayMeetTempObjects) {
 
 TEST_F(Resolve, WritesAreVerifiedByTheirOwnFact) {
   Resolved result = writing({"", "t"});
-  EXPECT_TRUE(result.writes_verified);
   EXPECT_FALSE(result.user_functions);
   result = writing({"", "unlogged"});
-  EXPECT_TRUE(result.writes_verified);
+  EXPECT_FALSE(result.user_functions);
   result = writing({"", "triggered"});
-  EXPECT_FALSE(result.writes_verified);
   EXPECT_TRUE(result.user_functions);
   result = writing({"", "v"});
   EXPECT_TRUE(result.user_functions);
@@ -490,7 +491,6 @@ TEST_F(Resolve, WritesAreVerifiedByTheirOwnFact) {
 
 TEST_F(Resolve, AnUnknownWriteIsUnverified) {
   const Resolved result = writing({"", "new"});
-  EXPECT_FALSE(result.writes_verified);
   EXPECT_FALSE(result.user_functions);
   ASSERT_EQ(result.unverified.size(), 1U);
   EXPECT_EQ(result.unverified[0], (Unverified{NameUse::Written, {"", "new"}}));
@@ -578,12 +578,19 @@ TEST_F(Resolve, AllStatementsOfATextCount) {
 
 TEST_F(Resolve, TooManyNamesAreDoubtAndOpaque) {
   Statement statement = statement_of(StatementKind::Select);
-  for (int i = 0; i < 5000; ++i) statement.relations.push_back({"", "t"});
+  statement.relations.assign(5000, {"", "t"});
+  expect_plain(resolved(statement));
+  statement.relations.clear();
+  std::vector<std::string> names(401);
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    names[i] = "t" + std::to_string(i);
+    statement.relations.push_back({"", names[i]});
+  }
   Resolved result = resolved(statement);
   expect_doubt(result, Reason::TooManyNames);
   EXPECT_TRUE(result.user_functions);
   statement.relations.resize(400);
-  expect_plain(resolved(statement));
+  EXPECT_NE(resolved(statement).reason, Reason::TooManyNames);
 }
 
 TEST_F(Resolve, VerifyTellsLater) {

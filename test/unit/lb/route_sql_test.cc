@@ -3,10 +3,10 @@
 
 #include <fstream>
 
-#include "lb/builtin.h"
-#include "lb/catalog/catalog_graph.h"
-#include "lb/effects.h"
-#include "lb/resolve.h"
+#include "analysis/builtin.h"
+#include "analysis/catalog/catalog_graph.h"
+#include "analysis/effects.h"
+#include "analysis/resolve.h"
 #include "lb/route.h"
 #include "parser/classify.h"
 #include "test/support/paths.h"

@@ -97,7 +97,7 @@ TEST(Scheduler, ATimeoutReplacesTheCosts) {
       {"no move to a stalled one", read(9, 0), kIdle, {{1, EarlierRead, 900 * kMs}}, "run 0"},
       {"it is over", read(9, 9), kBusy, {{1, Write}}, "run 0"},
       {"another standby has it", read(9, 0), kIdle, {{1, Write}, {2}}, "run 2"},
-      {"a transaction", read(9, 0, false, true), kBusy, {{1, Write}}, "run 0"},
+      {"a transaction", read(9, 0, false, true), kBusy, {{1, Write}}, "wait 1"},
       {"a strict transaction", read(9, 0, true, true), kIdle, {{1, Write}}, "wait 1"},
       {"strict", read(0, 49, true), kIdle, {{1, Barrier, 49 * kMs}}, "wait 1"},
       {"strict, waited enough", read(0, 50, true), kBusy, {{1, Barrier}}, "run 0"},

@@ -1,4 +1,4 @@
-#include "lb/sequence_use.h"
+#include "analysis/sequence_use.h"
 
 #include <gtest/gtest.h>
 

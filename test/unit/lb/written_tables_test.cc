@@ -1,5 +1,5 @@
 // What counts as written, and which reads meet it: dml_adaptive and its list of dependent objects.
-#include "lb/written_tables.h"
+#include "analysis/written_tables.h"
 
 #include <gtest/gtest.h>
 
@@ -61,7 +61,7 @@ public:
     const auto facts = parser::classify(sql);
     return reads_written(facts, resolved(facts), written_);
   }
-  const WrittenTables& tables() const { return written_; }
+  const TableSet& tables() const { return written_; }
 
 private:
   Resolved resolved(const parser::StatementFacts& facts) const {
@@ -70,7 +70,7 @@ private:
   }
   FakeCatalog catalog_;
   Policy policy_;
-  WrittenTables written_;
+  TableSet written_;
 };
 
 TEST(WrittenTables, WhatWritesNothing) {
@@ -94,7 +94,7 @@ TEST(WrittenTables, WhatWritesNothing) {
                           "EXPLAIN ANALYZE SELECT * FROM a",
                           "COPY a TO STDOUT",
                           ""}) {
-    EXPECT_TRUE(Written().run(sql).tables().none()) << sql;
+    EXPECT_TRUE(Written().run(sql).tables().empty()) << sql;
   }
 }
 
@@ -106,7 +106,7 @@ TEST(WrittenTables, WhatWritesItsTable) {
         "INSERT INTO a SELECT * FROM plain_view", "SELECT 1; UPDATE a SET x = lower(y)"}) {
     const Written written = Written().run(sql);
     EXPECT_EQ(written.tables().names(), std::vector<std::string>{"a"}) << sql;
-    EXPECT_FALSE(written.tables().everything()) << sql;
+    EXPECT_FALSE(written.tables().all()) << sql;
     EXPECT_TRUE(written.meets("SELECT * FROM a")) << sql;
     EXPECT_TRUE(written.meets("SELECT * FROM other.a")) << sql;
     EXPECT_TRUE(written.meets("SELECT * FROM b WHERE EXISTS (SELECT FROM a)")) << sql;
@@ -147,7 +147,7 @@ TEST(WrittenTables, WhatMayWriteAnything) {
                           "COMMIT PREPARED 'x'",
                           "SELECT * FROM a; SELECT writer()"}) {
     const Written written = Written().run(sql);
-    EXPECT_TRUE(written.tables().everything()) << sql;
+    EXPECT_TRUE(written.tables().all()) << sql;
     EXPECT_TRUE(written.meets("SELECT * FROM b")) << sql;
     EXPECT_TRUE(written.meets("SELECT 1")) << sql;
   }
@@ -156,19 +156,19 @@ TEST(WrittenTables, WhatMayWriteAnything) {
 TEST(WrittenTables, WhatIsPreparedWritesWhenItIsExecuted) {
   for (const char* sql :
        {"PREPARE p AS DELETE FROM a", "PREPARE p AS SELECT 1", "PREPARE p AS SELECT writer()"})
-    EXPECT_TRUE(Written().run(sql).tables().none()) << sql;
+    EXPECT_TRUE(Written().run(sql).tables().empty()) << sql;
   Written written;
   written.run("PREPARE p AS SELECT * FROM a", true);
-  EXPECT_TRUE(written.tables().none());
+  EXPECT_TRUE(written.tables().empty());
   written.run("PREPARE p AS DELETE FROM a", true);
   EXPECT_EQ(written.tables().names(), std::vector<std::string>{"a"});
   written.run("PREPARE p AS SELECT writer()", true);
-  EXPECT_TRUE(written.tables().everything());
+  EXPECT_TRUE(written.tables().all());
 }
 
 TEST(WrittenTables, WhatIsNotKnownYetMayWriteAnything) {
   FakeCatalog empty;
-  EXPECT_TRUE(Written({}, empty).run("INSERT INTO a VALUES (1)").tables().everything());
+  EXPECT_TRUE(Written({}, empty).run("INSERT INTO a VALUES (1)").tables().all());
 }
 
 TEST(WrittenTables, NothingIsTakenBack) {
@@ -183,17 +183,15 @@ TEST(WrittenTables, NothingIsTakenBack) {
 
 TEST(WrittenTables, TooManyAreAll) {
   FakeCatalog catalog;
-  WrittenTables written;
-  const ObjectRelations none;
-  for (std::size_t i = 0; i < WrittenTables::kMaxNames; ++i)
-    written.add("t" + std::to_string(i), none);
-  EXPECT_FALSE(written.everything());
-  written.add("t0", none);
-  EXPECT_FALSE(written.everything());
-  written.add("one more", none);
-  EXPECT_TRUE(written.everything());
-  written.clear();
-  EXPECT_TRUE(written.none());
+  TableSet written;
+  for (std::size_t i = 0; i < TableSet::kMaxNames; ++i) written.add("t" + std::to_string(i));
+  EXPECT_FALSE(written.all());
+  written.add("t0");
+  EXPECT_FALSE(written.all());
+  written.add("one more");
+  EXPECT_TRUE(written.all());
+  written = {};
+  EXPECT_TRUE(written.empty());
 }
 
 TEST(ObjectRelations, DependentsCountAsWritten) {
@@ -204,7 +202,7 @@ TEST(ObjectRelations, DependentsCountAsWritten) {
   EXPECT_TRUE(view.meets("SELECT reader()"));
   EXPECT_TRUE(view.meets("SELECT * FROM parent"));
   const Written function = Written({"WRITER():a"}).run("SELECT writer()");
-  EXPECT_FALSE(function.tables().everything());
+  EXPECT_FALSE(function.tables().all());
   EXPECT_TRUE(function.meets("SELECT * FROM a"));
   EXPECT_FALSE(function.meets("SELECT * FROM b"));
 }
