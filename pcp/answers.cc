@@ -15,7 +15,6 @@ namespace weir::pcp {
 namespace {
 
 constexpr std::string_view kComplete = "CommandComplete";
-constexpr double kWholeWeight = 2147483647; // Pgpool-II's weights are shares of its RAND_MAX
 
 // Places in a row of SHOW POOL_NODES.
 enum NodeColumn : std::size_t { kStatus = 3, kPgStatus = 4, kRole = 6, kPgRole = 7 };
@@ -130,17 +129,15 @@ void add_process_count(std::string& out, std::span<const admin::ProcessFacts> pr
 }
 
 Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes,
-                        std::int32_t pid, std::int64_t now, const AnswerForm& form) {
+                        std::int32_t pid, const AnswerForm& form) {
   std::vector<admin::Row> rows;
-  bool found = pid == 0;
   for (const admin::ProcessFacts& process : processes) {
     if (pid != 0 && process.pid != pid) continue;
-    found = true;
-    admin::Rowset pools = admin::show_pools({&process, 1}, now);
+    admin::Rowset pools = admin::show_pools({&process, 1});
     if (pools.rows.empty()) pools.rows.push_back(admin::free_pool_row(process, 0, 0));
     std::move(pools.rows.begin(), pools.rows.end(), std::back_inserter(rows));
   }
-  if (!found)
+  if (pid != 0 && rows.empty())
     return refused("informing process info failed", fmt::format("invalid process ID : {}", pid));
   add_array_size(out, Command::ProcessInfo, rows.size());
   for (const admin::Row& row : rows) {
@@ -156,8 +153,7 @@ Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> p
 void add_pool_status(std::string& out, std::span<const admin::StatusItem> items) {
   std::string head("ArraySize\0", 10); // here the number is no text
   ByteWriter(head).u32(static_cast<std::uint32_t>(items.size()));
-  out.push_back(answer_letter(Command::PoolStatus));
-  ByteWriter(out).u32(static_cast<std::uint32_t>(head.size() + kShortest)).raw(head);
+  add_raw_packet(out, answer_letter(Command::PoolStatus), head);
   for (const admin::StatusItem& item : items)
     add_packet(out, answer_letter(Command::PoolStatus),
                {"ProcessConfig", item.item, item.value, short_description(item.description)});

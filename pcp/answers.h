@@ -44,7 +44,7 @@ void add_process_count(std::string& out, std::span<const admin::ProcessFacts> pr
 // The server connections of the child with PID, 0: of all. A child that has none is one row without
 // a database.
 Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes,
-                        std::int32_t pid, std::int64_t now, const AnswerForm& form);
+                        std::int32_t pid, const AnswerForm& form);
 void add_pool_status(std::string& out, std::span<const admin::StatusItem> items);
 
 } // namespace weir::pcp

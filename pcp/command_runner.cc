@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/admin/process_facts.h"
+#include "common/admin/show_health_checks.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -17,7 +18,6 @@
 #include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "pcp/answers.h"
-#include "pcp/health_checks.h"
 #include "pcp/watchdog_info.h"
 
 namespace weir::pcp {
@@ -120,19 +120,18 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     add_done(out, request.command, {std::to_string(nodes().count)});
     return {};
   case Command::NodeInfo: return node_info(request, out);
-  case Command::HealthCheckStats:
-    return add_health_checks(out, health_checks_of(*context_.mapping, nodes(), streaming()),
-                             request.id);
+  case Command::HealthCheckStats: {
+    const shmem::NodeView& view = nodes();
+    const auto counts = context_.mapping->observations().checks(view.count);
+    return add_health_checks(out, admin::show_health_checks(view, counts, streaming()), request.id);
+  }
   case Command::ProcessCount:
     add_process_count(out, admin::process_facts(*context_.mapping));
     return {};
   case Command::ProcessInfo:
-    return add_process_info(out, admin::process_facts(*context_.mapping), request.id,
-                            epoch_seconds(wall_now()), reply_form());
+    return add_process_info(out, admin::process_facts(*context_.mapping), request.id, reply_form());
   case Command::PoolStatus: {
-    std::vector<shmem::ReplicationDelay> delays(static_cast<std::size_t>(nodes().count));
-    for (std::size_t id = 0; id < delays.size(); ++id)
-      context_.mapping->observations().read_delay(static_cast<int>(id), delays[id]);
+    const auto delays = context_.mapping->observations().delays(nodes().count);
     add_pool_status(out, admin::status_items(*config_, nodes(), delays));
     return {};
   }
@@ -142,27 +141,24 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
     if (outcome.signal == 0)
       return command_refused("process stop request failed",
                              "the mode must be s (smart), f (fast) or i (immediate)");
-    add_done(out, request.command);
-    return {};
+    break;
   case Command::ReloadConfig:
     outcome.awaits = context_.reloads->next_attempt();
     outcome.signal = SIGHUP;
     return {};
-  case Command::SetParameter: add_done(out, request.command); return {};
+  case Command::SetParameter: break;
   case Command::RotateLog:
     if (!config_->logging_collector && config_->logfile.empty())
       return command_refused("process log rotation request failed",
                              "logging_collector is disabled");
     outcome.signal = SIGUSR1;
-    add_done(out, request.command);
-    return {};
+    break;
   case Command::InvalidateCache:
     if (!config::caches_results(*config_))
       return command_refused("process query cache invalidation request failed",
                              "query cache is not enabled");
     ++context_.mapping->status().cache_generation;
-    add_done(out, request.command);
-    return {};
+    break;
   case Command::WatchdogInfo: {
     if (!config_->use_watchdog)
       return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");
@@ -177,6 +173,8 @@ Status CommandRunner::answer(const Request& request, Outcome& outcome) {
   }
   default: return command_refused("invalid PCP packet", "this command is not valid at this point");
   }
+  add_done(out, request.command);
+  return {};
 }
 
 Status CommandRunner::node_info(const Request& request, std::string& out) {
@@ -203,19 +201,6 @@ AnswerForm CommandRunner::reply_form() {
   return answer_form(release);
 }
 
-std::optional<std::string> CommandRunner::answer_of_reload(std::uint64_t attempt) {
-  const std::optional<Status> outcome = context_.reloads->outcome_of(attempt);
-  if (!outcome) return std::nullopt;
-  std::string out;
-  if (outcome->has_value()) {
-    add_done(out, Command::ReloadConfig);
-  } else {
-    add_error(out, make_error(sqlstate::kInternalError, "process reload config request failed",
-                              outcome->error().message + "; nothing is changed"));
-  }
-  return out;
-}
-
 CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const std::string& user,
                                                  shmem::NodeAction action, int node) {
   shmem::NodeRequest asked{action, node, 0, {}};
@@ -231,9 +216,15 @@ CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const s
 std::optional<CommandRunner::Outcome> CommandRunner::resume(const Request& request, Ticket ticket) {
   Outcome next;
   if (const auto* attempt = std::get_if<std::uint64_t>(&ticket)) {
-    auto answer = answer_of_reload(*attempt);
-    if (!answer) return std::nullopt;
-    next.answer = *std::move(answer);
+    const std::optional<Status> reloaded = context_.reloads->outcome_of(*attempt);
+    if (!reloaded) return std::nullopt;
+    if (reloaded->has_value()) {
+      add_done(next.answer, Command::ReloadConfig);
+    } else {
+      add_error(next.answer,
+                make_error(sqlstate::kInternalError, "process reload config request failed",
+                           reloaded->error().message + "; nothing is changed"));
+    }
     return next;
   }
   const auto decided =

@@ -31,7 +31,7 @@ public:
   using Ticket = std::variant<std::uint64_t, shmem::NodeRequestDesk::Ticket>;
   struct Outcome {
     std::string answer; // packets
-    // the parent's answer instead: ask answer_of()
+    // the parent's answer instead: call resume()
     std::optional<Ticket> awaits;
     int signal = 0; // for the parent, when the answer is on its way
   };
@@ -49,7 +49,6 @@ private:
   int cluster_signal(const Request& request) const;
   Status node_info(const Request& request, std::string& out);
   AnswerForm reply_form();
-  std::optional<std::string> answer_of_reload(std::uint64_t attempt);
   const shmem::NodeView& nodes();
   bool streaming() const { return config_->backend_clustering_mode == "streaming_replication"; }
 

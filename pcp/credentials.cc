@@ -3,6 +3,7 @@
 #include <cstddef>
 
 #include "common/auth/md5_password.h"
+#include "common/base/ascii.h"
 #include "common/base/text_lines.h"
 
 namespace weir::pcp {
@@ -13,11 +14,8 @@ constexpr std::size_t kPrefix = 3; // "md5", which PCP leaves out
 
 std::optional<std::string> lower_hash(std::string_view text) {
   if (text.size() != kHashLength) return std::nullopt;
-  std::string hash(text);
-  for (char& c : hash) {
-    if (c >= 'A' && c <= 'F') c = static_cast<char>(c - 'A' + 'a');
-    if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'))) return std::nullopt;
-  }
+  std::string hash = lower(text);
+  if (hash.find_first_not_of("0123456789abcdef") != std::string::npos) return std::nullopt;
   return hash;
 }
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/log.h"
 #include "common/base/spaced_reports.h"
 #include "common/base/sqlstate.h"
@@ -116,31 +116,29 @@ private:
   // Of MOST sessions that are ALIKE the oldest that has not logged in goes, or the one that was
   // idle for longest. False: all are at work, or are being refused.
   template <typename Alike> bool keep_below(std::ptrdiff_t most, const Alike& alike) {
-    if (std::count_if(sessions_.begin(), sessions_.end(),
-                      [&](const auto& session) { return alike(*session); }) < most)
-      return true;
-    const auto stranger =
-        std::find_if(sessions_.begin(), sessions_.end(),
-                     [&](const auto& session) { return alike(*session) && session->logging_in(); });
+    std::ptrdiff_t count = 0;
+    PcpSession* stranger = nullptr;
     PcpSession* idle = nullptr;
     for (const auto& session : sessions_) {
-      if (alike(*session) && session->idle() &&
-          (idle == nullptr || session->active_at() < idle->active_at()))
+      if (!alike(*session)) continue;
+      ++count;
+      if (stranger == nullptr && session->logging_in()) stranger = session.get();
+      if (session->idle() && (idle == nullptr || session->active_at() < idle->active_at()))
         idle = session.get();
     }
-    const bool any_stranger = stranger != sessions_.end();
+    if (count < most) return true;
     if (reports_.happened(loop_.now())) {
       log::warning("PCP: the limit of {} connections is reached: {}", most,
-                   any_stranger      ? "closing the oldest connection that has not logged in"
-                   : idle != nullptr ? "closing the connection that has been idle longest"
-                                     : "refusing new connections");
+                   stranger != nullptr ? "closing the oldest connection that has not logged in"
+                   : idle != nullptr   ? "closing the connection that has been idle longest"
+                                       : "refusing new connections");
     }
-    if (any_stranger) {
-      (*stranger)->end();
+    if (stranger != nullptr) {
+      stranger->end();
     } else if (idle != nullptr) {
       idle->make_room();
     }
-    return any_stranger || idle != nullptr;
+    return stranger != nullptr || idle != nullptr;
   }
 
   void forget(const PcpSession& session) {

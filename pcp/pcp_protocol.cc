@@ -1,12 +1,12 @@
 #include "pcp/pcp_protocol.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <system_error>
 
 #include "common/base/byte_reader.h"
 #include "common/base/byte_writer.h"
+#include "common/base/number.h"
 
 namespace weir::pcp {
 namespace {
@@ -31,15 +31,8 @@ const Row& row_of(Command command) {
   return kRows[static_cast<std::size_t>(command)];
 }
 
-std::optional<std::int32_t> number(std::string_view text) {
-  std::int32_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 bool read_id(std::string_view text, std::int32_t& into) {
-  const auto value = number(text);
+  const auto value = parse_number<std::int32_t>(text);
   into = value.value_or(0);
   return value.has_value();
 }
@@ -61,17 +54,6 @@ bool read_arguments(Arguments arguments, ByteReader& reader, Request& into) {
     break;
   }
   return true;
-}
-
-// Writes the letter and room for the length.
-std::size_t begin_packet(std::string& out, char letter) {
-  out.push_back(letter);
-  ByteWriter(out).u32(0);
-  return out.size() - 4;
-}
-
-void end_packet(std::string& out, std::size_t begin) {
-  ByteWriter(out).patch_u32(begin, static_cast<std::uint32_t>(out.size() - begin));
 }
 
 std::string sendable(std::string text) {
@@ -101,8 +83,7 @@ NextPacket next_packet(Bytes bytes, std::uint32_t longest) {
 }
 
 std::optional<Request> parse_request(const Packet& packet) {
-  const auto* row = std::find_if(std::begin(kRows), std::end(kRows),
-                                 [&](const Row& each) { return each.letter == packet.letter; });
+  const auto* row = std::ranges::find(kRows, packet.letter, &Row::letter);
   if (row == std::end(kRows)) return std::nullopt;
   Request request;
   request.command = row->command;
@@ -114,8 +95,8 @@ std::optional<Request> parse_request(const Packet& packet) {
 
 void add_request(std::string& out, const Request& request) {
   const Row& row = row_of(request.command);
-  const std::size_t begin = begin_packet(out, row.letter);
-  ByteWriter writer(out);
+  std::string body;
+  ByteWriter writer(body);
   switch (row.arguments) {
   case Arguments::None: break;
   case Arguments::Id: writer.cstring(std::to_string(request.id)); break;
@@ -125,28 +106,33 @@ void add_request(std::string& out, const Request& request) {
     break;
   case Arguments::Pair: writer.cstring(request.first).cstring(request.second); break;
   }
-  end_packet(out, begin);
+  add_raw_packet(out, row.letter, body);
 }
 
 char answer_letter(Command command) {
   return row_of(command).answer;
 }
 
+void add_raw_packet(std::string& out, char letter, std::string_view body) {
+  out.push_back(letter);
+  ByteWriter(out).u32(static_cast<std::uint32_t>(kShortest + body.size())).raw(body);
+}
+
 void add_packet(std::string& out, char letter, const std::vector<std::string_view>& texts) {
-  const std::size_t begin = begin_packet(out, letter);
-  for (const std::string_view text : texts) ByteWriter(out).cstring(text);
-  end_packet(out, begin);
+  std::string body;
+  for (const std::string_view text : texts) ByteWriter(body).cstring(text);
+  add_raw_packet(out, letter, body);
 }
 
 void add_error(std::string& out, const Error& error) {
-  const std::size_t begin = begin_packet(out, 'E');
-  ByteWriter writer(out);
+  std::string body;
+  ByteWriter writer(body);
   writer.u8('S').cstring(severity_text(error.severity)).u8('C').cstring(error.sqlstate);
   writer.u8('M').cstring(sendable(error.message));
   if (!error.detail.empty()) writer.u8('D').cstring(sendable(error.detail));
   if (!error.hint.empty()) writer.u8('H').cstring(sendable(error.hint));
   writer.u8(0);
-  end_packet(out, begin);
+  add_raw_packet(out, 'E', body);
 }
 
 std::vector<std::string_view> texts_of(Bytes body) {

@@ -36,6 +36,8 @@ inline constexpr std::uint32_t kShortest = 4;
 inline constexpr std::uint32_t kLongestRequest = 259;
 // What a client takes from a server.
 inline constexpr std::uint32_t kLongestAnswer = 1U << 24U;
+// Pgpool-II's weights are shares of its RAND_MAX.
+inline constexpr double kWholeWeight = 2147483647;
 
 struct NextPacket {
   enum class Kind { Whole, More, Violation } kind = Kind::More;
@@ -50,14 +52,15 @@ struct Request {
   Command command = Command::Nothing;
   std::int32_t id = 0; // Id, Promotion
   char letter = '\0';  // Letter, Promotion: 'n' or 's', switchover
-  std::string first;   // Pair
-  std::string second;
+  std::string first{}; // Pair
+  std::string second{};
 };
 // Nothing: no such command, or its body is malformed.
 std::optional<Request> parse_request(const Packet& packet);
 void add_request(std::string& out, const Request& request);
 char answer_letter(Command command);
 
+void add_raw_packet(std::string& out, char letter, std::string_view body);
 // A packet of TEXTS.
 void add_packet(std::string& out, char letter, const std::vector<std::string_view>& texts);
 // Old clients look for the letters S, D and M where a text begins: no text is sent that begins so.

@@ -8,7 +8,6 @@
 #include <span>
 #include <utility>
 
-#include "common/base/byte_writer.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
@@ -132,26 +131,22 @@ void PcpSession::handle(const Packet& packet) {
 void PcpSession::send_salt() {
   salt_ = new_salt();
   std::string out;
-  ByteWriter(out)
-      .u8(static_cast<std::uint8_t>(answer_letter(Command::AskSalt)))
-      .u32(kShortest + kSaltLength)
-      .raw(salt_);
+  add_raw_packet(out, answer_letter(Command::AskSalt), salt_);
   send(out);
 }
 
 void PcpSession::handle_login(const Request& request) {
   const bool welcome = knows_password(request);
   salt_.clear();
+  user_ = request.first;
   if (!welcome) {
     log::warning("PCP: login of user \"{}\" from {} failed", request.first, peer_);
-    user_ = request.first;
     state_ = State::Refusing;
     timer_.arm(kRefusalDelay);
     return;
   }
   timer_.disarm();
   state_ = State::Ready;
-  user_ = request.first;
   if (commands_.config().log_pcp_processes)
     log::info("PCP: user \"{}\" has logged in from {}", user_, peer_);
   std::string out;

@@ -10,8 +10,8 @@
 #include <string_view>
 
 #include "common/base/clock.h"
-#include "common/base/event.h"
-#include "common/base/stream.h"
+#include "common/base/io/event.h"
+#include "common/base/io/stream.h"
 #include "pcp/command_runner.h"
 #include "pcp/pcp_protocol.h"
 

@@ -54,10 +54,7 @@ std::string watchdog_json(const config::Config& config, const shmem::WatchdogWor
        ++each) {
     const auto index = static_cast<std::size_t>(each);
     if (config.pgweirs[index].hostname.empty()) continue;
-    if (each == word.self)
-      listed.insert(listed.begin(), each);
-    else
-      listed.push_back(each);
+    listed.insert(each == word.self ? listed.begin() : listed.end(), each);
     if (each == word.self) continue;
     members += word.pgweirs[index].revoked == 0 ? 1 : 0;
     const shmem::PgweirView& view = word.pgweirs[index];

@@ -3,11 +3,11 @@
 #include <bit>
 #include <charconv>
 
+#include "child/admin/exact_show.h"
+#include "child/admin/show.h"
+#include "child/admin/show_slots.h"
 #include "child/protocol/batch.h"
-#include "common/admin/exact_show.h"
 #include "common/admin/process_facts.h"
-#include "common/admin/show.h"
-#include "common/admin/show_slots.h"
 #include "common/base/byte_reader.h"
 #include "common/base/byte_writer.h"
 #include "common/base/sqlstate.h"
@@ -32,22 +32,13 @@ std::string_view hindrance(const shmem::ReplicationDelay& delay, const lb::Delay
   return {};
 }
 
-std::vector<shmem::ReplicationDelay> delays(const ConsoleServices& services) {
-  std::vector<shmem::ReplicationDelay> all(
-      static_cast<std::size_t>(services.cluster.nodes().count));
-  for (std::size_t id = 0; id < all.size(); ++id)
-    services.runtime.context().mapping->observations().read_delay(static_cast<int>(id), all[id]);
-  return all;
-}
-
 std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
-  const std::vector<shmem::ReplicationDelay> behind = delays(services);
   shmem::Mapping& mapping = *services.runtime.context().mapping;
   std::vector<admin::NodeFacts> facts(static_cast<std::size_t>(services.cluster.nodes().count));
   for (std::size_t id = 0; id < facts.size(); ++id) {
     mapping.observations().read(static_cast<int>(id), facts[id].observation);
     facts[id].selects = mapping.selects(static_cast<int>(id));
-    facts[id].delay = behind[id];
+    mapping.observations().read_delay(static_cast<int>(id), facts[id].delay);
     const shmem::Observation& seen = facts[id].observation;
     const bool primary = static_cast<int>(id) == services.cluster.nodes().primary;
     facts[id].connections = services.runtime.context().ledger->leased_on(static_cast<int>(id));
@@ -75,13 +66,6 @@ shmem::WatchdogWord watchdog_word(const ConsoleServices& services) {
   shmem::WatchdogWord word;
   services.runtime.context().mapping->watchdog().watchdog.read(word);
   return word;
-}
-
-std::vector<shmem::CheckCounts> check_counts(const ConsoleServices& services) {
-  std::vector<shmem::CheckCounts> all(static_cast<std::size_t>(services.cluster.nodes().count));
-  for (std::size_t id = 0; id < all.size(); ++id)
-    services.runtime.context().mapping->observations().read_checks(static_cast<int>(id), all[id]);
-  return all;
 }
 
 std::int64_t client_limit(const config::Config& config) {
@@ -118,25 +102,25 @@ admin::Rowset without_freed_nodes(const ConsoleServices& services, admin::Rowset
 admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand command,
                         admin::ShowForm form, int load_balance_node, bool administrator) {
   const bool streaming = services.runtime.modes().clustering == config::Clustering::Streaming;
-  const auto processes = [&] { return admin::process_facts(*services.runtime.context().mapping); };
+  shmem::Mapping& mapping = *services.runtime.context().mapping;
+  const shmem::NodeView& nodes = services.cluster.nodes();
+  const auto processes = [&] { return admin::process_facts(mapping); };
   switch (command) {
   case admin::ShowCommand::Nodes:
     return without_freed_nodes(
-        services, admin::show_nodes(
-                      services.cluster.nodes(), node_facts(services), load_balance_node, streaming,
-                      services.runtime.policy().delay_limit().by_time() ? admin::DelayUnit::Time
-                                                                        : admin::DelayUnit::Bytes));
+        services, admin::show_nodes(nodes, node_facts(services), load_balance_node, streaming,
+                                    services.runtime.policy().delay_limit().by_time()
+                                        ? admin::DelayUnit::Time
+                                        : admin::DelayUnit::Bytes));
   case admin::ShowCommand::BackendStats:
-    return without_freed_nodes(
-        services,
-        admin::show_backend_stats(services.cluster.nodes(), node_totals(services), streaming));
+    return without_freed_nodes(services,
+                               admin::show_backend_stats(nodes, node_totals(services), streaming));
   case admin::ShowCommand::HealthCheckStats:
     return without_freed_nodes(
         services,
-        admin::show_health_checks(services.cluster.nodes(), check_counts(services), streaming));
+        admin::show_health_checks(nodes, mapping.observations().checks(nodes.count), streaming));
   case admin::ShowCommand::RouteStats:
-    return admin::show_route_stats(services.cluster.nodes(), node_totals(services), route_reasons(),
-                                   streaming);
+    return admin::show_route_stats(nodes, node_totals(services), route_reasons(), streaming);
   case admin::ShowCommand::Processes:
     return form == admin::ShowForm::Exact
                ? admin::show_client_slots(processes(), client_limit(services.runtime.config()))
@@ -148,16 +132,14 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
   case admin::ShowCommand::Status: {
     const config::Config& config = services.runtime.config();
     return admin::show_status(administrator ? config : config::without_sensitive_values(config),
-                              services.cluster.nodes(), delays(services));
+                              nodes, mapping.observations().delays(nodes.count));
   }
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:
     return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
-  case admin::ShowCommand::Failover:
-    return admin::show_failover(services.runtime.context().mapping->status());
+  case admin::ShowCommand::Failover: return admin::show_failover(mapping.status());
   case admin::ShowCommand::Cache:
-    return admin::show_cache(services.runtime.config(),
-                             services.runtime.context().mapping->cache_totals());
+    return admin::show_cache(services.runtime.config(), mapping.cache_totals());
   }
   return {};
 }
@@ -206,6 +188,49 @@ std::string binary(std::string_view text, std::uint32_t type) {
   return out;
 }
 
+// FORMATS: result format codes of a Bind; empty: text.
+void encode_columns(std::string& out, const std::vector<admin::Column>& columns,
+                    const std::vector<std::int16_t>& formats) {
+  // Each column has a format of its own.
+  ByteWriter writer(out);
+  writer.u8('T');
+  const std::size_t start = out.size();
+  writer.u32(0).i16(static_cast<std::int16_t>(columns.size()));
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    const std::int16_t size = columns[i].type == admin::kInt4                            ? 4
+                              : is_one_of(columns[i].type, admin::kInt8, admin::kFloat8) ? 8
+                                                                                         : -1;
+    writer.cstring(columns[i].name)
+        .u32(0)
+        .i16(0)
+        .u32(columns[i].type)
+        .i16(size)
+        .i32(-1)
+        .i16(format_of(formats, i));
+  }
+  writer.patch_u32(start, static_cast<std::uint32_t>(out.size() - start));
+}
+
+// DataRow messages of COUNT rows from FIRST on.
+void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first, std::size_t count,
+                 const std::vector<std::int16_t>& formats) {
+  for (std::size_t index = first; index < first + count; ++index) {
+    const auto& row = rows.rows[index];
+    std::vector<std::string> converted(row.size());
+    std::vector<wire::TextValue> values(row.size());
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      if (!row[i]) continue;
+      const std::uint32_t type = rows.columns[i].type;
+      const bool as_binary =
+          format_of(formats, i) == 1 &&
+          is_one_of(type, admin::kInt4, admin::kInt8, admin::kFloat8, admin::kNumeric);
+      if (as_binary) converted[i] = binary(*row[i], type);
+      values[i] = as_binary ? std::string_view(converted[i]) : std::string_view(*row[i]);
+    }
+    wire::encode_data_row(out, values);
+  }
+}
+
 } // namespace
 
 std::vector<admin::ReasonText> route_reasons() {
@@ -234,47 +259,6 @@ Result<std::vector<admin::Column>> describe_show(const config::Config& config,
   if (admin::pgpool_form(config, database) == admin::ShowForm::Extended)
     return admin::show_columns(*command);
   return admin::as_pgpool_result(*command, {admin::show_columns(*command), {}}).columns;
-}
-
-void encode_columns(std::string& out, const std::vector<admin::Column>& columns,
-                    const std::vector<std::int16_t>& formats) {
-  // Each column has a format of its own.
-  ByteWriter writer(out);
-  writer.u8('T');
-  const std::size_t start = out.size();
-  writer.u32(0).i16(static_cast<std::int16_t>(columns.size()));
-  for (std::size_t i = 0; i < columns.size(); ++i) {
-    const std::int16_t size = columns[i].type == admin::kInt4                            ? 4
-                              : is_one_of(columns[i].type, admin::kInt8, admin::kFloat8) ? 8
-                                                                                         : -1;
-    writer.cstring(columns[i].name)
-        .u32(0)
-        .i16(0)
-        .u32(columns[i].type)
-        .i16(size)
-        .i32(-1)
-        .i16(format_of(formats, i));
-  }
-  writer.patch_u32(start, static_cast<std::uint32_t>(out.size() - start));
-}
-
-void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first, std::size_t count,
-                 const std::vector<std::int16_t>& formats) {
-  for (std::size_t index = first; index < first + count; ++index) {
-    const auto& row = rows.rows[index];
-    std::vector<std::string> converted(row.size());
-    std::vector<wire::TextValue> values(row.size());
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      if (!row[i]) continue;
-      const std::uint32_t type = rows.columns[i].type;
-      const bool as_binary =
-          format_of(formats, i) == 1 &&
-          is_one_of(type, admin::kInt4, admin::kInt8, admin::kFloat8, admin::kNumeric);
-      if (as_binary) converted[i] = binary(*row[i], type);
-      values[i] = as_binary ? std::string_view(converted[i]) : std::string_view(*row[i]);
-    }
-    wire::encode_data_row(out, values);
-  }
 }
 
 std::vector<std::int16_t> result_formats(Bytes body) {

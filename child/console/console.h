@@ -62,13 +62,6 @@ Result<std::vector<admin::Column>> describe_show(const config::Config& config,
 // The routing reasons by number.
 std::vector<admin::ReasonText> route_reasons();
 
-// FORMATS: result format codes of a Bind; empty: text.
-void encode_columns(std::string& out, const std::vector<admin::Column>& columns,
-                    const std::vector<std::int16_t>& formats);
-// DataRow messages of COUNT rows from FIRST on.
-void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first, std::size_t count,
-                 const std::vector<std::int16_t>& formats);
-
 // The result format codes at the end of the body of a Bind that was checked already.
 std::vector<std::int16_t> result_formats(Bytes body);
 

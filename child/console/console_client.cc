@@ -27,6 +27,13 @@ Error too_many(const char* what) {
       fmt::format("The admin console allows at most {} per client.", kMaxConsoleNames));
 }
 
+Error unknown_console_name(bool of_statement, std::string_view name) {
+  return make_error(
+      of_statement ? sqlstate::kInvalidSqlStatementName : sqlstate::kInvalidCursorName,
+      fmt::format("{} \"{}\" does not exist", of_statement ? "prepared statement" : "portal",
+                  name.substr(0, kNameShown)));
+}
+
 // The value of SET can be a secret. The parent logs the change without secrets.
 Result<admin::ConsoleCommand> parse_console_command(std::string_view text) {
   auto command = admin::parse_console(text);
@@ -68,6 +75,16 @@ std::size_t ConsoleClient::take(Bytes bytes) {
   return header.total();
 }
 
+template <typename Message, typename... More>
+bool ConsoleClient::take_extended(const std::optional<Message>& message,
+                                  void (ConsoleClient::*handle)(const Message&, More...),
+                                  More... more) {
+  if (!message) return false;
+  extended_ = true;
+  (this->*handle)(*message, more...);
+  return true;
+}
+
 // False: the message violates the protocol.
 bool ConsoleClient::take_message(char tag, Bytes body) {
   switch (tag) {
@@ -86,11 +103,11 @@ bool ConsoleClient::take_message(char tag, Bytes body) {
     portals_.clear();
     ready();
     return true;
-  case 'P': return skip_ || parse(body);
-  case 'B': return skip_ || bind(body);
-  case 'D': return skip_ || describe(body);
-  case 'E': return skip_ || execute(body);
-  case 'C': return skip_ || close(body);
+  case 'P': return skip_ || take_extended(wire::parse_parse(body), &ConsoleClient::parse);
+  case 'B': return skip_ || take_extended(wire::parse_bind(body), &ConsoleClient::bind, body);
+  case 'D': return skip_ || take_extended(wire::parse_describe(body), &ConsoleClient::describe);
+  case 'E': return skip_ || take_extended(wire::parse_execute(body), &ConsoleClient::execute);
+  case 'C': return skip_ || take_extended(wire::parse_close(body), &ConsoleClient::close);
   case 'F':
     extended_ = false;
     refuse(make_error(sqlstate::kFeatureNotSupported,
@@ -165,103 +182,67 @@ void ConsoleClient::query(std::string_view text) {
 // -------------------------------------------------------------------------------------------------------------
 // extended
 
-bool ConsoleClient::parse(Bytes body) {
-  const auto message = wire::parse_parse(body);
-  if (!message) return false;
-  extended_ = true;
-  auto command = parse_console_command(message->query);
-  if (!command) return refuse(command.error()), true;
-  if (!message->name.empty() && statements_.contains(message->name)) {
-    refuse(make_error(sqlstate::kDuplicatePreparedStatement,
-                      fmt::format("prepared statement \"{}\" already exists",
-                                  message->name.substr(0, kNameShown))));
-    return true;
-  }
-  if (statements_.size() >= kMaxConsoleNames) return refuse(too_many("prepared statements")), true;
-  statements_.insert_or_assign(std::string(message->name), std::move(*command));
+void ConsoleClient::parse(const wire::ParseMessage& message) {
+  auto command = parse_console_command(message.query);
+  if (!command) return refuse(command.error());
+  if (!message.name.empty() && statements_.contains(message.name))
+    return refuse(make_error(sqlstate::kDuplicatePreparedStatement,
+                             fmt::format("prepared statement \"{}\" already exists",
+                                         message.name.substr(0, kNameShown))));
+  if (statements_.size() >= kMaxConsoleNames) return refuse(too_many("prepared statements"));
+  statements_.insert_or_assign(std::string(message.name), std::move(*command));
   std::string out;
   wire::encode_parse_complete(out);
   session_.write(out);
-  return true;
 }
 
-bool ConsoleClient::bind(Bytes body) {
-  const auto message = wire::parse_bind(body);
-  if (!message) return false;
-  extended_ = true;
-  const auto statement = statements_.find(message->statement);
-  if (statement == statements_.end()) {
-    refuse(make_error(sqlstate::kInvalidSqlStatementName,
-                      fmt::format("prepared statement \"{}\" does not exist",
-                                  message->statement.substr(0, kNameShown))));
-    return true;
-  }
-  if (message->value_count != 0) {
-    refuse(make_error(
+void ConsoleClient::bind(const wire::BindMessage& message, Bytes body) {
+  const auto statement = statements_.find(message.statement);
+  if (statement == statements_.end()) return refuse(unknown_console_name(true, message.statement));
+  if (message.value_count != 0)
+    return refuse(make_error(
         sqlstate::kProtocolViolation,
         fmt::format("bind message supplies {} parameters, but admin console commands take none",
-                    message->value_count)));
-    return true;
-  }
+                    message.value_count)));
   Portal portal{statement->second, LocalPortal(result_formats(body))};
   const std::size_t columns = runner_.columns(portal.command).size();
   const bool known = std::all_of(portal.result.formats().begin(), portal.result.formats().end(),
                                  [](std::int16_t format) { return format == 0 || format == 1; });
   if (!known)
-    return refuse(make_error(sqlstate::kInvalidParameterValue, "unsupported format code")), true;
-  if (portal.result.formats().size() > 1 && portal.result.formats().size() != columns) {
-    refuse(make_error(sqlstate::kProtocolViolation,
-                      fmt::format("bind message has {} result formats but query has {} columns",
-                                  portal.result.formats().size(), columns)));
-    return true;
-  }
-  if (portals_.size() >= kMaxConsoleNames) return refuse(too_many("portals")), true;
-  portals_.insert_or_assign(std::string(message->portal), std::move(portal));
+    return refuse(make_error(sqlstate::kInvalidParameterValue, "unsupported format code"));
+  if (portal.result.formats().size() > 1 && portal.result.formats().size() != columns)
+    return refuse(
+        make_error(sqlstate::kProtocolViolation,
+                   fmt::format("bind message has {} result formats but query has {} columns",
+                               portal.result.formats().size(), columns)));
+  if (portals_.size() >= kMaxConsoleNames) return refuse(too_many("portals"));
+  portals_.insert_or_assign(std::string(message.portal), std::move(portal));
   std::string out;
   wire::encode_bind_complete(out);
   session_.write(out);
-  return true;
 }
 
-bool ConsoleClient::describe(Bytes body) {
-  const auto message = wire::parse_describe(body);
-  if (!message) return false;
-  extended_ = true;
-  const bool of_statement = message->kind == 'S';
-  const auto statement = of_statement ? statements_.find(message->name) : statements_.end();
-  const auto portal = of_statement ? portals_.end() : portals_.find(message->name);
-  if (statement == statements_.end() && portal == portals_.end()) {
-    refuse(make_error(
-        of_statement ? sqlstate::kInvalidSqlStatementName : sqlstate::kInvalidCursorName,
-        fmt::format("{} \"{}\" does not exist", of_statement ? "prepared statement" : "portal",
-                    message->name.substr(0, kNameShown))));
-    return true;
-  }
+void ConsoleClient::describe(const wire::DescribeMessage& message) {
+  const bool of_statement = message.kind == 'S';
+  const auto statement = of_statement ? statements_.find(message.name) : statements_.end();
+  const auto portal = of_statement ? portals_.end() : portals_.find(message.name);
+  if (statement == statements_.end() && portal == portals_.end())
+    return refuse(unknown_console_name(of_statement, message.name));
   std::string out;
   encode_description(out,
                      runner_.columns(of_statement ? statement->second : portal->second.command),
                      of_statement ? nullptr : &portal->second.result);
   session_.write(out);
-  return true;
 }
 
-bool ConsoleClient::execute(Bytes body) {
-  const auto message = wire::parse_execute(body);
-  if (!message) return false;
-  extended_ = true;
-  const auto portal = portals_.find(message->portal);
-  if (portal == portals_.end()) {
-    refuse(make_error(
-        sqlstate::kInvalidCursorName,
-        fmt::format("portal \"{}\" does not exist", message->portal.substr(0, kNameShown))));
-    return true;
-  }
-  const std::size_t limit = message->max_rows > 0 ? static_cast<std::size_t>(message->max_rows) : 0;
-  if (portal->second.result.executed()) return send_rows({}, portal->second, limit), true;
+void ConsoleClient::execute(const wire::ExecuteMessage& message) {
+  const auto portal = portals_.find(message.portal);
+  if (portal == portals_.end()) return refuse(unknown_console_name(false, message.portal));
+  const std::size_t limit = message.max_rows > 0 ? static_cast<std::size_t>(message.max_rows) : 0;
+  if (portal->second.result.executed()) return send_rows({}, portal->second, limit);
   traffic_.count(shmem::Traffic::Queries);
   traffic_.count(shmem::Traffic::Transactions);
   run_portal(portal->second, limit);
-  return true;
 }
 
 void ConsoleClient::send_rows(std::string out, Portal& portal, std::size_t limit) {
@@ -277,20 +258,15 @@ void ConsoleClient::send_rows(std::string out, Portal& portal, std::size_t limit
   session_.write(out);
 }
 
-bool ConsoleClient::close(Bytes body) {
-  const auto message = wire::parse_close(body);
-  if (!message) return false;
-  extended_ = true;
-  if (message->kind == 'S') {
-    if (const auto it = statements_.find(message->name); it != statements_.end())
-      statements_.erase(it);
-  } else if (const auto it = portals_.find(message->name); it != portals_.end()) {
-    portals_.erase(it);
+void ConsoleClient::close(const wire::CloseMessage& message) {
+  if (message.kind == 'S') {
+    statements_.erase(std::string(message.name));
+  } else {
+    portals_.erase(std::string(message.name));
   }
   std::string out;
   wire::encode_close_complete(out);
   session_.write(out);
-  return true;
 }
 
 } // namespace weir::child

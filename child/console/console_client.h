@@ -11,13 +11,14 @@
 #include <string_view>
 #include <vector>
 
+#include "child/admin/console_command.h"
 #include "child/console/console.h"
 #include "child/console/console_runner.h"
 #include "child/console/console_services.h"
 #include "child/runtime/client_connection.h"
 #include "child/runtime/session_traffic.h"
-#include "common/admin/console_command.h"
 #include "common/base/bytes.h"
+#include "common/wire/frontend.h"
 
 namespace weir::child {
 
@@ -44,13 +45,15 @@ private:
   };
 
   bool take_message(char tag, Bytes body);
+  template <typename Message, typename... More>
+  bool take_extended(const std::optional<Message>& message,
+                     void (ConsoleClient::*handle)(const Message&, More...), More... more);
   void query(std::string_view text);
-  void take_extended(char tag, Bytes body);
-  bool parse(Bytes body);
-  bool bind(Bytes body);
-  bool describe(Bytes body);
-  bool execute(Bytes body);
-  bool close(Bytes body);
+  void parse(const wire::ParseMessage& message);
+  void bind(const wire::BindMessage& message, Bytes body);
+  void describe(const wire::DescribeMessage& message);
+  void execute(const wire::ExecuteMessage& message);
+  void close(const wire::CloseMessage& message);
   void send_rows(std::string out, Portal& portal, std::size_t limit);
   void run_portal(Portal& portal, std::size_t limit);
   void refuse(Error error);

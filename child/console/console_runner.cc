@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/admin/console_show.h"
+#include "child/admin/exact_show.h"
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
 #include "child/pool/leases.h"
-#include "common/admin/console_show.h"
-#include "common/admin/exact_show.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/sensitive.h"
@@ -180,6 +180,7 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
   view.nodes = &services_.cluster.nodes();
   view.census = std::move(census);
   view.pooler = &services_.control.state();
+  view.events = shmem::totals_of(mapping.status().events);
   if (command_.show == admin::ConsoleShow::Budget || command_.show == admin::ConsoleShow::Tenants) {
     const auto board = std::make_shared<shmem::BudgetBoard>();
     mapping.budget().read(*board);

@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <functional>
 
+#include "child/admin/console_command.h"
+#include "child/admin/console_view.h"
 #include "child/console/console.h"
 #include "child/console/console_services.h"
 #include "child/console/pooler_command.h"
-#include "common/admin/console_command.h"
-#include "common/admin/console_view.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 
 namespace weir::child {

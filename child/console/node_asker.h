@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "child/runtime/runtime.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/shmem/node_request.h"
 
 namespace weir::child {

@@ -41,9 +41,13 @@ PoolerCommand::PoolerCommand(const ConsoleServices& services, std::string asked_
 
 void PoolerCommand::run(const admin::ConsoleCommand& command, Done done) {
   command_ = command;
+  began_ = monotonic_now();
   canceled_ = false;
   done_ = std::move(done);
   notice_.clear();
+  // It bounds an earlier PAUSE that still waits.
+  if (command.timeout > 0 && services_.control.state().all.paused == shmem::PauseCause::Command)
+    return on_outcome({true, {}});
   if (command.pooler == PoolerAction::CancelStatement) {
     return services_.survey.ask(static_cast<std::uint32_t>(admin::Asked::Activity), this,
                                 [this](const admin::Census& census) { count_calls(census); });
@@ -118,8 +122,14 @@ void PoolerCommand::on_census(const admin::Census& census) {
            (pauses || server.close_needed);
   };
   if ((pauses || command_.pooler == PoolerAction::WaitClose) &&
-      (!census.silent.empty() || std::ranges::any_of(census.servers, is_awaited)))
-    return poll_.arm(kPeriod);
+      (!census.silent.empty() || std::ranges::any_of(census.servers, is_awaited))) {
+    if (command_.timeout == 0 || monotonic_now() - began_ < std::chrono::seconds(command_.timeout))
+      return poll_.arm(kPeriod);
+    notice_ =
+        "the timeout has expired, so the clients that had a server connection are disconnected";
+    command_.pooler = PoolerAction::EnforcePause;
+    return ask_parent();
+  }
   LocalAnswer answer{{}, command_.name, {}};
   if (!census.silent.empty()) notice_ = "a child process has not confirmed the command yet";
   if (!notice_.empty())

@@ -3,10 +3,10 @@
 // connections are closed.
 #pragma once
 
+#include "child/admin/census.h"
+#include "child/admin/console_command.h"
 #include "child/console/console.h"
-#include "common/admin/census.h"
-#include "common/admin/console_command.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 
@@ -39,6 +39,7 @@ private:
   admin::ConsoleCommand command_;
   Done done_;
   Timer poll_;
+  Monotonic began_{};
   std::string notice_;
   bool waiting_ = false;  // the parent has accepted the command
   bool canceled_ = false; // before that; it takes effect when the parent has answered

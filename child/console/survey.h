@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "child/admin/census.h"
 #include "child/runtime/runtime.h"
-#include "common/admin/census.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "common/admin/console_view.h"
+#include "common/admin/console_names.h"
 #include "common/base/sqlstate.h"
 #include "common/config/database_route.h"
 
@@ -82,6 +82,9 @@ void change(PoolerState& state, DatabaseControl& target, const shmem::PoolerRequ
   const bool all = &target == &state.all;
   switch (request.action) {
   case Pause: target.paused = PauseCause::Command; break;
+  case EnforcePause:
+    if (state.paused(request.name.view())) target.pause_enforced_at = now;
+    break;
   case Kill:
     target.paused = PauseCause::Kill;
     target.killed_at = now;
@@ -105,7 +108,10 @@ void change(PoolerState& state, DatabaseControl& target, const shmem::PoolerRequ
         request.client, request.statement.fingerprint, now};
     break;
   case WaitForClients:
-  case WaitForServers: state.shutdown = std::max(state.shutdown, request.action); break;
+  case WaitForServers:
+    if (state.shutdown == None) state.shutdown_at = now;
+    state.shutdown = std::max(state.shutdown, request.action);
+    break;
   default: break;
   }
   if (!all || (request.action != Pause && request.action != Kill && request.action != Resume))

@@ -11,10 +11,6 @@ namespace {
 using shmem::ErrorClass;
 using shmem::StatementClass;
 
-std::size_t node_count(const shmem::NodeView& nodes) {
-  return static_cast<std::size_t>(std::clamp<int>(nodes.count, 0, shmem::kMaxNodes));
-}
-
 shmem::NodeTotals totals_of(std::span<const shmem::NodeTotals> totals, std::size_t id) {
   return id < totals.size() ? totals[id] : shmem::NodeTotals{};
 }
@@ -41,7 +37,7 @@ std::vector<Column> backend_stats_columns() {
 Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                           bool streaming) {
   Rowset out{backend_stats_columns(), {}};
-  for (std::size_t id = 0; id < node_count(nodes); ++id) {
+  for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);
     Row row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
@@ -68,7 +64,7 @@ std::vector<Column> route_stats_columns() {
 Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                         std::span<const ReasonText> reasons, bool streaming) {
   Rowset out{route_stats_columns(), {}};
-  for (std::size_t id = 0; id < node_count(nodes); ++id) {
+  for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);
     for (std::size_t i = 0; i < std::min(reasons.size(), shmem::kMaxReasons); ++i) {

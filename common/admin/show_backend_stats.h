@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "common/admin/rowset.h"
+#include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/node_view.h"
-#include "common/shmem/statement_counts.h"
 
 namespace weir::admin {
 

@@ -47,8 +47,8 @@ Rowset show_failover(const shmem::ServerStatus& server) {
   server.failover.read(status);
   std::string warnings;
   for (const std::string_view text :
-       {status.blocked_commits.view(), status.synchronous_problem.view(), status.hang_risk.view(),
-        status.losses.view()}) {
+       {status.lost_commits.view(), status.blocked_commits.view(),
+        status.synchronous_problem.view(), status.hang_risk.view(), status.losses.view()}) {
     if (!text.empty()) warnings += (warnings.empty() ? "" : "; ") + valid_utf8(text);
   }
   return {failover_columns(),

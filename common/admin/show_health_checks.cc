@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <string>
 
 #include "common/admin/show_text.h"
@@ -43,8 +42,7 @@ std::vector<Column> health_check_columns() {
 Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts,
                           bool streaming) {
   Rowset out{health_check_columns(), {}};
-  const auto count = static_cast<std::size_t>(std::clamp<int>(nodes.count, 0, shmem::kMaxNodes));
-  for (std::size_t id = 0; id < count; ++id) {
+  for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::CheckCounts checks = id < counts.size() ? counts[id] : shmem::CheckCounts{};
     out.rows.push_back(Row{std::to_string(id),

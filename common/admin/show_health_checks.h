@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/admin/rowset.h"
-#include "common/shmem/check_counts.h"
+#include "common/shmem/counters/check_counts.h"
 #include "common/shmem/node_view.h"
 
 namespace weir::admin {

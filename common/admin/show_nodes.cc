@@ -63,15 +63,12 @@ Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts
                   int load_balance_node, bool streaming, DelayUnit unit) {
   Rowset out{nodes_columns(), {}};
   const int count = std::clamp<int>(nodes.count, 0, shmem::kMaxNodes);
-  const auto facts_of = [&](int id) {
-    const auto index = static_cast<std::size_t>(id);
-    return id >= 0 && index < facts.size() ? facts[index] : NodeFacts{};
-  };
   double total = 0;
-  for (int id = 0; id < count; ++id) total += nodes.nodes[static_cast<std::size_t>(id)].weight;
+  for (int id = 0; id < count; ++id) total += nodes.at(id).weight;
   for (int id = 0; id < count; ++id) {
-    const shmem::Node& node = nodes.nodes[static_cast<std::size_t>(id)];
-    const NodeFacts known = facts_of(id);
+    const shmem::Node& node = nodes.at(id);
+    const NodeFacts known =
+        id < std::ssize(facts) ? facts[static_cast<std::size_t>(id)] : NodeFacts{};
     const shmem::Observation& seen = known.observation;
     const bool is_drained = node.drain.active() && !node.detached();
     const std::string_view reason =

@@ -1,5 +1,6 @@
 #include "common/admin/show_pools.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <string_view>
@@ -30,23 +31,10 @@ private:
   std::map<Key, int> ids_;     // by their number on that node
 };
 
-const SessionRow* client_of(const ProcessFacts& process, const BackendRow& backend) {
-  if (!backend.client_connected || backend.session < 0) return nullptr;
-  for (const SessionRow& session : process.sessions) {
-    if (session.slot == backend.session) return &session;
-  }
-  return nullptr;
-}
-
-std::string_view status_of(const BackendRow& backend, const SessionRow* client) {
+std::string_view status_of(const ProcessFacts& process, const BackendRow& backend) {
   if (!backend.client_connected) return "Wait for connection";
-  return client != nullptr ? client_status_text(*client) : "Execute command";
-}
-
-std::int64_t idle_seconds(const SessionRow* client, std::int64_t now) {
-  if (client == nullptr || client->phase() != shmem::ClientPhase::Idle || client->state_since == 0)
-    return 0;
-  return now > client->state_since ? now - client->state_since : 0;
+  const auto client = std::ranges::find(process.sessions, backend.session, &SessionRow::slot);
+  return client != process.sessions.end() ? client_status_text(*client) : "Execute command";
 }
 
 } // namespace
@@ -99,34 +87,32 @@ Row free_pool_row(const ProcessFacts& process, std::size_t pool_id, std::size_t 
           ""};
 }
 
-Rowset show_pools(std::span<const ProcessFacts> processes, std::int64_t now) {
+Rowset show_pools(std::span<const ProcessFacts> processes) {
   Rowset out{pools_columns(), {}};
   for (const ProcessFacts& process : processes) {
     PoolIds ids;
     for (const BackendRow& backend : process.backends) {
-      const SessionRow* client = client_of(process, backend);
-      out.rows.push_back(
-          Row{std::to_string(process.pid),
-              time_text(process.started_at),
-              std::to_string(process.served),
-              std::to_string(ids.id_of(backend)),
-              std::to_string(backend.node),
-              std::string(backend.database.view()),
-              std::string(backend.user.view()),
-              time_text(backend.created_at),
-              time_text(backend.client_since),
-              time_text(backend.client_until),
-              std::to_string(idle_seconds(client, now)),
-              "3",
-              "0",
-              std::to_string(backend.uses),
-              std::to_string(backend.pid),
-              backend.client_connected ? "1" : "0",
-              std::string(status_of(backend, client)),
-              backend.load_balance_node ? "1" : "0",
-              client != nullptr ? std::string(client->peer.view()) : "",
-              client != nullptr && client->peer_port != 0 ? std::to_string(client->peer_port) : "",
-              ""});
+      out.rows.push_back(Row{std::to_string(process.pid),
+                             time_text(process.started_at),
+                             std::to_string(process.served),
+                             std::to_string(ids.id_of(backend)),
+                             std::to_string(backend.node),
+                             std::string(backend.database.view()),
+                             std::string(backend.user.view()),
+                             time_text(backend.created_at),
+                             time_text(backend.client_since),
+                             time_text(backend.client_until),
+                             "0",
+                             "3",
+                             "0",
+                             std::to_string(backend.uses),
+                             std::to_string(backend.pid),
+                             backend.client_connected ? "1" : "0",
+                             std::string(status_of(process, backend)),
+                             "0",
+                             "",
+                             "",
+                             ""});
     }
   }
   return out;

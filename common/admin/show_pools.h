@@ -16,9 +16,9 @@ std::vector<Column> pools_columns();
 // children x max_pool x nodes rows; pgweir has no such slots. Connections of one child to one
 // database for one user that lie on different nodes share a pool_id; with a second one to the same
 // node another pool begins. The protocol is always 3.0 towards servers, and the statement is always
-// empty: clients' texts stay out of shared memory. NOW in epoch seconds, for client_idle_duration
-// (seconds); 0: not known, then that is 0.
-Rowset show_pools(std::span<const ProcessFacts> processes, std::int64_t now = 0);
+// empty: clients' texts stay out of shared memory. Any client can run the command, so it shows no
+// other client's address.
+Rowset show_pools(std::span<const ProcessFacts> processes);
 
 // The row that Pgpool-II shows for an unused slot of a pool.
 Row free_pool_row(const ProcessFacts& process, std::size_t pool_id, std::size_t node);

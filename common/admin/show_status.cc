@@ -49,15 +49,14 @@ std::vector<StatusItem> status_items(const config::Config& config, const shmem::
   }
   double total = 0;
   for (const config::BackendConfig& backend : config.backends) total += backend.weight;
-  const auto count = static_cast<std::size_t>(std::clamp<int>(nodes.count, 0, shmem::kMaxNodes));
   for (std::size_t id = 0; id < config.backends.size(); ++id) {
     if (config.backends[id].port == 0) continue;
     const bool primary = static_cast<int>(id) == nodes.primary;
     const auto delay = primary              ? shmem::ReplicationDelay{0, 0, 1}
                        : id < delays.size() ? delays[id]
                                             : shmem::ReplicationDelay{};
-    add_node(items, config.backends[id], id, id < count ? nodes.nodes[id] : shmem::Node{}, delay,
-             total);
+    add_node(items, config.backends[id], id, id < nodes.size() ? nodes.nodes[id] : shmem::Node{},
+             delay, total);
   }
   for (const config::Parameter& parameter : config::parameters()) {
     const bool shown =

@@ -32,11 +32,14 @@ struct ReasonAdvice {
   Topic topic;
   std::string_view cause;
   std::string_view fix;
+  bool is_tunable = false;
 };
 constexpr ReasonAdvice kReasonAdvice[] = {
+#define TUNABLE(reason, cause, fix) {#reason, Topic::Movable, cause, fix, true},
 #define MOVABLE(reason, cause, fix) {#reason, Topic::Movable, cause, fix},
 #define UNMOVABLE(reason, cause) {#reason, Topic::Unmovable, cause, kTuneIt},
 #include "common/admin/advice.def"
+#undef TUNABLE
 #undef MOVABLE
 #undef UNMOVABLE
 };
@@ -129,14 +132,25 @@ void advise_on_code(ObstacleKind kind, const ObstacleWords& words, Advice& advic
       kIfStable, function);
 }
 
-// The most frequent statement of the same database and user whose code cannot be analyzed.
-const StatementSummary* find_unknown_code(const StatementReport& report,
-                                          const StatementSummary& victim) {
+bool has_unknown_code(const StatementSummary& one) {
+  return one.obstacle.kind == ObstacleKind::DynamicSql ||
+         one.obstacle.kind == ObstacleKind::ForeignCode;
+}
+
+// The reasons that lead to AfterPrimaryRead.
+bool is_primary_read(const StatementSummary& one) {
+  static constexpr std::string_view kReasons[] = {"NowInBlock",       "NodeSetting",
+                                                  "SystemCatalog",    "NotPlainRelation",
+                                                  "VolatileFunction", "Cursor"};
+  return std::ranges::count(kReasons, one.reason.name) > 0;
+}
+
+// The most frequent suspect among the statements of the same database and user.
+const StatementSummary* find_culprit(const StatementReport& report, const StatementSummary& victim,
+                                     bool (*is_suspect)(const StatementSummary&)) {
   const StatementSummary* found = nullptr;
   for (const StatementSummary& one : report.statements) {
-    const bool is_unknown = one.obstacle.kind == ObstacleKind::DynamicSql ||
-                            one.obstacle.kind == ObstacleKind::ForeignCode;
-    if (!is_unknown || one.database != victim.database || one.user != victim.user) continue;
+    if (!is_suspect(one) || one.database != victim.database || one.user != victim.user) continue;
     using shmem::StatementSum;
     if (found == nullptr || one.totals[StatementSum::Calls] > found->totals[StatementSum::Calls])
       found = &one;
@@ -167,13 +181,20 @@ Advice primary_advice(const StatementReport& report, const StatementSummary& sta
   }
   const ObstacleWords words(statement.obstacle, names);
   advice.topic = known->topic;
+  advice.is_tunable = known->is_tunable;
   advice.cause = fmt::format(fmt::runtime(known->cause), fmt::arg("object", words.object()));
   advice.fix = known->fix;
   if (advice.reason == "UserFunction" || words.has_via())
     advise_on_code(statement.obstacle.kind, words, advice);
-  if (const auto* culprit =
-          advice.reason == "OpaqueState" ? find_unknown_code(report, statement) : nullptr)
+  if (const auto* culprit = advice.reason == "OpaqueState"
+                                ? find_culprit(report, statement, has_unknown_code)
+                                : nullptr)
     blame_unknown_code(*culprit, names, advice);
+  if (const auto* culprit = advice.reason == "AfterPrimaryRead"
+                                ? find_culprit(report, statement, is_primary_read)
+                                : nullptr)
+    advice.cause += fmt::format(" That is probably statement {} ({}).", culprit->fingerprint,
+                                culprit->reason.name);
   return advice;
 }
 
@@ -263,6 +284,16 @@ std::vector<const StatementSummary*> ranked_by(const StatementReport& report,
   return ranked;
 }
 
+// An operator often cannot change the application, and nobody can move a COMMIT.
+std::vector<Advice> all_primary_advice(const StatementReport& report, ObjectNames names) {
+  std::vector<Advice> all;
+  for (const StatementSummary* one : ranked_by(report, shmem::StatementSum::PrimaryTime))
+    all.push_back(primary_advice(report, *one, names));
+  std::ranges::stable_sort(all, {},
+                           [](const Advice& one) { return std::pair(!one.is_tunable, one.topic); });
+  return all;
+}
+
 std::vector<Advice> all_folding_advice(const StatementReport& report, ObjectNames names) {
   constexpr std::size_t kMaxRows = 2;
   std::vector<Advice> all;
@@ -279,16 +310,20 @@ std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
   using shmem::StatementSum;
   std::vector<Advice> all = all_folding_advice(report, names);
   constexpr std::size_t kRowsBeforeFirstCalls = 3;
+  constexpr std::ptrdiff_t kRowsOfOneParameter = 3;
   int movable_left = 10;
   int unmovable_left = 3;
   int pins_left = 5;
-  for (const StatementSummary* one : ranked_by(report, StatementSum::PrimaryTime)) {
-    Advice advice = primary_advice(report, *one, names);
+  for (Advice& advice : all_primary_advice(report, names)) {
     // The first call of any statement waits for a lookup.
-    const bool is_first_call =
-        advice.reason == "CatalogPending" && one->totals[StatementSum::PrimaryCalls] == 1;
+    const bool is_first_call = advice.reason == "CatalogPending" &&
+                               advice.statement->totals[StatementSum::PrimaryCalls] == 1;
     if (is_first_call && all.size() >= kRowsBeforeFirstCalls) continue;
     int& left = advice.topic == Topic::Movable ? movable_left : unmovable_left;
+    // One parameter fixes all statements with its reason, so they must not fill the list.
+    if (advice.is_tunable &&
+        std::ranges::count(all, advice.reason, &Advice::reason) >= kRowsOfOneParameter)
+      continue;
     if (left-- > 0) all.push_back(std::move(advice));
   }
   for (const StatementSummary* one : ranked_by(report, StatementSum::Pins)) {
@@ -304,23 +339,20 @@ std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
   return all;
 }
 
-std::vector<Column> advice_columns() {
-  return {{"database"},
-          {"user"},
-          {"fingerprint"},
-          {"statement"},
-          {"calls", kInt8},
-          {"primary_time_ms", kFloat8},
-          {"primary_load_pct", kFloat8},
-          {"pins", kInt8},
-          {"reason"},
-          {"cause"},
-          {"fix"}};
-}
-
 Rowset show_advice(const StatementReport& report) {
   using shmem::StatementSum;
-  Rowset out{advice_columns(), {}};
+  Rowset out;
+  out.columns = {{"database"},
+                 {"user"},
+                 {"fingerprint"},
+                 {"statement"},
+                 {"calls", kInt8},
+                 {"primary_time_ms", kFloat8},
+                 {"primary_load_pct", kFloat8},
+                 {"pins", kInt8},
+                 {"reason"},
+                 {"cause"},
+                 {"fix"}};
   for (const Advice& advice : advise(report, ObjectNames::Shown)) {
     const StatementSummary& one = *advice.statement;
     out.rows.push_back({one.database, one.user, one.fingerprint, one.text,

@@ -20,6 +20,7 @@ struct Advice {
   };
   const StatementSummary* statement = nullptr; // in the report
   Topic topic = Topic::Movable;
+  bool is_tunable = false;    // a parameter of pgweir may be the whole fix
   double primary_percent = 0; // its share of all statements' time on the primary
   std::string_view reason;    // a routing reason, or a reason of SHOW PINS
   std::string cause;          // both are sentences
@@ -30,10 +31,10 @@ struct Advice {
 enum class ObjectNames : std::uint8_t { Hidden, Shown };
 
 // First the statements with the most time on the primary, highest first: up to ten that may be
-// moved and three that may not. Then the five that pin most often.
+// moved, beginning with those that a parameter may move, and three that may not. Then the five that
+// pin most often.
 std::vector<Advice> advise(const StatementReport& report, ObjectNames names);
 
-std::vector<Column> advice_columns();
 Rowset show_advice(const StatementReport& report);
 
 } // namespace weir::admin

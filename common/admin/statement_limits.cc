@@ -1,11 +1,7 @@
 #include "common/admin/statement_limits.h"
 
-#include <fmt/format.h>
-
-#include <algorithm>
 #include <map>
 
-#include "common/admin/console_tables.h"
 #include "common/config/statement_limits.h"
 
 namespace weir::admin {
@@ -24,25 +20,6 @@ std::vector<EffectiveLimit> effective_limits(const config::Config& config,
   sorted.reserve(limits.size());
   for (const auto& [fingerprint, limit] : limits) sorted.push_back(limit);
   return sorted;
-}
-
-std::vector<Column> statement_limits_columns() {
-  return {{"fingerprint"}, {"limit", kInt4}, {"source"}, {"statement"}};
-}
-
-Rowset show_statement_limits(const ConsoleView& view) {
-  Rowset out{statement_limits_columns(), {}};
-  if (view.pooler == nullptr) return out;
-  const std::vector<StatementSummary>& known = view.statements.statements;
-  for (const EffectiveLimit& limit : effective_limits(*view.config, *view.pooler)) {
-    const std::string fingerprint = fmt::format("{:016x}", limit.fingerprint);
-    const auto statement = std::ranges::find(known, fingerprint, &StatementSummary::fingerprint);
-    out.rows.push_back(Row{
-        fingerprint, limit.calls >= 0 ? std::optional(std::to_string(limit.calls)) : std::nullopt,
-        limit.from_console ? "console" : "configuration",
-        statement != known.end() ? std::optional(statement->text) : std::nullopt});
-  }
-  return out;
 }
 
 } // namespace weir::admin

@@ -144,29 +144,26 @@ void reset_statements(shmem::Mapping& mapping) {
   reset_at = std::max<std::int64_t>(now.count(), reset_at + 1);
 }
 
-std::vector<Column> statements_columns() {
-  return {{"database"},
-          {"user"},
-          {"fingerprint"},
-          {"calls", kInt8},
-          {"total_time_ms", kFloat8},
-          {"mean_time_ms", kFloat8},
-          {"p99_time_ms", kFloat8},
-          {"wait_time_ms", kFloat8},
-          {"rows", kInt8},
-          {"bytes", kInt8},
-          {"errors", kInt8},
-          {"standby_pct", kFloat8},
-          {"primary_time_ms", kFloat8},
-          {"primary_reason"},
-          {"pins", kInt8},
-          {"pipelined", kInt8},
-          {"cache_hits", kInt8},
-          {"statement"}};
-}
-
 Rowset show_statements(const StatementReport& report) {
-  Rowset out{statements_columns(), {}};
+  Rowset out;
+  out.columns = {{"database"},
+                 {"user"},
+                 {"fingerprint"},
+                 {"calls", kInt8},
+                 {"total_time_ms", kFloat8},
+                 {"mean_time_ms", kFloat8},
+                 {"p99_time_ms", kFloat8},
+                 {"wait_time_ms", kFloat8},
+                 {"rows", kInt8},
+                 {"bytes", kInt8},
+                 {"errors", kInt8},
+                 {"standby_pct", kFloat8},
+                 {"primary_time_ms", kFloat8},
+                 {"primary_reason"},
+                 {"pins", kInt8},
+                 {"pipelined", kInt8},
+                 {"cache_hits", kInt8},
+                 {"statement"}};
   for (const StatementSummary& one : report.statements) {
     const auto count = [&one](StatementSum sum) { return std::to_string(one.totals[sum]); };
     const auto time = [](double milliseconds) { return fmt::format("{:.3f}", milliseconds); };

@@ -9,7 +9,7 @@
 
 #include "common/admin/rowset.h"
 #include "common/admin/show_backend_stats.h"
-#include "common/shmem/statement_table.h"
+#include "common/shmem/counters/statement_table.h"
 
 namespace weir::shmem {
 class Mapping;
@@ -50,7 +50,6 @@ StatementReport read_statement_report(shmem::Mapping& mapping, std::span<const R
 // RESET STATEMENTS. Each child empties its table before it next writes to it.
 void reset_statements(shmem::Mapping& mapping);
 
-std::vector<Column> statements_columns();
 Rowset show_statements(const StatementReport& report);
 
 } // namespace weir::admin

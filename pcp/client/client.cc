@@ -10,9 +10,9 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <memory>
 #include <utility>
 
+#include "common/base/address.h"
 #include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
 #include "pcp/credentials.h"
@@ -58,16 +58,12 @@ Status Client::connect_unix(const std::string& path) {
 }
 
 Status Client::connect_tcp(const std::string& host, int port) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const int result = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
+  const auto [found, result] = find_addresses(host.c_str(), port);
   if (result != 0)
     return broken(
         fmt::format("could not retrieve address of host \"{}\": {}", host, gai_strerror(result)));
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
   int error = 0;
-  for (const addrinfo* each = found; each != nullptr; each = each->ai_next) {
+  for (const addrinfo* each = found.get(); each != nullptr; each = each->ai_next) {
     fd_ = UniqueFd(::socket(each->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (fd_.valid() && ::connect(fd_.get(), each->ai_addr, each->ai_addrlen) == 0) return {};
     error = errno;
@@ -77,7 +73,7 @@ Status Client::connect_tcp(const std::string& host, int port) {
 }
 
 Status Client::login(const std::string& user, std::string_view password) {
-  WEIR_TRY(send({.command = Command::AskSalt, .first = {}, .second = {}}));
+  WEIR_TRY(send({.command = Command::AskSalt}));
   const auto salt = receive();
   if (!salt) return fail(salt.error());
   const auto hash = password_hash(password);
@@ -109,8 +105,7 @@ Result<Reply> Client::ask(const Request& request) {
 }
 
 void Client::leave() {
-  [[maybe_unused]] const Status sent =
-      send({.command = Command::Disconnect, .first = {}, .second = {}});
+  [[maybe_unused]] const Status sent = send({.command = Command::Disconnect});
   fd_.reset();
 }
 
@@ -129,8 +124,8 @@ Status Client::send(const Request& request) {
 }
 
 Result<Packet> Client::receive() {
-  buffer_.erase(0, std::exchange(used_, 0));
   while (true) {
+    buffer_.erase(0, std::exchange(used_, 0));
     const NextPacket next = next_packet(as_bytes(buffer_), kLongestAnswer);
     if (next.kind == NextPacket::Kind::Violation)
       return broken(fmt::format(
@@ -140,13 +135,12 @@ Result<Packet> Client::receive() {
       if (debug_)
         std::fprintf(stderr, "DEBUG: recv: tos=\"%c\", len=%zu\n", next.packet.letter,
                      next.size - 1);
-      used_ = next.packet.letter == 'N' ? 0 : next.size;
+      used_ = next.size;
       if (next.packet.letter == 'E') return fail(parse_error(next.packet.body));
       if (next.packet.letter != 'N') return next.packet;
       const Error notice = parse_error(next.packet.body);
       std::fprintf(stderr, "%s:  %s\n", std::string(severity_text(notice.severity)).c_str(),
                    notice.message.c_str());
-      buffer_.erase(0, next.size);
       continue;
     }
     std::array<char, 16384> bytes;

@@ -4,10 +4,10 @@
 #include <getopt.h>
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <optional>
 
+#include "common/base/number.h"
 #include "common/base/version.h"
 
 namespace weir::pcp {
@@ -85,11 +85,10 @@ pcp_promote_node \-h localhost \-U admin \-s 1
 
 std::vector<Option> options_of(const Tool& tool) {
   std::vector<Option> options;
-  std::copy_if(std::begin(kOptions), std::end(kOptions), std::back_inserter(options),
-               [&](const Option& option) {
-                 return option.key == 'C' ||
-                        tool.options.find(option.key) != std::string_view::npos;
-               });
+  for (const Option& option : kOptions) {
+    if (option.key == 'C' || tool.options.find(option.key) != std::string_view::npos)
+      options.push_back(option);
+  }
   return options;
 }
 
@@ -113,15 +112,6 @@ std::string help_of(const Tool& tool) {
   for (const Option& option : options_of(tool))
     text += fmt::format("  {:<24} {}\n", option_text(option), option.help);
   return text + "\n";
-}
-
-std::optional<int> whole_number(std::string_view text, int least, int most) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size() || value < least ||
-      value > most)
-    return std::nullopt;
-  return value;
 }
 
 // What the options of one line say, and what is wrong with them.
@@ -159,7 +149,7 @@ public:
   }
 
   void take_id(char key, std::string_view value) {
-    const auto id = whole_number(value, 0, key == 'P' ? 2147483647 : kMostNodes - 1);
+    const auto id = number_between(value, 0, key == 'P' ? 2147483647 : kMostNodes - 1);
     if (!id && key == 'P') return wrong(fmt::format("Invalid process-id \"{}\"", value));
     if (!id)
       return wrong(fmt::format("Invalid {} \"{}\", must be between 0 and {}",
@@ -204,7 +194,7 @@ private:
     case 'U': options_.user = value; break;
     case 'h': options_.host = value; break;
     case 'p':
-      options_.port = whole_number(value, 1, 65535).value_or(0);
+      options_.port = number_between(value, 1, 65535).value_or(0);
       if (options_.port == 0)
         wrong(fmt::format("Invalid port number \"{}\", must be between 1 and 65535", value));
       break;
@@ -245,8 +235,7 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
   ParsedLine line;
   std::string_view name = arguments.empty() ? std::string_view() : std::string_view(arguments[0]);
   name.remove_prefix(name.rfind('/') + 1); // npos + 1 is 0
-  const auto* tool = std::find_if(std::begin(kTools), std::end(kTools),
-                                  [&](const Tool& each) { return each.name == name; });
+  const auto* tool = std::ranges::find(kTools, name, &Tool::name);
   if (tool == std::end(kTools)) {
     line.text = fmt::format("{}: this program must be run under one of these names:\n", name);
     for (const Tool& each : kTools)
@@ -300,8 +289,7 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
           try_help(*tool);
       return line;
     }
-    const auto row = std::find_if(known.begin(), known.end(),
-                                  [&](const Option& each) { return each.letter == found; });
+    const auto row = std::ranges::find(known, found, &Option::letter);
     reader.take(row->key, row->letter, optarg != nullptr ? optarg : "");
   }
   for (int i = optind; i < count; ++i) reader.take_word(argv[static_cast<std::size_t>(i)]);

@@ -5,27 +5,19 @@
 namespace weir::pcp {
 namespace {
 
-// Takes a field and the colon behind it off LINE. Nothing: there is no colon.
-std::optional<std::string> take_field(std::string_view& line) {
+// Removes a field and its colon from LINE. The password is the rest of the line, with any colons.
+// Nothing: another field has no colon.
+std::optional<std::string> take_field(std::string_view& line, bool is_password = false) {
   std::string field;
   for (std::size_t i = 0; i < line.size(); ++i) {
-    if (line[i] == ':') {
+    if (line[i] == ':' && !is_password) {
       line.remove_prefix(i + 1);
       return field;
     }
     if (line[i] == '\\' && i + 1 < line.size()) ++i;
     field += line[i];
   }
-  return std::nullopt;
-}
-
-std::string unescaped(std::string_view text) {
-  std::string plain;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\\' && i + 1 < text.size()) ++i;
-    plain += text[i];
-  }
-  return plain;
+  return is_password ? std::optional(field) : std::nullopt;
 }
 
 bool fits(const std::optional<std::string>& field, std::string_view value) {
@@ -39,10 +31,9 @@ std::optional<std::string> password_in(std::string_view text, std::string_view h
   const std::string port_text = std::to_string(port);
   for (std::string_view line : text_lines(text)) {
     if (line.starts_with('#')) continue;
-    // All three are taken off in any case.
-    const bool host_fits = fits(take_field(line), host);
-    const bool port_fits = fits(take_field(line), port_text);
-    if (fits(take_field(line), user) && host_fits && port_fits) return unescaped(line);
+    if (fits(take_field(line), host) && fits(take_field(line), port_text) &&
+        fits(take_field(line), user))
+      return take_field(line, true);
   }
   return std::nullopt;
 }

@@ -21,7 +21,6 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-constexpr double kWholeWeight = 2147483647;
 constexpr std::size_t kOldNodeFields = 12;
 
 constexpr std::array<std::string_view, 12> kNodeTitles = {"Hostname",
@@ -117,22 +116,20 @@ std::string word(std::string_view number, std::span<const std::string_view> word
   return index < words.size() ? std::string(words[index]) : "unknown";
 }
 
-std::string seconds(const std::string& microseconds) {
+std::string seconds(const std::string& microseconds, bool with_unit) {
   const double value = std::strtod(microseconds.c_str(), nullptr) / 1e6;
+  if (!with_unit) return fmt::format("{:.6f}", value);
   return fmt::format("{:.6f} second{}", value, value >= 2 ? "s" : "");
 }
 
-Result<Texts> node_texts(Texts fields) {
+Result<Texts> node_texts(Texts fields, bool verbose) {
   static constexpr std::array<std::string_view, 4> kStatus = {"unused", "waiting", "up", "down"};
   static constexpr std::array<std::string_view, 4> kRole = {"main", "replica", "primary",
                                                             "standby"};
   if (fields.size() < kOldNodeFields) return senseless("expected node fields");
-  std::string delay;
   if (fields.size() > kOldNodeFields) { // from 4.4 on, with the unit before the delay
-    delay = fields[8] == "1" ? seconds(fields[9]) : fields[9];
+    if (fields[8] == "1") fields[9] = seconds(fields[9], verbose);
     fields.erase(fields.begin() + 8);
-  } else {
-    delay = fields[8];
   }
   const auto or_none = [](const std::string& text) {
     return text.empty() ? std::string("none") : text;
@@ -145,7 +142,7 @@ Result<Texts> node_texts(Texts fields) {
                fields[4],
                word(fields[6], kRole),
                fields[7],
-               delay,
+               fields[8],
                or_none(fields[9]),
                or_none(fields[10]),
                local_time(fields[11])};
@@ -154,7 +151,7 @@ Result<Texts> node_texts(Texts fields) {
 Result<std::string> print_nodes(const Reply& reply, bool verbose) {
   std::string out;
   for (const Texts& row : reply.rows) {
-    const auto texts = node_texts(row);
+    const auto texts = node_texts(row, verbose);
     if (!texts) return fail(texts.error());
     out += verbose ? titled(kNodeTitles, *texts) : one_line(*texts);
   }

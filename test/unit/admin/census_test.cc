@@ -1,4 +1,4 @@
-#include "common/admin/census.h"
+#include "child/admin/census.h"
 
 #include <gtest/gtest.h>
 

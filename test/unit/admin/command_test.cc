@@ -1,8 +1,8 @@
-#include "common/admin/command.h"
+#include "child/admin/command.h"
 
 #include <gtest/gtest.h>
 
-#include "common/admin/show.h"
+#include "child/admin/show.h"
 
 namespace weir::admin {
 namespace {

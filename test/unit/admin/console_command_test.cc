@@ -1,4 +1,4 @@
-#include "common/admin/console_command.h"
+#include "child/admin/console_command.h"
 
 #include <gtest/gtest.h>
 

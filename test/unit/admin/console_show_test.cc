@@ -1,4 +1,4 @@
-#include "common/admin/console_show.h"
+#include "child/admin/console_show.h"
 
 #include <gtest/gtest.h>
 

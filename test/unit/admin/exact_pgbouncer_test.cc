@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "common/admin/exact_show.h"
+#include "child/admin/exact_show.h"
 
 namespace weir::admin {
 namespace {

@@ -1,4 +1,4 @@
-#include "common/admin/pgpool_command.h"
+#include "child/admin/pgpool_command.h"
 
 #include <gtest/gtest.h>
 

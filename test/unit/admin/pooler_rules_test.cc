@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "common/admin/console_command.h"
+#include "child/admin/console_command.h"
 #include "common/config/pgbouncer.h"
 
 namespace weir::admin {

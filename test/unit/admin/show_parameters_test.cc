@@ -1,4 +1,4 @@
-#include "common/admin/show_parameters.h"
+#include "child/admin/show_parameters.h"
 
 #include <gtest/gtest.h>
 

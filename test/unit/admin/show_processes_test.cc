@@ -58,9 +58,9 @@ Rowset processes_of(const ProcessFacts& facts) {
   return rows;
 }
 
-Rowset pools_of(const ProcessFacts& facts, std::int64_t now = 0) {
+Rowset pools_of(const ProcessFacts& facts) {
   const ProcessFacts list[] = {facts};
-  Rowset rows = show_pools(list, now);
+  Rowset rows = show_pools(list);
   expect_sound(rows);
   return rows;
 }
@@ -182,13 +182,11 @@ TEST(ShowPools, values) {
   const TimeZone zone("UTC");
   ProcessFacts facts = process();
   SessionRow idle = client(7, "alice", ClientPhase::Idle, 'T');
-  idle.state_since = 5000;
   facts.sessions = {client(6, "other", ClientPhase::InExchange), idle};
   facts.backends = {backend(1, "alice", 7)};
-  facts.backends[0].load_balance_node = true;
   facts.backends[0].client_since = 1'000'000'001;
   facts.backends[0].client_until = 1'000'000'000;
-  const Rowset rows = pools_of(facts, 5060);
+  const Rowset rows = pools_of(facts);
   ASSERT_EQ(rows.rows.size(), 1U);
   EXPECT_EQ(cell(rows, 0, "pool_pid"), "4242");
   EXPECT_EQ(cell(rows, 0, "client_connection_count"), "17");
@@ -199,16 +197,16 @@ TEST(ShowPools, values) {
   EXPECT_EQ(cell(rows, 0, "backend_connection_time"), "2001-09-09 01:46:40");
   EXPECT_EQ(cell(rows, 0, "client_connection_time"), "2001-09-09 01:46:41");
   EXPECT_EQ(cell(rows, 0, "client_disconnection_time"), "2001-09-09 01:46:40");
-  EXPECT_EQ(cell(rows, 0, "client_idle_duration"), "60");
+  EXPECT_EQ(cell(rows, 0, "client_idle_duration"), "0");
   EXPECT_EQ(cell(rows, 0, "majorversion"), "3");
   EXPECT_EQ(cell(rows, 0, "minorversion"), "0");
   EXPECT_EQ(cell(rows, 0, "pool_counter"), "5");
   EXPECT_EQ(cell(rows, 0, "pool_backendpid"), "901");
   EXPECT_EQ(cell(rows, 0, "pool_connected"), "1");
   EXPECT_EQ(cell(rows, 0, "status"), "Idle in transaction");
-  EXPECT_EQ(cell(rows, 0, "load_balance_node"), "1");
-  EXPECT_EQ(cell(rows, 0, "client_host"), "192.0.2.7");
-  EXPECT_EQ(cell(rows, 0, "client_port"), "40007");
+  EXPECT_EQ(cell(rows, 0, "load_balance_node"), "0");
+  EXPECT_EQ(cell(rows, 0, "client_host"), "");
+  EXPECT_EQ(cell(rows, 0, "client_port"), "");
   EXPECT_EQ(cell(rows, 0, "statement"), "");
 }
 
@@ -217,7 +215,7 @@ TEST(ShowPools, a_connection_without_a_client) {
   facts.sessions = {client(7, "alice", ClientPhase::InExchange)};
   facts.backends = {backend(0, "alice")};
   facts.backends[0].session = 7; // left over from the client before
-  const Rowset rows = pools_of(facts, 5060);
+  const Rowset rows = pools_of(facts);
   EXPECT_EQ(cell(rows, 0, "pool_connected"), "0");
   EXPECT_EQ(cell(rows, 0, "status"), "Wait for connection");
   EXPECT_EQ(cell(rows, 0, "client_host"), "");
@@ -229,23 +227,8 @@ TEST(ShowPools, a_connection_without_a_client) {
 TEST(ShowPools, a_client_that_is_not_told_or_gone) {
   ProcessFacts facts = process();
   facts.backends = {backend(0, "alice", 3)};
-  EXPECT_EQ(cell(pools_of(facts, 5060), 0, "status"), "Execute command");
-  EXPECT_EQ(cell(pools_of(facts, 5060), 0, "client_host"), "");
-}
-
-TEST(ShowPools, client_of_a_unix_socket_and_times_that_go_backwards) {
-  ProcessFacts facts = process();
-  SessionRow local = client(7, "alice", ClientPhase::Idle);
-  local.peer.assign("[local]");
-  local.peer_port = 0;
-  local.state_since = 9000;
-  facts.sessions = {local};
-  facts.backends = {backend(0, "alice", 7)};
-  const Rowset rows = pools_of(facts, 5060);
-  EXPECT_EQ(cell(rows, 0, "client_host"), "[local]");
-  EXPECT_EQ(cell(rows, 0, "client_port"), "");
-  EXPECT_EQ(cell(rows, 0, "client_idle_duration"), "0");
-  EXPECT_EQ(cell(rows, 0, "status"), "Idle");
+  EXPECT_EQ(cell(pools_of(facts), 0, "status"), "Execute command");
+  EXPECT_EQ(cell(pools_of(facts), 0, "client_host"), "");
 }
 
 // (pool_id, backend_id) tells connections of one child apart, and the nodes of one owner share a

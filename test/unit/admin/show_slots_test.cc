@@ -1,4 +1,4 @@
-#include "common/admin/show_slots.h"
+#include "child/admin/show_slots.h"
 
 #include <gtest/gtest.h>
 

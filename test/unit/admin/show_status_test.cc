@@ -7,7 +7,7 @@
 #include <memory>
 #include <set>
 
-#include "common/admin/show.h"
+#include "child/admin/show.h"
 #include "common/config/parameter.h"
 #include "test/unit/admin/show_support.h"
 

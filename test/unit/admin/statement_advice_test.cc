@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kAllReasons[] = {
 #define REASON(name, text) #name,
-#include "lb/reasons.def"
+#include "analysis/reasons.def"
 #undef REASON
 };
 
@@ -34,7 +34,7 @@ TEST(StatementAdvice, CoversEveryReasonThatAStatementCanHaveOnThePrimary) {
   // These are replaced by their cause, or never reach the primary.
   const std::set<std::string_view> expected{"BeginBalanced",  "BlockHeld",   "BlockMoves",
                                             "BlockOnStandby", "HintStandby", "LocalCommand",
-                                            "NothingToRun",   "ReadAside"};
+                                            "NothingToRun",   "ReadAside",   "StandbyRoute"};
   EXPECT_EQ(lacking, expected);
 }
 
@@ -43,14 +43,16 @@ TEST(StatementAdvice, WritesDoNotCrowdOutWhatCanMove) {
   for (std::uint64_t time = 100; time < 120; ++time) {
     report.statements.push_back(on_primary("Write", time * 10));
     report.statements.push_back(on_primary("NotReplayed", time));
+    report.statements.push_back(on_primary("RowLocks", time * 2));
   }
-  report.statements.push_back(on_primary("", 75'910));
+  report.statements.push_back(on_primary("", 71'530));
   report.statements.back().fingerprint.clear(); // the row of all others
   const std::vector<Advice> all = advise(report, ObjectNames::Shown);
   ASSERT_EQ(all.size(), 13U);
-  EXPECT_EQ(all[0].topic, Advice::Topic::Unmovable);
-  EXPECT_NEAR(all[0].primary_percent, 1.19, 1e-9);
-  EXPECT_EQ(all[3].statement->fingerprint, "119");
+  EXPECT_EQ(all[10].topic, Advice::Topic::Unmovable);
+  EXPECT_NEAR(all[10].primary_percent, 1.19, 1e-9);
+  EXPECT_EQ(all[0].statement->fingerprint, "119") << "a parameter moves it";
+  EXPECT_EQ(all[3].statement->fingerprint, "238");
 }
 
 TEST(StatementAdvice, AReadAfterUnknownCodeNamesThatCode) {

@@ -98,7 +98,7 @@ TEST(PcpAnswers, processes) {
   for (const auto& [release, columns] :
        {std::pair{"4.3", 17U}, {"4.4", 17U}, {"4.5", 18U}, {"4.6", 18U}, {"4.7", 21U}}) {
     out.clear();
-    ASSERT_TRUE(add_process_info(out, processes, 0, 0, answer_form(release)));
+    ASSERT_TRUE(add_process_info(out, processes, 0, answer_form(release)));
     const Packets all = packets(out);
     ASSERT_EQ(all.size(), 4U);
     EXPECT_EQ(all[1].size(), columns + 2);
@@ -107,9 +107,9 @@ TEST(PcpAnswers, processes) {
     EXPECT_EQ(all[2][2], "200");
   }
   out.clear();
-  ASSERT_TRUE(add_process_info(out, processes, 200, 0, answer_form("4.3")));
+  ASSERT_TRUE(add_process_info(out, processes, 200, answer_form("4.3")));
   EXPECT_EQ(packets(out).size(), 3U);
-  EXPECT_EQ(add_process_info(out, processes, 300, 0, answer_form("4.3")).error().detail,
+  EXPECT_EQ(add_process_info(out, processes, 300, answer_form("4.3")).error().detail,
             "invalid process ID : 300");
 }
 

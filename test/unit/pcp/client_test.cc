@@ -132,10 +132,9 @@ TEST(PcpPrint, nodes_of_old_and_new_releases) {
           .rfind("127.0.0.1 11003 2 0.500000 up up standby standby 120 streaming async 19", 0),
       0U)
       << printed({"pcp_node_info"}, old);
-  EXPECT_EQ(
-      printed({"pcp_node_info"}, by_time)
-          .rfind("h 1 3 0.000000 quarantine down primary unknown 2.500000 seconds none none 19", 0),
-      0U)
+  EXPECT_EQ(printed({"pcp_node_info"}, by_time)
+                .rfind("h 1 3 0.000000 quarantine down primary unknown 2.500000 none none 19", 0),
+            0U)
       << printed({"pcp_node_info"}, by_time);
   EXPECT_NE(printed({"pcp_node_info", "-v"}, old).find("\nReplication Sync State : async\n"),
             std::string::npos);

@@ -1,0 +1,27 @@
+// SHOW PINS: why clients keep server connections between transactions, and how often they did.
+#include <map>
+#include <string>
+#include <utility>
+
+#include "child/admin/console_tables.h"
+#include "common/admin/pins.h"
+
+namespace weir::admin {
+
+Rowset show_pins(const ConsoleView& view) {
+  Rowset out;
+  out.columns = {{"database"}, {"reason"}, {"clients", kInt4}, {"total", kNumeric}, {"meaning"}};
+  std::map<std::pair<std::string_view, std::string_view>, int> now;
+  for (const SocketFacts& client : view.census.clients) ++now[{client.database, client.held_for}];
+  for (const DatabaseTraffic& traffic : view.traffic) {
+    for (std::size_t i = 1; i < std::size(kPins); ++i) {
+      const auto clients = now.find({traffic.database, kPins[i].text});
+      const int count = clients != now.end() ? clients->second : 0;
+      out.rows.push_back(Row{traffic.database, std::string(kPins[i].name), std::to_string(count),
+                             std::to_string(traffic.pins[i]), std::string(kPins[i].text)});
+    }
+  }
+  return out;
+}
+
+} // namespace weir::admin

@@ -1,0 +1,135 @@
+#include "child/admin/console_show.h"
+
+#include <memory>
+#include <set>
+
+#include "child/admin/console_tables.h"
+#include "common/admin/event_report.h"
+#include "common/admin/show_version.h"
+#include "common/admin/statement_advice.h"
+#include "common/base/findings.h"
+#include "common/base/utf8.h"
+#include "common/config/pgbouncer.h"
+
+namespace weir::admin {
+namespace {
+
+std::vector<Column> config_columns() {
+  return {{"key"}, {"value"}, {"default"}, {"changeable"}, {"unit"}, {"source"}};
+}
+
+Row config_row(const config::Config& config, const config::Parameter& parameter,
+               std::string_view name, std::string value, std::string default_value) {
+  const auto source = config.sources.find(std::string(parameter.name));
+  const bool choices = parameter.kind == config::Kind::ENUM || parameter.kind == config::Kind::LIST;
+  return {std::string(name),
+          std::move(value),
+          std::move(default_value),
+          parameter.context == config::Context::Startup ? "no" : "yes",
+          choices ? "" : std::string(parameter.unit),
+          source != config.sources.end() ? source->second : "default"};
+}
+
+// With a pgbouncer.ini, PgBouncer's parameters come first, under its names and in its notation.
+Rowset show_config(const config::Config& config) {
+  const bool ini = config.dialect == config::Dialect::PgBouncer;
+  Rowset out = ini ? show_pgbouncer_config(config) : Rowset{config_columns(), {}};
+  const config::Config defaults = config::default_config(config.dialect);
+  std::set<const config::Parameter*> shown;
+  for (const Row& row : out.rows) shown.insert(config::find_parameter(*row.front()));
+  for (const config::Parameter& parameter : config::parameters()) {
+    if (shown.contains(&parameter)) continue;
+    out.rows.push_back(config_row(
+        config, parameter, parameter.name, config::show_parameter(config, parameter),
+        ini ? config::show_parameter(defaults, parameter) : std::string(parameter.default_text)));
+  }
+  return out;
+}
+
+Rowset show_state(const shmem::PoolerState* state) {
+  const bool paused = state != nullptr && state->paused({});
+  const bool suspended = state != nullptr && state->suspended;
+  const auto word = [](bool yes) { return yes ? "yes" : "no"; };
+  return {{{"key"}, {"value"}},
+          {Row{"active", word(!paused && !suspended)}, Row{"paused", word(paused)},
+           Row{"suspended", word(suspended)}}};
+}
+
+Rowset show_warnings(const shmem::Warnings* warnings) {
+  Rowset out{{{"level"}, {"code"}, {"message"}}, {}};
+  for (std::size_t i = 0; warnings != nullptr && i < warnings->size(); ++i) {
+    const findings::Definition& kind = findings::kList[i];
+    if (const std::string_view text = warnings->at(i).view(); !text.empty())
+      out.rows.push_back(
+          Row{std::string(urgency_name(kind.urgency)), std::string(kind.code), valid_utf8(text)});
+  }
+  return out;
+}
+
+} // namespace
+
+Rowset show_pgbouncer_config(const config::Config& config) {
+  Rowset out{config_columns(), {}};
+  const config::Config defaults = config::default_config(config::Dialect::PgBouncer);
+  for (const std::string_view name : config::pgbouncer_names()) {
+    out.rows.push_back(config_row(config, *config::find_parameter(name), name,
+                                  config::show_as_pgbouncer(config, name),
+                                  config::show_as_pgbouncer(defaults, name)));
+    if (name == "server_connect_timeout") out.rows.back()[4] = "s";
+  }
+  return out;
+}
+
+std::vector<Column> console_columns(ConsoleShow show) {
+  // No result has columns that depend on its rows, so an empty installation shows them all.
+  static const config::Config kDefaults = config::default_config(config::Dialect::Native);
+  const auto nodes = std::make_unique<shmem::NodeView>();
+  ConsoleView empty;
+  empty.config = &kDefaults;
+  empty.nodes = nodes.get();
+  return console_rows(show, empty).columns;
+}
+
+Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
+  switch (show) {
+  case ConsoleShow::Clients: return show_sockets(view.census.clients, true);
+  case ConsoleShow::Servers: return show_sockets(view.census.servers, false);
+  case ConsoleShow::Pools: return show_console_pools(view);
+  case ConsoleShow::Databases: return show_databases(view);
+  case ConsoleShow::Users: return show_users(view);
+  case ConsoleShow::Lists: return show_lists(view);
+  case ConsoleShow::Leases: return show_leases(view);
+  case ConsoleShow::Limits: return show_limits(view);
+  case ConsoleShow::Stats: return show_stats(view, StatsPart::Both);
+  case ConsoleShow::StatsTotals: return show_stats(view, StatsPart::Totals);
+  case ConsoleShow::StatsAverages: return show_stats(view, StatsPart::Averages);
+  case ConsoleShow::Totals: return show_totals(view);
+  case ConsoleShow::ClientState: return show_client_state(view);
+  case ConsoleShow::Routes: return show_routes(view);
+  case ConsoleShow::Statements: return show_statements(view.statements);
+  case ConsoleShow::Advice: return show_advice(view.statements);
+  case ConsoleShow::Activity: return show_activity(view);
+  case ConsoleShow::StatementLimits: return show_statement_limits(view);
+  case ConsoleShow::Pins: return show_pins(view);
+  case ConsoleShow::Events: return show_events(view.events);
+  case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
+  case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);
+  case ConsoleShow::Budget: return show_budget(view);
+  case ConsoleShow::Tenants: return show_tenants(view);
+  case ConsoleShow::Fds: return show_fds(view.census);
+  case ConsoleShow::Peers: return show_peers(*view.config);
+  case ConsoleShow::PeerPools: return show_peer_pools(view);
+  case ConsoleShow::DnsHosts: return show_dns_hosts(view.census);
+  case ConsoleShow::DnsZones: return show_dns_zones();
+  case ConsoleShow::Mem: return show_mem(view.census);
+  case ConsoleShow::Config: return show_config(*view.config);
+  case ConsoleShow::State: return show_state(view.pooler);
+  case ConsoleShow::Warnings: return show_warnings(view.warnings.get());
+  case ConsoleShow::Version:
+    return {{{"version"}}, {Row{std::string(program_version(*view.config))}}};
+  case ConsoleShow::Help: break;
+  }
+  return {};
+}
+
+} // namespace weir::admin

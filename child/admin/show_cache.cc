@@ -1,0 +1,37 @@
+#include "child/admin/show_cache.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/config/effective.h"
+
+namespace weir::admin {
+
+std::vector<Column> cache_columns() {
+  return {{"num_cache_hits", kInt8},
+          {"num_selects", kInt8},
+          {"cache_hit_ratio"},
+          {"num_hash_entries", kInt8},
+          {"used_hash_entries", kInt8},
+          {"num_cache_entries", kInt8},
+          {"used_cache_entries_size", kInt8},
+          {"free_cache_entries_size", kInt8},
+          {"fragment_cache_entries_size", kInt8}};
+}
+
+Rowset show_cache(const config::Config& config, const shmem::CacheTotals& totals) {
+  if (!config::caches_results(config))
+    return {cache_columns(), {Row{"0", "0", "0.00", "0", "0", "0", "0", "0", "0"}}};
+  const std::uint64_t lookups = std::max<std::uint64_t>(totals.hits + totals.misses, 1);
+  const double ratio = static_cast<double>(totals.hits) / static_cast<double>(lookups);
+  const auto size = static_cast<std::uint64_t>(config.memqcache_total_size);
+  return {
+      cache_columns(),
+      {Row{std::to_string(totals.hits), std::to_string(totals.misses), fmt::format("{:.2f}", ratio),
+           std::to_string(config.memqcache_max_num_cache), std::to_string(totals.entries),
+           std::to_string(totals.entries), std::to_string(totals.bytes),
+           std::to_string(size - std::min(size, totals.bytes)), "0"}}};
+}
+
+} // namespace weir::admin
