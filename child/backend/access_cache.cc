@@ -44,8 +44,8 @@ std::optional<AccessVerdict> AccessCache::find(Id id, Monotonic arrival) const {
   const Monotonic now = runtime_.loop().now();
   const bool is_recent = now - found->began < Milliseconds(runtime_.config().login_cache_ttl);
   if (found->began < arrival && !(is_recent && table_.is_current(*found, now))) return std::nullopt;
-  return AccessVerdict{found->accepted, static_cast<auth::AskedMethod>(found->method),
-                       found->began};
+  return AccessVerdict{found->accepted, static_cast<auth::AskedMethod>(found->method), found->began,
+                       false, found->was_slow};
 }
 
 std::optional<AccessVerdict> AccessCache::find_expired(Id id) const {
@@ -76,9 +76,10 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
     if (earlier && !earlier->accepted) return std::nullopt;
   }
   const auto method = static_cast<std::uint8_t>(backend.auth_method);
+  const bool was_slow = runtime_.loop().now() - backend.connected_at >= kSlowVerdict;
   if (failure == nullptr || !key.fixed.empty())
-    table_.store(id(key, secret), {backend.connected_at, method, failure == nullptr});
-  table_.store(anonymous, {backend.connected_at, method, trusted});
+    table_.store(id(key, secret), {backend.connected_at, method, failure == nullptr, was_slow});
+  table_.store(anonymous, {backend.connected_at, method, trusted, was_slow});
   return AccessVerdict{failure == nullptr, backend.auth_method, backend.connected_at};
 }
 

@@ -13,8 +13,11 @@ struct AccessVerdict {
   bool accepted = false; // otherwise no secret was offered, and the server requests one
   auth::AskedMethod method = auth::AskedMethod::Unknown;
   Monotonic began{};
-  bool waived = false; // accepted although the server's login has failed
+  bool waived = false;   // accepted although the server's login has failed
+  bool was_slow = false; // the login took kSlowVerdict or longer
 };
+
+inline constexpr Milliseconds kSlowVerdict{500};
 
 class AccessCache {
 public:

@@ -1,6 +1,5 @@
 #include "child/backend/backend.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -11,6 +10,7 @@
 #include <cstring>
 
 #include "common/base/check.h"
+#include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/process/socket_options.h"
@@ -20,28 +20,6 @@
 
 namespace weir::child {
 namespace {
-
-// Fills ADDRESS from a numeric address or a socket directory; its size, 0 if it is neither.
-socklen_t socket_address(std::string_view host, int port, sockaddr_storage& address) {
-  address = {};
-  const std::string text(host);
-  if (text.empty() || process::is_socket_directory(text))
-    return process::unix_address(text.empty() ? "/tmp" : text, port,
-                                 reinterpret_cast<sockaddr_un&>(address));
-  auto& v4 = reinterpret_cast<sockaddr_in&>(address);
-  if (inet_pton(AF_INET, text.c_str(), &v4.sin_addr) == 1) {
-    v4.sin_family = AF_INET;
-    v4.sin_port = htons(static_cast<std::uint16_t>(port));
-    return sizeof v4;
-  }
-  auto& v6 = reinterpret_cast<sockaddr_in6&>(address);
-  if (inet_pton(AF_INET6, text.c_str(), &v6.sin6_addr) == 1) {
-    v6.sin6_family = AF_INET6;
-    v6.sin6_port = htons(static_cast<std::uint16_t>(port));
-    return sizeof v6;
-  }
-  return 0;
-}
 
 // The moves that BackendState may make; everything may become Closing.
 bool legal(BackendState from, BackendState to) {
@@ -67,21 +45,22 @@ config::RoutePtr route_of(const BackendServices& services, const BackendKey& key
   return route;
 }
 
-bool only_unasked(Bytes bytes) {
+std::optional<CloseCause> fault_after_reply(Bytes bytes) {
   while (!bytes.empty()) {
     const char tag = static_cast<char>(bytes.front());
-    if (tag != 'N' && tag != 'S' && tag != 'A') return false;
+    if (tag == 'E') return CloseCause::ServerClosed; // only a FATAL error comes without a request
+    if (tag != 'N' && tag != 'S' && tag != 'A') return CloseCause::UnexpectedData;
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, bytes);
-    if (header.status == wire::FrameStatus::Violation) return false;
-    if (header.status == wire::FrameStatus::NeedMore || header.total() > bytes.size()) return true;
+    if (header.status == wire::FrameStatus::Violation) return CloseCause::UnexpectedData;
+    if (header.status == wire::FrameStatus::NeedMore || header.total() > bytes.size()) break;
     bytes = bytes.subspan(header.total());
   }
-  return true;
+  return std::nullopt;
 }
 
 UniqueFd connect_socket(std::string_view host, int port, const config::Config* tuning) {
   sockaddr_storage address{};
-  const socklen_t size = socket_address(host, port, address);
+  const socklen_t size = process::socket_address(host, port, address);
   if (size == 0) {
     errno = EADDRNOTAVAIL;
     return {};
@@ -99,15 +78,16 @@ UniqueFd connect_socket(std::string_view host, int port, const config::Config* t
 Backend::Backend(const BackendServices& services, int node, BackendKey key)
     : connected_at(services.runtime.loop().now()), released_at(connected_at), services_(services),
       node_(node), place_(services.cluster.place(node)), key_(std::move(key)) {
-  outside_ddl = services.runtime.context().mapping->status().outside_ddl;
+  outside_ddl = services.runtime.context().mapping->status().outside_ddl.of(servers_->catalog());
 }
 
 bool Backend::predates_outside_ddl() const {
-  return outside_ddl != services_.runtime.context().mapping->status().outside_ddl;
+  return outside_ddl !=
+         services_.runtime.context().mapping->status().outside_ddl.of(servers_->catalog());
 }
 
 Backend::~Backend() {
-  close();
+  close(CloseCause::Shutdown);
 }
 
 bool Backend::has_moved() const {
@@ -116,13 +96,15 @@ bool Backend::has_moved() const {
 
 bool Backend::connect() {
   if (stream_ != nullptr) { // the server has refused a login, and ends that connection
+    count_close(CloseCause::LoginFailed);
     stream_->close();
     services_.runtime.loop().destroy_later(std::move(stream_));
-    left_over_.clear();
+    taken_ += std::exchange(left_over_, {}).size();
     state_ = BackendState::Connecting;
   }
   UniqueFd fd = connect_socket(server.address, server.port, &services_.runtime.config());
   if (!fd.valid()) return false;
+  ++services_.runtime.events().opened;
   stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   stream_->await_connect();
   return true;
@@ -159,7 +141,7 @@ bool Backend::send(Bytes bytes) {
   return stream_ != nullptr && stream_->write(bytes);
 }
 
-void Backend::close() {
+void Backend::close(CloseCause cause) {
   if (state_ == BackendState::Closing) return;
   // In the middle of a message a Terminate would be taken for its rest; then, and after any other,
   // the end of the stream says the same.
@@ -169,11 +151,20 @@ void Backend::close() {
     stream_->write(bye);
   }
   // Before its startup packet a server has begun nothing.
-  let_go(state_ == BackendState::Connecting);
+  let_go(state_ == BackendState::Connecting, cause);
+}
+
+// A service connection has no client that its end could affect, so only a fault has its own cause.
+void Backend::count_close(CloseCause cause) {
+  const bool is_fault = cause == CloseCause::UnexpectedData || cause == CloseCause::InternalError;
+  if (home == nullptr && !is_fault) cause = CloseCause::Service;
+  if (stream_ != nullptr) ++services_.runtime.events().closed[static_cast<std::size_t>(cause)];
 }
 
 // OVER: the server has ended the connection.
-void Backend::let_go(bool over) {
+void Backend::let_go(bool over, CloseCause cause) {
+  close_cause_ = cause;
+  count_close(cause);
   state_ = BackendState::Closing;
   std::unique_ptr<Stream> stream = std::move(stream_);
   services_.backend_rows.forget_backend(*this);
@@ -183,9 +174,9 @@ void Backend::let_go(bool over) {
   if (observer != nullptr) observer->on_closed(*this);
 }
 
-void Backend::lost(Error error, bool by_server) {
+void Backend::lost(Error error, CloseCause cause, bool by_server) {
   if (state_ == BackendState::Closing) return;
-  let_go(by_server || stream_ == nullptr);
+  let_go(by_server || stream_ == nullptr, cause);
   if (user_ != nullptr) user_->on_backend_lost(*this, error);
 }
 
@@ -197,7 +188,27 @@ void Backend::read_failed(Stream::Outcome outcome) {
     error.message = fmt::format("TLS connection to {} failed: {}", name(), tls()->error());
     if (tls()->rejected()) error.sqlstate = sqlstate::kConnectionException;
   }
-  lost(std::move(error), true);
+  const bool logs_in = state_ <= BackendState::Authenticating;
+  lost(std::move(error), logs_in ? CloseCause::LoginFailed : CloseCause::ServerClosed, true);
+}
+
+// The user may release the connection before it returns, so the bytes are not in left_over_
+// meanwhile.
+void Backend::offer(Bytes bytes) {
+  const BackendUser* const reader = user_;
+  on_offer_ += bytes.size();
+  const std::size_t taken = user_ != nullptr ? user_->on_backend_bytes(*this, bytes) : bytes.size();
+  on_offer_ -= bytes.size();
+  taken_ += taken;
+  if (stream_ == nullptr) return;
+  if (taken < bytes.size()) left_over_.insert(0, as_text(bytes.subspan(taken)));
+  // A notification can follow the reply to pgweir's own query, and no more bytes may come.
+  if (user_ != reader) poke();
+}
+
+void Backend::put_back(Bytes rest) {
+  received_ += rest.size(); // the offer will count them as taken
+  left_over_.insert(0, as_text(rest));
 }
 
 void Backend::on_readable() {
@@ -206,7 +217,8 @@ void Backend::on_readable() {
   // no user holds back more than a message of bounded size
   if (kept + Runtime::kReadSize > scratch.size()) {
     return lost(make_error(sqlstate::kProtocolViolation,
-                           name() + " sent a message that exceeds the read buffer"));
+                           name() + " sent a message that exceeds the read buffer"),
+                CloseCause::UnexpectedData);
   }
   if (kept > 0) std::memcpy(scratch.data(), left_over_.data(), kept);
   const Stream::ReadResult got = stream_->read(scratch.subspan(kept, Runtime::kReadSize));
@@ -214,17 +226,9 @@ void Backend::on_readable() {
   if (got.outcome != Stream::Outcome::Data) {
     return read_failed(got.outcome);
   }
-  const Bytes bytes(scratch.data(), kept + got.count);
-  const BackendUser* const reader = user_;
-  const std::size_t taken = user_ != nullptr ? user_->on_backend_bytes(*this, bytes) : bytes.size();
-  if (stream_ == nullptr) return;
-  if (taken == bytes.size()) {
-    if (kept > 0) left_over_ = {};
-  } else {
-    left_over_.assign(as_text(bytes.subspan(taken)));
-    // A notification can follow the reply to pgweir's own query, and no more bytes may come.
-    if (user_ != reader) poke();
-  }
+  received_ += got.count;
+  left_over_.clear();
+  offer(Bytes(scratch.data(), kept + got.count));
 }
 
 // Not into the worker's scratch: whoever calls may be in the middle of what was read there.
@@ -234,6 +238,7 @@ bool Backend::look() {
   const Stream::ReadResult got = stream_->read(bytes);
   if (got.outcome == Stream::Outcome::WouldBlock) return false;
   if (got.outcome == Stream::Outcome::Data) {
+    received_ += got.count;
     left_over_.append(as_text(Bytes(bytes.data(), got.count)));
     poke();
   } else {
@@ -244,9 +249,7 @@ bool Backend::look() {
 
 void Backend::poke() {
   if (left_over_.empty() || user_ == nullptr || stream_ == nullptr) return;
-  std::string bytes = std::exchange(left_over_, {});
-  const std::size_t taken = user_->on_backend_bytes(*this, as_bytes(bytes));
-  if (stream_ != nullptr && taken < bytes.size()) left_over_ = bytes.substr(taken) + left_over_;
+  offer(as_bytes(std::exchange(left_over_, {})));
 }
 
 void Backend::on_drained() {

@@ -5,6 +5,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,9 +23,9 @@
 #include "common/base/clock.h"
 #include "common/base/enum_text.h"
 #include "common/base/error.h"
+#include "common/base/io/stream.h"
 #include "common/base/round_trip.h"
 #include "common/base/server_identity.h"
-#include "common/base/stream.h"
 #include "common/base/unique_fd.h"
 #include "common/ledger/ledger.h"
 
@@ -62,7 +63,7 @@ public:
   // what is left comes again with more behind it.
   virtual std::size_t on_backend_bytes(Backend& backend, Bytes bytes) = 0;
   // What could not be written at once has been written.
-  virtual void on_backend_drained(Backend& backend) = 0;
+  virtual void on_backend_drained(Backend& /*backend*/) {}
   // The connection has ended; the backend's socket is closed already. The owner gets rid of the
   // object.
   virtual void on_backend_lost(Backend& backend, const Error& error) = 0;
@@ -71,10 +72,10 @@ protected:
   ~BackendUser() = default;
 };
 
-// What stands behind the last message that was asked for: empty, or nothing but NoticeResponse,
-// ParameterStatus and NotificationResponse, the last one perhaps in part. Anything else would be
-// taken for the answer to the next question.
-bool only_unasked(Bytes bytes);
+// Examines what follows the last expected reply. NoticeResponse, ParameterStatus and
+// NotificationResponse are harmless, the last one also in part. Anything else would be taken for
+// the next reply, so the connection must be closed: this returns the cause.
+std::optional<CloseCause> fault_after_reply(Bytes bytes);
 
 enum class BackendState : std::uint8_t {
   Connecting,
@@ -157,9 +158,6 @@ public:
     if (round_trip_us_ < 0) round_trip_us_ = least_round_trip_us(fd());
     return round_trip_us_;
   }
-  void start_reading() {
-    if (stream_) stream_->resume_reading();
-  }
   void pause_reading() {
     if (stream_) stream_->pause_reading();
   }
@@ -173,14 +171,25 @@ public:
   bool has_buffered_input() const { return stream_ && stream_->has_buffered_input(); }
   // Says Terminate where that makes sense and closes the socket, or leaves that to Leases, who wait
   // for the server.
-  void close();
+  void close(CloseCause cause);
   // As if the server had closed the connection: the user hears of it.
-  void give_up(Error error) { lost(std::move(error)); }
+  void give_up(Error error, CloseCause cause) { lost(std::move(error), cause); }
+  // Set once the connection has ended. It was counted under this cause.
+  std::optional<CloseCause> close_cause() const { return close_cause_; }
+  // The connection is closed for this cause when it is released. The first cause stays.
+  void taint(CloseCause cause) { taint_ = taint_.value_or(cause); }
+  std::optional<CloseCause> tainted() const { return taint_; }
   // Reads what has arrived, if anything has: true. The user is told; the connection may be lost
   // thereby.
   bool look();
   // Offers what was left over again, e.g. after the user changed its mind.
   void poke();
+  // For a user that gives up the connection while bytes are on offer: `rest` is their end, which
+  // belongs to the next user. on_backend_bytes() then returns the size of the whole offer.
+  void put_back(Bytes rest);
+  // Each received byte is in exactly one place: taken, on offer to a user, or left over. Otherwise
+  // the next user would get a part of the last one's reply.
+  bool input_adds_up() const { return received_ == taken_ + on_offer_ + left_over_.size(); }
 
   // Facts of the login.
   ServerAddress server;
@@ -197,6 +206,7 @@ public:
   BackendObserver* observer = nullptr; // set for every connection that has a lease
   BackendGroup* home = nullptr;        // where the cache has it
   int row = -1;                        // slot in the shared backend rows
+  int session_slot = -1;               // of the client that held it last
   bool row_is_old = false;             // what it shows is not what is
   bool counted = false;                // among this child's connections in use
   bool finishes_read = false;   // a switchover does not wait for its read; it is closed afterwards
@@ -217,6 +227,8 @@ public:
   // kSeveral: more than one.
   static constexpr std::uint64_t kSeveral = ~std::uint64_t{0};
   std::uint64_t drawn_by = 0;
+  // The custom parameters that its earlier clients may have set. No reset removes their names.
+  parser::SettingBits custom_settings = 0;
   // The transaction status of the last ReadyForQuery.
   char status = 'I';
   // What the server said before it ended this connection; empty: nothing, or it has not.
@@ -224,8 +236,6 @@ public:
   Baseline baseline;
   bool owes_baseline = false;   // a RESET of its client has just removed a part of it
   bool commit_canceled = false; // a cancel request may end a commit's wait for a standby
-  // Something may have been left that DISCARD ALL does not clear: close instead of reuse.
-  bool tainted = false;
   // It may have settings that no probe shows: DISCARD ALL must run before another client uses it.
   bool needs_reset = false;
   // ServerStatus::outside_ddl at its login or last reset.
@@ -236,8 +246,10 @@ public:
 private:
   void on_readable() override;
   void on_drained() override;
-  void lost(Error error, bool by_server = false);
-  void let_go(bool over);
+  void lost(Error error, CloseCause cause, bool by_server = false);
+  void let_go(bool over, CloseCause cause);
+  void count_close(CloseCause cause);
+  void offer(Bytes bytes);
   void read_failed(Stream::Outcome outcome);
 
   const BackendServices& services_;
@@ -249,9 +261,15 @@ private:
   const ServerGroupPtr servers_ = services_.groups.of(*route_);
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;
+  std::optional<CloseCause> taint_;
+  std::optional<CloseCause> close_cause_;
   mutable std::int64_t round_trip_us_ = -1;
   std::unique_ptr<Stream> stream_;
   std::string left_over_; // bytes that the user did not take yet
+  // In bytes, for input_adds_up().
+  std::uint64_t received_ = 0;
+  std::uint64_t taken_ = 0;
+  std::uint64_t on_offer_ = 0;
 };
 
 } // namespace weir::child

@@ -21,12 +21,10 @@ BackendLogin::~BackendLogin() = default;
 void BackendLogin::start() {
   backend_.set_user(this);
   deadline_.set(services_.runtime.loop(), [this] {
-    LoginFailure failure;
-    failure.kind = LoginFailure::Kind::Timeout;
-    failure.error = make_error(sqlstate::kConnectionFailure,
-                               fmt::format("{} did not answer in time", backend_.name()), {},
-                               "See connect_timeout.");
-    fail(std::move(failure));
+    fail({.kind = LoginFailure::Kind::Timeout,
+          .error = make_error(sqlstate::kConnectionFailure,
+                              fmt::format("{} did not answer in time", backend_.name()), {},
+                              "See connect_timeout.")});
   });
   next_step_.set(services_.runtime.loop(), [this] { await_address(); });
   const BackendKey& key = backend_.key();
@@ -90,31 +88,27 @@ void BackendLogin::await_address() {
 
 void BackendLogin::connect() {
   tls_ = TlsNegotiation(services_.runtime.security().server_tls, backend_.server.view());
-  if (backend_.connect()) return;
-  const char* cause = std::strerror(errno);
-  fail_later(make_error(sqlstate::kConnectionFailure,
-                        fmt::format("could not connect to {}: {}", backend_.name(), cause)));
+  if (!backend_.connect()) fail_later(connect_error(errno));
+}
+
+Error BackendLogin::connect_error(int code) const {
+  return make_error(
+      sqlstate::kConnectionFailure,
+      fmt::format("could not connect to {}: {}", backend_.name(), std::strerror(code)));
 }
 
 void BackendLogin::fail_later(Error error, LoginFailure::Kind kind) {
-  LoginFailure failure;
-  failure.kind = kind;
-  failure.error = std::move(error);
+  const LoginFailure failure{.kind = kind, .error = std::move(error)};
   services_.runtime.loop().defer(guard_.wrap([this, failure] { fail(failure); }));
 }
 
 void BackendLogin::on_backend_drained(Backend& backend) {
   if (connected_ || finished_) return;
-  if (const int error = backend.connect_error(); error != 0) {
-    LoginFailure failure;
-    failure.error =
-        make_error(sqlstate::kConnectionFailure, fmt::format("could not connect to {}: {}",
-                                                             backend.name(), std::strerror(error)));
-    return fail(std::move(failure));
-  }
+  if (const int error = backend.connect_error(); error != 0)
+    return fail({.error = connect_error(error)});
   connected_ = true;
   backend.set_state(BackendState::Authenticating);
-  backend.start_reading();
+  backend.resume_reading();
   tls_.start(backend.stream());
   if (!tls_.pending()) send_startup();
 }
@@ -158,7 +152,7 @@ std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
     }
     if (header.total() > rest.size()) break;
     taken += header.total();
-    if (header.tag == 'Z' && !only_unasked(bytes.subspan(taken))) {
+    if (header.tag == 'Z' && fault_after_reply(bytes.subspan(taken))) {
       break_off("sent unexpected data after ReadyForQuery during login");
       return bytes.size();
     }
@@ -172,11 +166,9 @@ std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
 
 // The server broke the protocol.
 void BackendLogin::break_off(std::string_view what) {
-  LoginFailure failure;
-  failure.kind = LoginFailure::Kind::Refused;
-  failure.error =
-      make_error(sqlstate::kProtocolViolation, fmt::format("{} {}", backend_.name(), what));
-  fail(std::move(failure));
+  fail({.kind = LoginFailure::Kind::Refused,
+        .error =
+            make_error(sqlstate::kProtocolViolation, fmt::format("{} {}", backend_.name(), what))});
 }
 
 bool BackendLogin::take(char tag, Bytes body) {
@@ -207,26 +199,16 @@ bool BackendLogin::take(char tag, Bytes body) {
 
 void BackendLogin::on_authentication(Bytes body) {
   const auto request = wire::parse_authentication(body);
-  LoginFailure failure;
-  if (!request) {
-    failure.kind = LoginFailure::Kind::Refused;
-    failure.error =
-        make_error(sqlstate::kProtocolViolation,
-                   fmt::format("{} sent an invalid authentication request", backend_.name()));
-    return fail(std::move(failure));
-  }
+  if (!request) return break_off("sent an invalid authentication request");
   if (!auth_) {
     auth_.emplace(backend_.key().user, secret_, services_.credentials.keys(),
                   backend_.tls() != nullptr ? backend_.tls()->channel_binding() : "");
   }
   const Result<std::string> answer = auth_->step(*request);
   if (!answer) {
-    failure.kind = secret_ || method() == auth::AskedMethod::Unknown
-                       ? LoginFailure::Kind::Refused
-                       : LoginFailure::Kind::NeedPassword;
-    failure.method = method();
-    failure.error = answer.error();
-    return fail(std::move(failure));
+    using enum LoginFailure::Kind;
+    const bool lacks_password = !secret_ && method() != auth::AskedMethod::Unknown;
+    return fail({lacks_password ? NeedPassword : Refused, method(), answer.error()});
   }
   if (!answer->empty()) backend_.send(*answer);
 }
@@ -257,10 +239,6 @@ void BackendLogin::on_backend_lost(Backend& backend, const Error& error) {
     failure.kind = LoginFailure::Kind::Refused;
   failure.error = error;
   fail(std::move(failure));
-}
-
-void BackendLogin::fail(LoginFailure failure) {
-  finish(&failure);
 }
 
 void BackendLogin::finish(const LoginFailure* failure) {

@@ -15,7 +15,7 @@
 #include "child/backend/tls_negotiation.h"
 #include "child/runtime/callback_guard.h"
 #include "common/auth/backend_auth.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/security/login_token.h"
 
 namespace weir::child {
@@ -70,13 +70,14 @@ private:
   void begin_connection();
   void await_address();
   void connect();
+  Error connect_error(int code) const;
   void fail_later(Error error, LoginFailure::Kind kind = LoginFailure::Kind::Unreachable);
   void send_startup();
   bool take(char tag, Bytes body);
   void on_authentication(Bytes body);
   void on_error(Bytes body);
   void break_off(std::string_view what);
-  void fail(LoginFailure failure);
+  void fail(LoginFailure failure) { finish(&failure); }
   void finish(const LoginFailure* failure);
 
   const BackendServices& services_;

@@ -14,13 +14,14 @@ void BackendRows::register_backend(Backend& backend) {
   if (!free_rows_.empty()) {
     backend.row = free_rows_.back();
     free_rows_.pop_back();
-  } else if (next_row_ < context_.mapping->plan().backends_per_child) {
-    backend.row = next_row_++;
+  } else if (std::ssize(backends_) < context_.mapping->plan().backends_per_child) {
+    backend.row = static_cast<int>(backends_.size());
+    backends_.emplace_back();
     context_.mapping->child_row(context_.slot)
-        .backend_slots.store(static_cast<std::uint32_t>(next_row_), std::memory_order_relaxed);
+        .backend_slots.store(static_cast<std::uint32_t>(backends_.size()),
+                             std::memory_order_relaxed);
   }
   if (backend.row < 0) return;
-  backends_.resize(static_cast<std::size_t>(next_row_));
   backends_[static_cast<std::size_t>(backend.row)] = &backend;
   count_connection(backend, true);
 }
@@ -48,6 +49,7 @@ void BackendRows::publish_backend(Backend& backend) {
   row.pid = backend.pid;
   row.tls = backend.tls() != nullptr;
   row.uses = backend.uses;
+  row.session = backend.session_slot;
   row.client_connected = backend.state() == BackendState::Busy;
   if (row.client_connected && !was_busy) row.client_since = epoch_seconds(wall_now());
   if (!row.client_connected && was_busy) row.client_until = epoch_seconds(wall_now());

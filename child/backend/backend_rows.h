@@ -38,7 +38,6 @@ private:
   std::vector<Backend*> backends_;
   std::vector<Backend*> old_rows_;
   std::vector<int> free_rows_;
-  int next_row_ = 0;
 };
 
 } // namespace weir::child

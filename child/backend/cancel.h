@@ -10,8 +10,8 @@
 
 #include "child/backend/backend_services.h"
 #include "child/backend/tls_negotiation.h"
-#include "common/base/event.h"
-#include "common/base/stream.h"
+#include "common/base/io/event.h"
+#include "common/base/io/stream.h"
 
 namespace weir::child {
 

@@ -36,10 +36,8 @@ InternalQuery* InternalQuery::start(const BackendServices& services, Backend& ba
 }
 
 void InternalQuery::abandon() {
-  if (backend_ != nullptr && backend_->user() == this) backend_->set_user(nullptr);
-  backend_ = nullptr;
   done_ = nullptr;
-  services_.runtime.loop().destroy_later(std::unique_ptr<InternalQuery>(this));
+  finish();
 }
 
 std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
@@ -70,9 +68,9 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
     }
     if (header.status != wire::FrameStatus::Ok ||
         !take(backend, header.tag, rest.subspan(5, header.total() - 5))) {
-      backend.give_up(
-          make_error(sqlstate::kProtocolViolation,
-                     backend.name() + " sent an invalid response to an internal query"));
+      backend.give_up(make_error(sqlstate::kProtocolViolation,
+                                 backend.name() + " sent an invalid response to an internal query"),
+                      CloseCause::UnexpectedData);
       return bytes.size();
     }
     if (header.tag == 'A' && (bytes_ += header.total()) <= kMaxBytes)
@@ -81,14 +79,18 @@ std::size_t InternalQuery::on_backend_bytes(Backend& backend, Bytes bytes) {
     if (ready_expected_ == 0) {
       // Nothing more was asked: what stands behind must not become the answer to the next user's
       // question.
-      if (!only_unasked(bytes.subspan(taken))) {
-        backend.give_up(make_error(
-            sqlstate::kProtocolViolation,
-            backend.name() + " sent unexpected data after its response to an internal query"));
+      if (const auto fault = fault_after_reply(bytes.subspan(taken))) {
+        backend.give_up(
+            make_error(sqlstate::kProtocolViolation,
+                       backend.name() +
+                           " sent unexpected data after its response to an internal query"),
+            *fault);
         return bytes.size();
       }
-      if (!sends_again()) finish();
-      break; // what follows belongs to the next user
+      if (sends_again()) break;
+      backend.put_back(bytes.subspan(taken));
+      finish();
+      return bytes.size();
     }
   }
   return taken;
@@ -122,12 +124,7 @@ bool InternalQuery::take(Backend& backend, char tag, Bytes body) {
     if (bytes_ > kMaxBytes) return true;
     const auto row = wire::parse_data_row(body);
     if (!row) return false;
-    std::vector<std::optional<std::string>> values;
-    values.reserve(row->values.size());
-    for (const auto& value : row->values) {
-      values.push_back(value ? std::optional<std::string>(std::string(*value)) : std::nullopt);
-    }
-    result_.rows.push_back(std::move(values));
+    result_.rows.emplace_back(row->values.begin(), row->values.end());
     return true;
   }
   default: return true;
@@ -179,7 +176,7 @@ void InternalQuery::time_out(Milliseconds timeout) {
   if (!backend.alive()) return on_backend_lost(backend, error);
   // A server that waits for a lock does not notice that the connection is closed.
   if (!backend.has_moved()) services_.detached_cancels.start(backend);
-  backend.give_up(error);
+  backend.give_up(error, CloseCause::Unresponsive);
 }
 
 void InternalQuery::finish() {

@@ -52,7 +52,6 @@ private:
                 int ready_expected, Done done);
 
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
-  void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend& backend, const Error& error) override;
   // False if the server broke the protocol.
   bool take(Backend& backend, char tag, Bytes body);

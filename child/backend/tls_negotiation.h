@@ -4,7 +4,7 @@
 #include <string>
 
 #include "child/servers/cluster.h"
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 #include "common/security/settings.h"
 
 namespace weir::child {

@@ -52,7 +52,7 @@ void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done
 UnpooledConnection::~UnpooledConnection() {
   if (query_ != nullptr) query_->abandon();
   backend_->set_user(nullptr);
-  backend_->close();
+  backend_->close(CloseCause::Service);
   services_.runtime.loop().destroy_later(std::move(login_));
   services_.runtime.loop().destroy_later(std::move(backend_));
 }
@@ -85,7 +85,8 @@ void UnpooledConnection::query(std::string_view sql, const std::vector<std::stri
 void UnpooledConnection::terminate(std::function<void()> closed) {
   if (!backend_->alive()) return closed();
   closed_ = std::move(closed);
-  close_deadline_.set(services_.runtime.loop(), [this] { backend_->give_up({}); });
+  close_deadline_.set(services_.runtime.loop(),
+                      [this] { backend_->give_up({}, CloseCause::Service); });
   close_deadline_.arm(std::chrono::seconds(1));
   std::string message;
   wire::encode_terminate(message);

@@ -36,7 +36,6 @@ public:
 private:
   void apply(ServiceSettings settings, BackendLogin::Done done);
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
-  void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend&, const Error&) override;
 
   const BackendServices& services_;

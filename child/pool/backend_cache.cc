@@ -8,6 +8,7 @@
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "child/pool/pool_shares.h"
+#include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
@@ -20,17 +21,6 @@ namespace {
 
 // At idle connections of which the server has something to say, before one is opened instead.
 constexpr int kLooks = 16;
-
-std::string_view evident_reason(const Backend& backend) {
-  const BackendGroup& group = *backend.home;
-  if (!backend.alive()) return "server conn crashed?";
-  if (BackendCache::is_out_of_date(backend)) return "database configuration changed";
-  if (group.paused) return "pause mode";
-  if (group.route->use_once ||
-      lifetime_is_over(group.route->pool, backend.connected_at, {}, monotonic_now()))
-    return "server lifetime over";
-  return backend.state() == BackendState::Idle ? "evicted" : "server connection is not reusable";
-}
 
 } // namespace
 
@@ -51,7 +41,8 @@ private:
                             (header.tag == 'N' || header.tag == 'S' || header.tag == 'A') &&
                             header.total() <= Runtime::kReadSize;
       if (!harmless) {
-        drop(backend);
+        // An idle server sends an error only before it closes the connection.
+        drop(backend, header.tag == 'E' ? CloseCause::ServerClosed : CloseCause::UnexpectedData);
         return bytes.size();
       }
       if (header.total() > rest.size()) return taken;
@@ -64,18 +55,17 @@ private:
       taken += header.total();
     }
   }
-  void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend& backend, const Error&) override {
     cache_.services_.cluster.on_connection_lost(backend.node());
-    drop(backend);
+    drop(backend, CloseCause::ServerClosed);
   }
 
-  void drop(Backend& backend) {
+  void drop(Backend& backend, CloseCause cause) {
     Group& group = *backend.home;
     const auto it =
         std::ranges::find_if(group.idle, [&](auto& one) { return one.get() == &backend; });
     if (it == group.idle.end()) return;
-    cache_.close(take_out(group, it));
+    cache_.close(take_out(group, it), cause);
     if (!cache_.looking_) cache_.serve_waiters(group);
   }
 
@@ -134,6 +124,7 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
   const bool oldest_first = services_.runtime.config().server_round_robin;
   const std::int64_t now_us = monotonic_microseconds(services_.runtime.loop().now());
   auto best = group.idle.end();
+  auto unspoiled = group.idle.end(); // kept for the clients that need it without request.sets
   auto last_resort = group.idle.end();
   for (std::ptrdiff_t i = 0; i < count; ++i) {
     const auto it = group.idle.begin() + (oldest_first ? i : count - 1 - i);
@@ -143,10 +134,15 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
     if (has.fixed != key.fixed || has.replication != key.replication ||
         has.on_nodes != key.on_nodes || !(*it)->quiet() || leases_->is_evicted(**it))
       continue;
+    if (((*it)->custom_settings & request.unset) != 0) continue;
     const bool leads_elsewhere = request.server != 0 && (*it)->server_id != request.server;
     const bool lags = (*it)->replay.lags_until_us > now_us;
     if (leads_elsewhere || lags) {
       if (last_resort == group.idle.end() || !lags) last_resort = it;
+      continue;
+    }
+    if ((request.sets & ~(*it)->custom_settings) != 0) {
+      unspoiled = it;
       continue;
     }
     if ((*it)->image == request.image) return it;
@@ -157,6 +153,7 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
         (oldest_first ? fresh && (*best)->image != nullptr : (*best)->image != nullptr))
       best = it;
   }
+  if (best == group.idle.end()) best = unspoiled;
   return best != group.idle.end() ? best : last_resort;
 }
 
@@ -176,6 +173,10 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
       if (said) continue;
     }
     std::unique_ptr<Backend> backend = take_out(group, best);
+    if (!WEIR_INVARIANT(backend->user() == idle_watch_.get() && leases_->is_holder(*backend))) {
+      close(std::move(backend), CloseCause::InternalError);
+      continue;
+    }
     backend->set_user(nullptr);
     backend->set_state(BackendState::Busy, request.lent);
     leases_->note_in_use(*backend);
@@ -207,12 +208,12 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   if (request.group != nullptr) *request.group = &wanted;
   notice_limits();
   const Monotonic now = services_.runtime.loop().now();
-  shares_->note_use(wanted, request);
+  UsageCounts::Hold hold = shares_->on_request(wanted, request);
   const bool held = wanted.held && !request.holds_another;
   const bool is_first = wanted.waiters.empty() && !held;
-  // A request that joins the queue is judged when its turn comes.
-  auto hold = is_first ? shares_->admit(wanted, request, now) : UsageCounts::Hold();
-  if (!hold) {
+  // A request that joins the queue is judged again when its turn comes.
+  if (shares_->follows_deferred(wanted, request) ||
+      (!held && shares_->admit(wanted, request, now, hold) == PoolShares::Verdict::Over)) {
     set_waiting(waiting_ + 1);
     defer(wanted, waiting_for(request, waiter, now));
     return {nullptr, false, std::nullopt, true};
@@ -221,7 +222,8 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   if (!request.fresh && request.key->replication.empty() && is_first)
     idle = take_idle(wanted, *request.key, request);
   if (idle != nullptr && !check_is_due(services_.runtime.config(), idle->released_at, now)) {
-    idle->hold = std::move(*hold);
+    idle->hold = std::move(hold);
+    idle->hold.set_holder(admin::Pin::None);
     return {std::move(idle)};
   }
   if (idle == nullptr && !held) {
@@ -238,10 +240,9 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   const bool saturated =
       now < wanted.saturated_until ||
       services_.cluster.nodes().nodes[static_cast<std::size_t>(request.node)].saturated;
-  const bool awaits_slot = request.may_wait && !request.has_alternative;
-  if (idle == nullptr && saturated && !awaits_slot) return {nullptr, true};
+  if (idle == nullptr && saturated && !request.awaits_slot()) return {nullptr, true};
   Waiting waiting = waiting_for(request, waiter, now);
-  waiting.hold = std::move(*hold);
+  waiting.hold = std::move(hold);
   if (idle == nullptr) return open_or_enqueue(wanted, std::move(waiting));
   set_waiting(waiting_ + 1);
   connector_.check({std::move(idle), std::move(waiting)});
@@ -259,7 +260,7 @@ BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiti
     open(group, std::move(waiting), lease);
   } else {
     if (opening == Opening::NoRoom) refuse_at_once(waiting);
-    waiting.hold.reset();
+    waiting.hold.leave_statement();
     group.enqueue(std::move(waiting));
     arm_deadlines(group);
   }
@@ -267,15 +268,16 @@ BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiti
   return {nullptr, false, std::nullopt, opening == Opening::Wait};
 }
 
-// A connection of other startup parameters that lies idle in a full group makes room.
-bool BackendCache::make_room(Group& group) {
+// Closes the least recently used idle connection. False if there is none.
+bool BackendCache::make_room(Group& group, CloseCause cause) {
   if (group.idle.empty()) return false;
-  close(take_out(group, group.idle.begin()), "evicted");
+  if (leases_->is_evicted(*group.idle.front())) cause = CloseCause::LimitLowered;
+  close(take_out(group, group.idle.begin()), cause);
   return true;
 }
 
-void BackendCache::close_idle(Group& group) {
-  while (!group.idle.empty()) close(take_out(group, group.idle.begin()));
+void BackendCache::close_idle(Group& group, CloseCause cause) {
+  while (!group.idle.empty()) close(take_out(group, group.idle.begin()), cause);
 }
 
 // The least recently used idle connection to that server, of whomever, is closed: the server has no
@@ -288,19 +290,31 @@ bool BackendCache::evict_on_server(const PoolKey& pool) {
       victim = group.get();
   }
   if (victim == nullptr) return false;
-  return make_room(*victim);
+  return make_room(*victim, CloseCause::ServerFull);
 }
 
-bool BackendCache::may_keep(const Backend& backend) const {
-  return backend.alive() && !backend.tainted && services_.runtime.config().connection_cache &&
-         backend.key().replication.empty() && !is_out_of_date(backend) && !backend.home->paused &&
-         services_.cluster.keeps_connections(backend.node()) &&
-         !retires(backend, services_.runtime.loop().now());
+std::optional<CloseCause> BackendCache::obstacle_in_pool(const Backend& backend) const {
+  const Group& group = *backend.home;
+  if (backend.login_change < group.oldest_change) return CloseCause::DefaultsChanged;
+  if (is_out_of_date(backend)) return group.outdated_by;
+  if (group.paused) return CloseCause::Paused;
+  if (!services_.cluster.keeps_connections(backend.node())) return CloseCause::NodeChanged;
+  return std::nullopt;
+}
+
+std::optional<CloseCause> BackendCache::obstacle_to_reuse(const Backend& backend) const {
+  if (!backend.alive()) return backend.close_cause().value_or(CloseCause::ServerClosed);
+  if (const auto obstacle = obstacle_in_pool(backend)) return obstacle;
+  if (backend.tainted()) return backend.tainted();
+  if (!services_.runtime.config().connection_cache || !backend.key().replication.empty())
+    return CloseCause::NotPooled;
+  if (retires(backend, services_.runtime.loop().now())) return CloseCause::Lifetime;
+  return std::nullopt;
 }
 
 void BackendCache::release(std::unique_ptr<Backend> backend) {
   backend->hold.reset();
-  if (!may_keep(*backend)) return discard(std::move(backend));
+  if (const auto cause = obstacle_to_reuse(*backend)) return discard(std::move(backend), *cause);
   reset(std::move(backend));
 }
 
@@ -309,44 +323,42 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
   backend->needs_reset |= !can_return_to_baseline(*backend);
   if (backend->needs_reset || services_.runtime.config().server_reset_query_always)
     return release(std::move(backend));
-  if (!may_keep(*backend)) return discard(std::move(backend));
+  if (const auto cause = obstacle_to_reuse(*backend)) return discard(std::move(backend), *cause);
   backend->set_state(BackendState::Idle, true);
   Group& owner = *backend->home;
   store(owner, std::move(backend));
 }
 
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
-  std::string messages;
-  int queries = 0;
   const config::Route& route = *backend->home->route;
   std::vector<std::string> list =
       backend->status == 'I' ? route.reset_queries : route.abort_queries;
   if (std::exchange(backend->needs_reset, false) && std::ranges::count(list, "DISCARD ALL") == 0)
     list.emplace_back("DISCARD ALL");
-  for (const std::string& query : list) {
-    wire::encode_query(messages, query);
-    ++queries;
-  }
   // What it has set is gone by DISCARD ALL, or may be changed.
-  if (const std::string& made_by = route.connect_query; !made_by.empty()) {
-    wire::encode_query(messages, made_by);
-    ++queries;
+  if (!route.connect_query.empty()) {
     if (std::ranges::count(list, "DISCARD ALL") > 0) backend->baseline = {Baseline::Kind::Unknown};
+    list.push_back(route.connect_query);
   }
-  backend->outside_ddl = services_.runtime.context().mapping->status().outside_ddl;
+  backend->outside_ddl =
+      services_.runtime.context().mapping->status().outside_ddl.of(backend->servers()->catalog());
   backend->applied = 0;
   backend->image = nullptr;
   backend->drawn_by = 0;
   backend->owes_baseline = false;
   backend->forget_statements();
-  run_reset(std::move(backend), std::move(messages), queries);
+  run_reset(std::move(backend), list);
 }
 
-void BackendCache::run_reset(std::unique_ptr<Backend> backend, std::string messages, int queries) {
+void BackendCache::run_reset(std::unique_ptr<Backend> backend,
+                             const std::vector<std::string>& list) {
   backend->set_state(BackendState::Resetting);
   Backend* raw = backend.get();
   resetting_.push_back(std::move(backend));
-  if (queries == 0) return reset_done(raw, raw->status == 'I');
+  if (list.empty()) return reset_done(raw, raw->status == 'I');
+  std::string messages;
+  for (const std::string& query : list) wire::encode_query(messages, query);
+  const auto queries = static_cast<int>(list.size());
   InternalQuery::start(
       services_, *raw, std::move(messages), queries, [this, raw](InternalResult& result) {
         if (result.error && !result.lost) {
@@ -368,17 +380,25 @@ void BackendCache::reset_done(Backend* backend, bool clean) {
   if (it == resetting_.end()) return;
   std::unique_ptr<Backend> owned = std::move(*it);
   resetting_.erase(it);
-  if (!clean) return discard(std::move(owned));
+  if (!clean) return discard(std::move(owned), CloseCause::ResetFailed);
   owned->set_state(BackendState::Idle);
   Group& owner = *owned->home;
   store(owner, std::move(owned));
 }
 
+bool BackendCache::is_fit_to_cache(const Backend& backend) const {
+  const Group& group = *backend.home;
+  return WEIR_INVARIANT(backend.input_adds_up()) && WEIR_INVARIANT(backend.alive()) &&
+         WEIR_INVARIANT(backend.status == 'I') && WEIR_INVARIANT(!backend.hold) &&
+         WEIR_INVARIANT(!backend.needs_reset && !backend.tainted()) &&
+         WEIR_INVARIANT(std::cmp_greater(group.total, group.idle.size())) &&
+         WEIR_INVARIANT(leases_->is_holder(backend));
+}
+
 void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
-  // Any of these can have changed during its login, reset, check or hand-over.
-  if (is_out_of_date(*backend) || group.paused ||
-      !services_.cluster.keeps_connections(backend->node()))
-    return discard(std::move(backend));
+  if (!is_fit_to_cache(*backend)) return discard(std::move(backend), CloseCause::InternalError);
+  // The pool can have changed during its login, reset, check or hand-over.
+  if (const auto cause = obstacle_in_pool(*backend)) return discard(std::move(backend), *cause);
   if (const Leases::Fate fate = leases_->fate_of(group, *backend); fate.goes)
     return part_with(std::move(backend), fate.call);
   backend->released_at = group.share.answered_at = services_.runtime.loop().now();
@@ -391,19 +411,26 @@ void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
   serve_waiters(group);
 }
 
-void BackendCache::discard(std::unique_ptr<Backend> backend) {
+void BackendCache::discard(std::unique_ptr<Backend> backend, CloseCause cause) {
   Group& owner = *backend->home;
-  close(std::move(backend));
+  close(std::move(backend), cause);
   serve_waiters(owner);
 }
 
-void BackendCache::close(std::unique_ptr<Backend> backend, std::string_view reason) {
-  log_server_closed(services_.runtime, *backend,
-                    reason.empty() ? evident_reason(*backend) : reason);
-  --backend->home->total;
+void BackendCache::close(std::unique_ptr<Backend> backend, CloseCause cause,
+                         std::string_view reason) {
+  const bool pauses_to_stop = cause == CloseCause::Paused &&
+                              services_.control.state().shutdown != shmem::PoolerAction::None;
+  if (pauses_to_stop || services_.runtime.phase() == Runtime::Phase::FastStop)
+    cause = CloseCause::Shutdown;
+  const admin::CauseWords& words = admin::words_of(backend->close_cause().value_or(cause));
+  log_server_closed(services_.runtime, *backend, reason.empty() ? words.pgbouncer_reason : reason);
+  log::print(log::Level::Debug1, {}, "closing the connection to {} (pid {}): {}", backend->name(),
+             backend->pid, words.meaning);
+  if (WEIR_INVARIANT(backend->home->total > 0)) --backend->home->total;
   backend->hold.reset();
   backend->set_user(nullptr);
-  backend->close();
+  backend->close(cause);
   services_.runtime.loop().destroy_later(std::move(backend));
 }
 

@@ -43,8 +43,8 @@ public:
   // no reset. Nothing is under way on it, and nothing of the session is left there that the image
   // does not tell.
   void give_back(std::unique_ptr<Backend> backend);
-  // Closes a connection that was handed out.
-  void discard(std::unique_ptr<Backend> backend);
+  // Closes a connection that was handed out. One that has ended already keeps its own cause.
+  void discard(std::unique_ptr<Backend> backend, CloseCause cause);
   // Closes what is idle on NODE (it is down or was re-addressed); a busy one
   // ends with its session.
   void drop_node(int node);
@@ -115,15 +115,20 @@ private:
                                                             const AcquireRequest& request);
   static std::unique_ptr<Backend> take_out(Group& group,
                                            std::vector<std::unique_ptr<Backend>>::iterator which);
-  bool may_keep(const Backend& backend) const; // asked when it is given back
+  // Why the connection cannot be cached; nothing if it can.
+  std::optional<CloseCause> obstacle_to_reuse(const Backend& backend) const;
+  // The part of that which can change while the pool has the connection.
+  std::optional<CloseCause> obstacle_in_pool(const Backend& backend) const;
+  bool is_fit_to_cache(const Backend& backend) const;
   void store(Group& group, std::unique_ptr<Backend> backend);
   void reset(std::unique_ptr<Backend> backend);
-  void run_reset(std::unique_ptr<Backend> backend, std::string messages, int queries);
+  void run_reset(std::unique_ptr<Backend> backend, const std::vector<std::string>& list);
   void reset_done(Backend* backend, bool clean);
-  // Unlike discard(), it does not serve the waiters.
-  void close(std::unique_ptr<Backend> backend, std::string_view reason = {});
-  bool make_room(Group& group);
-  void close_idle(Group& group);
+  // Unlike discard(), it does not serve the waiters. `reason` replaces the cause's words in the
+  // log.
+  void close(std::unique_ptr<Backend> backend, CloseCause cause, std::string_view reason = {});
+  bool make_room(Group& group, CloseCause cause);
+  void close_idle(Group& group, CloseCause cause);
 
   // (backend_waiting.cc)
   enum class Opening { Open, Wait, NoRoom };
@@ -133,8 +138,9 @@ private:
   void open(Group& group, Waiting waiting, ledger::LeaseId lease);
   void on_connector_done(Connector::Job job, Connector::Outcome outcome,
                          const LoginFailure& failure);
+  void requeue_logins(Group& group);
   void deliver(Connector::Job job);
-  void reject(Connector::Job job, bool requeue);
+  void reject(Connector::Job job, CloseCause cause, bool requeue);
   void login_failed(Connector::Job job, const LoginFailure& failure);
   bool seek_slot(Group& group, Waiting& waiting);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);
@@ -150,6 +156,7 @@ private:
   void hand_to(Waiting& waiting, std::unique_ptr<Backend> backend);
   void defer(Group& group, Waiting waiting);
   void admit_deferred(Group& group);
+  bool keeps_turn(Group& group, Waiting& next);
   void serve_later();
   void serve_all();
   void arm_deadlines(const Group& group);
@@ -169,6 +176,7 @@ private:
   void ask_refusing(Monotonic now);
   void learn_login(Backend& backend);
   void close_evicted();
+  void audit() const;
   void part_with(std::unique_ptr<Backend> backend, const std::optional<ledger::CallIn>& call);
 
   const PoolServices& services_;

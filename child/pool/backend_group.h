@@ -31,6 +31,7 @@ struct AcquireFailure {
     std::int64_t connections = 0;
     std::int64_t capacity = 0;
   } overload{};
+  Holders holders{}; // Timeout: of the pool's connections
 };
 
 // One who asked for a backend. Told exactly once, unless it withdraws.
@@ -46,7 +47,7 @@ protected:
 // The statement for which a connection is acquired.
 struct PoolStatement {
   std::uint64_t fingerprint = 0; // 0 if the request is not subject to the pool's shares
-  // A BEGIN or SET precedes statements of every kind, so it is never refused as an overload.
+  // A BEGIN or SET precedes statements of every kind, so it has no share and is never refused.
   bool does_work = false;
   // It needs the primary only until a catalog lookup has answered.
   bool may_be_read = false;
@@ -74,9 +75,12 @@ struct AcquireRequest {
   StateImagePtr image;
   ServerId server = 0;  // preferred, if the node's address leads to several
   Monotonic deadline{}; // of waiting
-  // With has_alternative: the deadline of a read that must not move. See PoolShares::review().
-  Monotonic last_deadline{};
   PoolStatement statement{};
+  parser::SettingBits sets = 0;  // a connection that has had these custom parameters is preferred
+  parser::SettingBits unset = 0; // one that has had any of these is not used
+
+  // It waits for this node, also if the server is out of slots.
+  bool awaits_slot() const { return may_wait && !has_alternative; }
 };
 
 // The pools of one target sort next to each other.
@@ -103,7 +107,9 @@ struct BackendGroup {
     std::optional<auth::Secret> secret;
     Monotonic since{};        // when it asked
     bool no_room = false;     // the ledger is full: told at once
-    UsageCounts::Hold hold{}; // set once PoolShares has admitted it
+    UsageCounts::Hold hold{}; // empty while it is deferred
+    // For PoolShares::review(): the statement's finished calls when this one began to wait.
+    std::optional<std::uint32_t> finished_before{};
 
     bool precedes(const Waiting& other) const {
       if (request.has_had_turn != other.request.has_had_turn) return request.has_had_turn;
@@ -140,6 +146,8 @@ struct BackendGroup {
     std::uint64_t key = 0;
     std::int32_t capacity = config::kNoLimit;
     Monotonic capacity_at{};
+    std::uint64_t alone = 0; // the statement that had the pool to itself at alone_at
+    Monotonic alone_at{};
     Monotonic resumed_at{};  // the end of the last PAUSE
     Monotonic answered_at{}; // a connection was last returned
     Monotonic checked_at{};  // a health check was last requested
@@ -171,8 +179,13 @@ struct BackendGroup {
   std::set<std::string> failing_hosts;
   // Upkeep of its connections (backend_upkeep.cc).
   config::RoutePtr route;
-  Monotonic last_aged{};        // when one was last closed for its age
-  std::uint32_t generation = 1; // older connections are not used again
+  Monotonic last_aged{};                             // when one was last closed for its age
+  std::uint32_t generation = 1;                      // older connections are not used again
+  CloseCause outdated_by = CloseCause::Reconfigured; // what began this generation
+  void outdate(CloseCause cause) {
+    ++generation;
+    outdated_by = cause;
+  }
   // (login_defaults.h)
   std::uint64_t oldest_change = 0;   // ... nor those that were opened before this change of logins
   std::uint64_t compared_change = 0; // a standby: it was seen to have replayed that one

@@ -8,6 +8,7 @@
 #include "child/pool/backend_cache.h"
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
+#include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -35,7 +36,22 @@ bool BackendCache::retires(const Backend& backend, Monotonic now) {
   return true;
 }
 
+// The counters equal what they count. A connection that is lost from them would shrink its pool
+// for good.
+void BackendCache::audit() const {
+  std::size_t requests = connector_.waiters();
+  std::size_t connections = hand_over_->on_their_way();
+  for (const auto& [key, group] : groups_) {
+    requests += group->waiters.size();
+    for (const auto& [statement, queue] : group->deferred) requests += queue.size();
+    connections += static_cast<std::size_t>(group->total);
+  }
+  WEIR_INVARIANT(requests == waiting_);
+  WEIR_INVARIANT(connections == leases_->bound());
+}
+
 void BackendCache::sweep(Monotonic now) {
+  audit();
   check_addresses();
   keep_minimum(now);
   ask_refusing(now);
@@ -55,7 +71,7 @@ void BackendCache::sweep(Monotonic now) {
         ++it;
         continue;
       }
-      close(std::move(*it), goes ? "server idle timeout" : "server lifetime over");
+      close(std::move(*it), goes ? CloseCause::IdleTimeout : CloseCause::Lifetime);
       it = group->idle.erase(it);
     }
   }
@@ -79,8 +95,8 @@ void BackendCache::config_changed(bool reconnect) {
         std::exchange(group->route, services_.runtime.route(key.target.database, key.target.user));
     if (!reconnect && config::compare(*before, *group->route) < config::RouteChange::Connections)
       continue;
-    ++group->generation;
-    close_idle(*group);
+    group->outdate(CloseCause::Reconfigured);
+    close_idle(*group, CloseCause::Reconfigured);
     connector_.end_pause(key);
   }
   forced_entries_.reset();
@@ -102,12 +118,21 @@ void BackendCache::control_changed() {
     apply_control(*group);
     const bool reconnects = group->reconnect_at != reconnect_at;
     if (was_held) group->share.resumed_at = services_.runtime.loop().now();
-    if (reconnects) ++group->generation;
-    if (reconnects || group->paused) close_idle(*group);
+    if (reconnects) group->outdate(CloseCause::Reconfigured);
+    if (reconnects || group->paused)
+      close_idle(*group, reconnects ? CloseCause::Reconfigured : CloseCause::Paused);
+    if (group->paused) requeue_logins(*group);
     if (reconnects || was_held != group->held) connector_.end_pause(key);
     leases_->waiters_changed(*group);
   }
   serve_later();
+}
+
+// A login that ends during a PAUSE may lead to a server that has been replaced meanwhile.
+void BackendCache::requeue_logins(Group& group) {
+  std::vector<Waiting> taken = connector_.take_pausable_waiters(group);
+  std::move(taken.rbegin(), taken.rend(), std::front_inserter(group.waiters));
+  arm_deadlines(group);
 }
 
 void BackendCache::check_addresses() {
@@ -117,13 +142,15 @@ void BackendCache::check_addresses() {
         backend->servers()->still_lists(backend->server))
       continue;
     backend->generation = 0;
+    if (backend->home != nullptr) backend->home->outdated_by = CloseCause::Reconfigured;
     any = true;
   }
   if (!any) return;
   for (auto& [key, group] : groups_) {
     for (std::size_t i = group->idle.size(); i-- > 0;) {
       if (is_out_of_date(*group->idle[i]))
-        close(take_out(*group, group->idle.begin() + static_cast<std::ptrdiff_t>(i)));
+        close(take_out(*group, group->idle.begin() + static_cast<std::ptrdiff_t>(i)),
+              CloseCause::Reconfigured);
     }
   }
 }
@@ -137,7 +164,7 @@ void BackendCache::node_is_back(int node) {
 
 void BackendCache::node_has_moved(int node) {
   for (auto& [key, group] : groups_) {
-    if (key.node == node) ++group->generation;
+    if (key.node == node) group->outdate(CloseCause::NodeChanged);
   }
   connector_.abort(node, false,
                    make_error(sqlstate::kConnectionFailure,
@@ -155,12 +182,12 @@ void BackendCache::give_up_logins(int node) {
 void BackendCache::drop_node(int node) {
   give_up_logins(node);
   for (auto& [key, group] : groups_) {
-    if (key.node == node) close_idle(*group);
+    if (key.node == node) close_idle(*group, CloseCause::NodeChanged);
   }
 }
 
 void BackendCache::drop_idle() {
-  for (auto& [key, group] : groups_) close_idle(*group);
+  for (auto& [key, group] : groups_) close_idle(*group, CloseCause::Shutdown);
 }
 
 void BackendCache::learn_login(Backend& backend) {
@@ -177,10 +204,10 @@ void BackendCache::login_has_changed(const LoginInfo& info) {
   for (auto it = groups_.lower_bound({info.target, -1}); it != groups_.end(); ++it) {
     auto& [key, group] = *it;
     if (key.target != info.target) break;
-    ++group->generation;
+    group->outdate(CloseCause::DefaultsChanged);
     group->oldest_change = info.oldest_change;
     group->compared_change = 0;
-    close_idle(*group);
+    close_idle(*group, CloseCause::DefaultsChanged);
   }
   serve_later();
 }
@@ -195,7 +222,8 @@ void BackendCache::open_spare(Group& group, const std::optional<auth::Secret>& s
 
 void BackendCache::drop_idle(const std::function<bool(std::string_view database)>& unwanted) {
   for (auto& [key, group] : groups_) {
-    if (group->route->server && unwanted(group->route->server->dbname)) close_idle(*group);
+    if (group->route->server && unwanted(group->route->server->dbname))
+      close_idle(*group, CloseCause::DatabaseRecalled);
   }
 }
 
@@ -298,8 +326,7 @@ void BackendCache::obey_ledger() {
   for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases.calls())) {
     Group* group = leases.group_of(call.lease);
     if (group == nullptr || group->idle.empty()) continue;
-    auto which = std::find_if(group->idle.begin(), group->idle.end(),
-                              [&](const auto& backend) { return backend->lease == call.lease; });
+    auto which = std::ranges::find(group->idle, call.lease, &Backend::lease);
     if (which == group->idle.end()) which = group->idle.begin();
     leases.fulfil(call);
     part_with(take_out(*group, which), call);
@@ -307,7 +334,8 @@ void BackendCache::obey_ledger() {
   close_evicted();
   for (auto& [key, group] : groups_) {
     if (!leases.has_recalls()) break;
-    while (!group->idle.empty() && leases.take_recall(*group->idle.front())) make_room(*group);
+    while (!group->idle.empty() && leases.take_recall(*group->idle.front()))
+      make_room(*group, CloseCause::LimitLowered);
   }
   serve_all();
 }
@@ -317,12 +345,10 @@ void BackendCache::close_evicted() {
   for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases.evictions())) {
     Group* group = leases.group_of(eviction.lease);
     if (group == nullptr) continue;
-    const auto it = std::find_if(group->idle.begin(), group->idle.end(), [&](const auto& backend) {
-      return backend->lease == eviction.lease;
-    });
+    const auto it = std::ranges::find(group->idle, eviction.lease, &Backend::lease);
     if (it == group->idle.end() || !leases.is_evicted(**it)) continue;
     std::iter_swap(group->idle.begin(), it);
-    make_room(*group);
+    make_room(*group, CloseCause::LimitLowered);
   }
 }
 
@@ -330,8 +356,12 @@ void BackendCache::close_evicted() {
 void BackendCache::part_with(std::unique_ptr<Backend> backend,
                              const std::optional<ledger::CallIn>& call) {
   Group& owner = *backend->home;
+  // A request calls for a connection of its own child and pool only if it cannot use that one.
+  if (call && call->same_pool && call->waiter_child == services_.runtime.context().slot &&
+      backend->custom_settings != 0)
+    return discard(std::move(backend), CloseCause::CustomSetting);
   if (backend->state() != BackendState::Idle || !call || !hand_over_->give(backend, *call))
-    return discard(std::move(backend));
+    return discard(std::move(backend), call ? CloseCause::Evicted : CloseCause::LimitLowered);
   --owner.total;
   if (!owner.waiters.empty()) serve_waiters(owner);
 }
@@ -339,7 +369,7 @@ void BackendCache::part_with(std::unique_ptr<Backend> backend,
 void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
   if (backend->alive()) { // nobody took it
     ++backend->home->total;
-    return discard(std::move(backend));
+    return discard(std::move(backend), CloseCause::HandOverFailed);
   }
   services_.runtime.loop().destroy_later(std::move(backend));
 }
@@ -358,9 +388,7 @@ void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements
     backend->set_state(BackendState::Idle);
     return store(owner, std::move(backend));
   }
-  std::string message;
-  wire::encode_query(message, "DEALLOCATE ALL");
-  run_reset(std::move(backend), std::move(message), 1);
+  run_reset(std::move(backend), {"DEALLOCATE ALL"});
 }
 
 } // namespace weir::child

@@ -1,6 +1,7 @@
 // Those who wait for a connection of the cache, and connections that are opened for them: see
 // backend_cache.h.
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 
 #include "child/backend/server_log.h"
 #include "child/pool/backend_cache.h"
@@ -40,42 +41,62 @@ void BackendCache::refuse_at_once(Waiting& waiting) {
 }
 
 void BackendCache::hand_to(Waiting& waiting, std::unique_ptr<Backend> backend) {
-  shares_->note_use(*backend->home, waiting.request,
-                    services_.runtime.loop().now() - waiting.since);
   backend->hold = std::move(waiting.hold);
-  backend->hold.restart();
+  backend->hold.set_holder(admin::Pin::None);
   set_waiting(waiting_ - 1);
   waiting.waiter->on_backend(std::move(backend));
 }
 
 void BackendCache::defer(Group& group, Waiting waiting) {
   const std::uint64_t statement = waiting.request.statement.fingerprint;
+  waiting.hold.reset();
   std::deque<Waiting>& queue = group.deferred[statement];
   const auto later = std::ranges::upper_bound(queue, waiting.since, {}, &Waiting::since);
   queue.insert(later, std::move(waiting));
-  shares_->publish_deferred(group, statement, queue.front().since);
+  if (queue.size() == 1) shares_->publish_deferred(group, statement, queue.front().since);
   arm_deadlines(group);
 }
 
-// Moves the deferred requests that are within their share now to their place in the queue.
+// Moves the deferred requests that are within their share now to their place in the queue. The
+// statement with the fewest connections goes first.
 void BackendCache::admit_deferred(Group& group) {
-  for (auto entry = group.deferred.begin(); entry != group.deferred.end();) {
-    std::deque<Waiting>& queue = entry->second;
-    for (; !queue.empty(); queue.pop_front()) {
+  boost::container::small_vector<std::pair<std::int32_t, std::uint64_t>, 4> statements;
+  for (const auto& [statement, queue] : group.deferred)
+    statements.emplace_back(group.deferred.size() > 1 ? shares_->held_by(group, statement) : 0,
+                            statement);
+  std::ranges::sort(statements);
+  for (const auto& [held, statement] : statements) {
+    std::deque<Waiting>& queue = group.deferred[statement];
+    // An admitted call counts as a connection of its statement. If it must wait for a sibling's
+    // connection, further ones would only keep that sibling from using its others.
+    const auto is_admitted = [&, own = statement](const Waiting& one) {
+      return one.hold.has_statement() && one.request.statement.fingerprint == own;
+    };
+    auto admitted = std::ranges::count_if(group.waiters, is_admitted);
+    const auto may_admit = [&] { return admitted <= std::ssize(group.idle); };
+    for (; !queue.empty() && may_admit(); queue.pop_front()) {
       Waiting& first = queue.front();
-      auto hold =
-          shares_->admit(group, first.request, first.since, PoolShares::Place::FirstDeferred);
-      if (!hold) break;
-      first.hold = std::move(*hold);
+      const auto verdict = shares_->admit(group, first.request, first.since, first.hold);
+      if (verdict == PoolShares::Verdict::Over) break;
+      // Nothing limits how many of these return, so they must not count as connections.
+      if (verdict == PoolShares::Verdict::NoShare) first.hold.leave_statement();
+      if (verdict == PoolShares::Verdict::Within) ++admitted;
       auto place = group.waiters.end();
       while (place != group.waiters.begin() && first.precedes(*std::prev(place))) --place;
       group.waiters.insert(place, std::move(first));
       group.ask_at = {};
     }
-    shares_->publish_deferred(group, entry->first,
-                              queue.empty() ? Monotonic{} : queue.front().since);
-    entry = queue.empty() ? group.deferred.erase(entry) : std::next(entry);
+    const bool wants_turn = !queue.empty() && may_admit();
+    shares_->publish_deferred(group, statement, wants_turn ? queue.front().since : Monotonic{});
+    if (queue.empty()) group.deferred.erase(statement);
   }
+}
+
+// Whether a queued request is still within its share when its turn comes.
+bool BackendCache::keeps_turn(Group& group, Waiting& next) {
+  if (next.hold.has_statement() || next.no_room) return true;
+  return !shares_->follows_deferred(group, next.request) &&
+         shares_->admit(group, next.request, next.since, next.hold) != PoolShares::Verdict::Over;
 }
 
 void BackendCache::serve_waiters(Group& group, bool ask) {
@@ -90,17 +111,15 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
       ++i;
       continue;
     }
-    // A hold that is taken here counts only if the request is served now.
-    auto hold = next.hold || next.no_room ? UsageCounts::Hold()
-                                          : shares_->admit(group, next.request, next.since);
     const auto take_next = [&] {
       Waiting waiting = std::move(group.waiters[i]);
       group.waiters.erase(group.waiters.begin() + static_cast<std::ptrdiff_t>(i));
-      if (hold && *hold) waiting.hold = std::move(*hold);
       return waiting;
     };
-    if (!hold) {
+    const bool was_admitted = next.hold.has_statement();
+    if (!keeps_turn(group, next)) {
       defer(group, take_next());
+      serve_later(); // the calls behind it counted as demand, and may be deferred too by then
       continue;
     }
     // Who wants a new login has a password to be tried: no other's connection will do.
@@ -124,10 +143,12 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
       if (opening == Opening::NoRoom) refuse_at_once(group.waiters[i]);
     }
     if (lease < 0) {
+      if (!was_admitted) group.waiters[i].hold.leave_statement();
       ++i;
       continue;
     }
     open(group, take_next(), lease);
+    if (!group.deferred.empty()) serve_later(); // the next deferred call can have a login too
   }
   leases_->waiters_changed(group);
   if (group.has_requests()) arm_deadlines(group);
@@ -169,15 +190,16 @@ void BackendCache::check_deadlines() {
     AcquireFailure failure;
   };
   std::vector<Expired> expired;
-  const auto expire = [&](Group& group, std::deque<Waiting>& queue, WaitsFor reason) {
+  const auto expire = [&](Group& group, std::deque<Waiting>& queue) {
     using Kind = AcquireFailure::Kind;
     for (auto it = queue.begin(); it != queue.end();) {
-      std::optional<AcquireFailure> failure = shares_->review(group, *it, reason);
+      std::optional<AcquireFailure> failure = shares_->review(group, *it);
       // A pool that is still opening connections is not full.
       if (failure && connector_.has_job(group)) failure.reset();
       if (!failure && it->request.deadline <= now) {
         failure = {it->no_room ? Kind::NoRoom : Kind::Timeout, {}, group.refused_by};
-        if (reason == WaitsFor::Share)
+        failure->holders = shares_->holders(group);
+        if (&queue != &group.waiters)
           failure->overload.fingerprint = it->request.statement.fingerprint;
       }
       if (!failure) {
@@ -190,8 +212,8 @@ void BackendCache::check_deadlines() {
     }
   };
   for (auto& [key, group] : groups_) {
-    expire(*group, group->waiters, WaitsFor::Connection);
-    for (auto& [statement, queue] : group->deferred) expire(*group, queue, WaitsFor::Share);
+    expire(*group, group->waiters);
+    for (auto& [statement, queue] : group->deferred) expire(*group, queue);
     leases_->waiters_changed(*group);
     if (!group->has_requests()) continue;
     serve_waiters(*group); // which arms the timer again
@@ -212,7 +234,10 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
   const bool turns_to_siblings = services_.runtime.loop().now() - since >= kSaturatedPause &&
                                  leases_->can_hand_over(group.key.node);
   const bool reuses_own = reuses && group.total > connector_.jobs_of(group) && !turns_to_siblings;
-  if (reuses_own || (group.total >= limit() && !make_room(group))) {
+  const bool has_setting =
+      !group.idle.empty() && (group.idle.front()->custom_settings & request.unset) != 0;
+  const CloseCause misfit = has_setting ? CloseCause::CustomSetting : CloseCause::OtherStartup;
+  if (reuses_own || (group.total >= limit() && !make_room(group, misfit))) {
     group.refused_by = ledger::Limit::None;
     return Opening::Wait;
   }
@@ -229,7 +254,7 @@ BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest&
     group.ask_at = std::min(group.ask_at, services_.runtime.loop().now() + later);
   }
   // What lies idle here does not fit: its place is free when the server has ended it.
-  if (group.ending == 0) make_room(group);
+  if (group.ending == 0) make_room(group, misfit);
   return Opening::Wait;
 }
 
@@ -260,11 +285,14 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   case LoginFailed: return login_failed(std::move(job), failure);
   case CheckPassed: return deliver(std::move(job));
   case HostSkipped:
-  case CheckFailed: return reject(std::move(job), true);
+  case CheckFailed: return reject(std::move(job), CloseCause::CheckFailed, true);
   case DefaultsDiffer:
     group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
-    [[fallthrough]];
-  case DefaultsMatch: return reject(std::move(job), false); // the client reads on another node
+    return reject(std::move(job), CloseCause::DefaultsChanged, false);
+  case DefaultsMatch: { // the client reads on another node, or gets the next connection
+    const bool stays = job.waiting.request.awaits_slot();
+    return reject(std::move(job), CloseCause::DefaultsChanged, stays);
+  }
   case Opened: break;
   }
   note_taken(group);
@@ -272,7 +300,8 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   learn_login(*job.backend);
   if (job.waiting.waiter != nullptr) {
     notice_limits(); // one may have been lowered during the login
-    if (leases_->is_evicted(*job.backend)) return reject(std::move(job), true);
+    if (leases_->is_evicted(*job.backend))
+      return reject(std::move(job), CloseCause::LimitLowered, true);
     job.backend->set_state(BackendState::Busy);
     ++job.backend->uses;
   }
@@ -290,7 +319,7 @@ void BackendCache::deliver(Connector::Job job) {
 }
 
 // Closes the connection. With `requeue`, a request that may wait returns to the head of the queue.
-void BackendCache::reject(Connector::Job job, bool requeue) {
+void BackendCache::reject(Connector::Job job, CloseCause cause, bool requeue) {
   Group& group = *job.backend->home;
   BackendWaiter* waiter = job.waiting.waiter;
   if (waiter != nullptr && requeue && job.waiting.request.may_wait) {
@@ -298,7 +327,7 @@ void BackendCache::reject(Connector::Job job, bool requeue) {
     arm_deadlines(group);
     waiter = nullptr;
   }
-  discard(std::move(job.backend));
+  discard(std::move(job.backend), cause);
   if (waiter == nullptr) return;
   set_waiting(waiting_ - 1);
   waiter->on_backend_failed(group.key.node, {});
@@ -309,7 +338,7 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
   if (failure.is_refusal()) group.secret_known = false;
   if (can_share_instead(job, failure)) return share_instead(std::move(job), failure);
   const std::string_view reason = log_server_failure(services_.runtime, *job.backend, failure);
-  close(std::move(job.backend), reason);
+  close(std::move(job.backend), CloseCause::LoginFailed, reason);
   note_refusal(group, job.waiting.secret, job.waiting.key.is_default(), failure);
   if (failure.kind == LoginFailure::Kind::Saturated) divert_reads(group);
   if (job.waiting.waiter == nullptr) {
@@ -332,14 +361,14 @@ bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailu
 // The request can wait for a connection that the pool already has, instead of a new one.
 bool BackendCache::can_reuse(const AcquireRequest& request, const BackendKey& key) const {
   const bool takes_any = !request.fresh && key.is_default();
-  const bool waits = request.may_wait && !request.has_alternative;
-  return takes_any && waits &&
+  return takes_any && request.awaits_slot() &&
          services_.backend_rows.has_connection(key, request.node, BackendRows::Among::Obtainable);
 }
 
 // Requests whose logins are slow return to the queue. The logins go on.
 void BackendCache::requeue_overdue(Group& group) {
   const auto has_other_way = [&](const Waiting& one) {
+    if (one.request.unset != 0) return false;
     const bool fits_idle =
         !group.idle.empty() && !one.request.fresh && one.key == group.idle.back()->key();
     return fits_idle || (group.route->shares_connections() && can_reuse(one.request, one.key));
@@ -358,7 +387,7 @@ void BackendCache::share_instead(Connector::Job job, const LoginFailure& failure
                  job.backend->name(), group.key.target.user, group.key.target.database,
                  failure.error.one_line());
   group.reuse_only_until = services_.runtime.loop().now() + kReusePeriod;
-  reject(std::move(job), true);
+  reject(std::move(job), CloseCause::LoginFailed, true);
 }
 
 // The server is out of slots: the queued reads, and those of the next moment, use another node.
@@ -395,7 +424,7 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
   if (failure.kind == LoginFailure::Kind::Saturated) {
     // A slot that is given up is free only once the server has noticed: whoever may wait tries
     // again shortly.
-    const bool awaits_slot = waiting.request.may_wait && !waiting.request.has_alternative;
+    const bool awaits_slot = waiting.request.awaits_slot();
     const bool waits = awaits_slot && waiting.request.deadline > services_.runtime.loop().now();
     // The slots may be held by idle connections of other pools.
     if (seek_slot(group, waiting) &&

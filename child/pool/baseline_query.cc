@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "analysis/catalog/catalog_query.h"
 #include "child/pool/backend_group.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
-#include "lb/catalog/catalog_query.h"
-#include "parser/setting_names.h"
+#include "parser/settings/setting_names.h"
 
 namespace weir::child {
 namespace {

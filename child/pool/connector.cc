@@ -111,7 +111,7 @@ void Connector::compare_defaults(Attempt& attempt) {
   auto compare = [this, &attempt, info, changes](const InternalResult& result) {
     if (result.lost) return query_lost(attempt, result, "the query for its default settings");
     const bool same = result.rows.size() == 1 && result.rows[0].size() == 1 &&
-                      result.rows[0][0] == info->fingerprint;
+                      role_part(result.rows[0][0].value_or("")) == role_part(info->fingerprint);
     if (same && info->checked_change == changes) attempt.backend->home->compared_change = changes;
     if (!same) info->check_again = true; // the change may have been made directly on the primary
     finish(attempt, same ? Outcome::DefaultsMatch : Outcome::DefaultsDiffer);
@@ -180,8 +180,13 @@ void Connector::abort(int node, bool logins_only, const Error& reason) {
   for (Backend* backend : affected) {
     if (std::ranges::any_of(attempts_,
                             [&](const Job& job) { return job.backend.get() == backend; }))
-      backend->give_up(reason);
+      backend->give_up(reason, CloseCause::NodeChanged);
   }
+}
+
+std::size_t Connector::waiters() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      attempts_, [](const Job& job) { return job.waiting.waiter != nullptr; }));
 }
 
 int Connector::jobs_of(const BackendGroup& group) const {
@@ -195,14 +200,26 @@ Connector::take_overdue_waiter(const BackendGroup& group,
   for (Attempt& attempt : attempts_) {
     if (attempt.backend->home != &group || attempt.waiting.waiter == nullptr) continue;
     const bool is_slow = attempt.login != nullptr && !attempt.overdue->armed();
-    if (!is_slow || !chosen(attempt.waiting)) continue;
-    Waiting& own = attempt.waiting;
-    Waiting waiting{own.request, own.key, std::exchange(own.waiter, nullptr), own.secret,
-                    own.since};
-    waiting.hold = std::move(own.hold);
-    return waiting;
+    if (is_slow && chosen(attempt.waiting)) return take_waiter(attempt);
   }
   return std::nullopt;
+}
+
+std::vector<Connector::Waiting> Connector::take_pausable_waiters(const BackendGroup& group) {
+  std::vector<Waiting> taken;
+  for (Attempt& attempt : attempts_) {
+    if (attempt.backend->home != &group || attempt.waiting.waiter == nullptr) continue;
+    const AcquireRequest& request = attempt.waiting.request;
+    if (request.may_wait && !request.holds_another) taken.push_back(take_waiter(attempt));
+  }
+  return taken;
+}
+
+Connector::Waiting Connector::take_waiter(Job& job) {
+  Waiting& own = job.waiting;
+  Waiting waiting{own.request, own.key, std::exchange(own.waiter, nullptr), own.secret, own.since};
+  waiting.hold = std::move(own.hold);
+  return waiting;
 }
 
 LoginGate Connector::gate(const PoolKey& pool) const {

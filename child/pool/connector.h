@@ -52,11 +52,15 @@ public:
   // Fails the node's jobs now; with `logins_only`, just those that have not logged in yet.
   void abort(int node, bool logins_only, const Error& reason);
   int jobs_of(const BackendGroup& group) const;
+  // The jobs for which a request waits.
+  std::size_t waiters() const;
   bool has_job(const BackendGroup& group) const { return jobs_of(group) > 0; }
   bool has_jobs() const { return !attempts_.empty(); }
   // The first chosen request whose login is slow. The login continues without it.
   std::optional<Waiting> take_overdue_waiter(const BackendGroup& group,
                                              const std::function<bool(const Waiting&)>& chosen);
+  // The requests that a PAUSE holds back. Their jobs continue without them.
+  std::vector<Waiting> take_pausable_waiters(const BackendGroup& group);
 
   // These apply to the pool's server: its node, or the hosts of its direct entry.
   bool may_login(const PoolKey& pool) const;
@@ -81,6 +85,7 @@ private:
   static Server server_of(const PoolKey& pool) {
     return {pool.node, pool.node == shmem::kDirectNode ? pool.target.database : ""};
   }
+  static Waiting take_waiter(Job& job);
   LoginGate gate(const PoolKey& pool) const;
   Monotonic now() const { return services_.runtime.loop().now(); }
   std::chrono::seconds login_retry() const {

@@ -40,7 +40,8 @@ bool HandOver::may_give(const Backend& backend) const {
       backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
   return backend.alive() && backend.tls() == nullptr && backend.quiet() && backend.lease >= 0 &&
          backend.pid > 0 && backend.state() == BackendState::Idle && backend.status == 'I' &&
-         !backend.tainted && !named && backend.key().is_default() && !backend.has_buffered_input();
+         !backend.tainted() && !named && backend.key().is_default() &&
+         !backend.has_buffered_input();
 }
 
 bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& call) {
@@ -72,6 +73,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   if (backend->image != nullptr) parcel.image = *backend->image;
   parcel.baseline = backend->baseline;
   parcel.outside_ddl = backend->outside_ddl;
+  parcel.custom_settings = backend->custom_settings;
   const std::string bytes = encode_parcel(parcel);
   if (bytes.size() > kMaxParcelBytes) return false;
   backend->set_user(nullptr);
@@ -153,10 +155,8 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->server_id = parcel.server_id;
   backend->pid = parcel.backend_pid;
   backend->cancel_key = std::move(parcel.cancel_key);
-  backend->connected_at =
-      std::min(services_.runtime.loop().now(),
-               Monotonic(Milliseconds(std::min(
-                   parcel.connected_ms, monotonic_milliseconds(services_.runtime.loop().now())))));
+  const std::int64_t now_ms = monotonic_milliseconds(services_.runtime.loop().now());
+  backend->connected_at = Monotonic(Milliseconds(std::min(parcel.connected_ms, now_ms)));
   backend->uses = parcel.uses;
   backend->login_change = parcel.login_change;
   backend->generation = group.generation;
@@ -165,6 +165,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
   backend->baseline = std::move(parcel.baseline);
   backend->outside_ddl = parcel.outside_ddl;
+  backend->custom_settings = parcel.custom_settings;
   backend->take_over(std::move(arrived.fd));
   cache_.leases().bind(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);

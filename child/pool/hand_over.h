@@ -22,7 +22,7 @@
 #include "child/state/state_image.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/bytes.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
 #include "common/ledger/ledger.h"
 
@@ -57,6 +57,7 @@ struct Parcel {
   ServerId server_id = 0;
   Baseline baseline = {};
   std::uint64_t outside_ddl = 0;
+  parser::SettingBits custom_settings = 0;
   bool operator==(const Parcel& other) const;
 };
 
@@ -85,6 +86,8 @@ public:
   // Looks whether what was given has arrived; when this process is woken.
   void check();
   bool busy() const { return !given_.empty(); }
+  // Connections that were sent to a sibling, and are still this child's.
+  std::size_t on_their_way() const { return given_.size(); }
 
 private:
   struct Given {

@@ -6,8 +6,9 @@
 #include <algorithm>
 #include <string>
 
+#include "child/admin/console_view.h"
 #include "child/backend/cancel.h"
-#include "common/admin/console_view.h"
+#include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
@@ -241,9 +242,20 @@ std::size_t Leases::may_retire(const BackendGroup& group, std::size_t count) con
 void Leases::bind(Backend& backend) {
   const auto index = static_cast<std::size_t>(backend.lease);
   if (backends_.size() <= index) backends_.resize(index + 1);
+  WEIR_INVARIANT(backends_[index] == nullptr);
   backends_[index] = &backend;
   backend.observer = this;
   if (backend.alive()) plain_nodes_.set(static_cast<std::size_t>(backend.node())); // handed over
+}
+
+bool Leases::is_holder(const Backend& backend) const {
+  return group_of(backend.lease) == backend.home &&
+         backends_[static_cast<std::size_t>(backend.lease)] == &backend &&
+         ledger_.is_held(slot_, backend.lease);
+}
+
+std::size_t Leases::bound() const {
+  return backends_.size() - static_cast<std::size_t>(std::ranges::count(backends_, nullptr));
 }
 
 void Leases::unbind(ledger::LeaseId lease) {
@@ -272,13 +284,15 @@ void Leases::enforce_evictions() {
                    "terminating connection because a server connection limit was lowered",
                    fmt::format("Database \"{}\", user \"{}\", node {}.", backend.key().database,
                                backend.key().user, backend.node()),
-                   "See pool_size, max_db_connections and max_user_connections."));
+                   "See pool_size, max_db_connections and max_user_connections."),
+        CloseCause::LimitLowered);
   }
 }
 
 void Leases::gained(BackendGroup& group, ledger::LeaseId lease) {
   if (groups_.size() <= static_cast<std::size_t>(lease))
     groups_.resize(static_cast<std::size_t>(lease) + 1);
+  WEIR_INVARIANT(group_of(lease) == nullptr);
   groups_[static_cast<std::size_t>(lease)] = &group;
   group.gained_ms = now_ms();
 }
@@ -309,7 +323,9 @@ void Leases::waiters_changed(BackendGroup& group) {
 }
 
 void Leases::note_idle(const Backend& backend) {
-  if (backend.lease >= 0) ledger_.mark_idle(slot_, backend.lease, now_ms());
+  // If deferred calls do not take it at once, it is another child's turn, which must not wait.
+  const std::int64_t age_ms = backend.home->deferred.empty() ? 0 : ledger::kUnusedMs;
+  if (backend.lease >= 0) ledger_.mark_idle(slot_, backend.lease, now_ms() - age_ms);
 }
 
 void Leases::note_in_use(const Backend& backend) {
@@ -345,6 +361,15 @@ void Leases::on_closing(Backend& backend, std::unique_ptr<Stream> stream) {
   backend.lease = -1;
 }
 
+// After the TIMEOUT of a PAUSE, a silent server must not keep the pool from its successor.
+bool Leases::is_cut_by_pause(const Ending& ending) const {
+  constexpr std::chrono::seconds kTimeToClose{2};
+  const BackendGroup* group = group_of(ending.lease);
+  return group != nullptr &&
+         monotonic_microseconds(ending.since - kTimeToClose) <
+             services_.control.state().pause_enforced_at(group->key.target.database);
+}
+
 bool Leases::is_ending(std::uint64_t serial) const {
   return std::ranges::any_of(ending_, [&](const auto& one) { return one->serial == serial; });
 }
@@ -361,7 +386,7 @@ void Leases::end(Ending& ending) {
   BackendGroup* group = group_of(lease);
   give_back(lease);
   if (group == nullptr) return;
-  --group->ending;
+  if (WEIR_INVARIANT(group->ending > 0)) --group->ending;
   if (!group->waiters.empty()) on_lease_free_();
 }
 
@@ -495,9 +520,10 @@ void Leases::sweep() {
   enforce_evictions();
   std::vector<Ending*> over;
   for (const auto& ending : ending_) {
-    if ((ending->node == shmem::kDirectNode || !services_.cluster.node_accepts(ending->node)) &&
-        services_.runtime.loop().now() - ending->since > kUnreachable)
-      over.push_back(ending.get());
+    const bool may_be_gone =
+        ending->node == shmem::kDirectNode || !services_.cluster.node_accepts(ending->node);
+    const bool is_overdue = services_.runtime.loop().now() - ending->since > kUnreachable;
+    if ((may_be_gone && is_overdue) || is_cut_by_pause(*ending)) over.push_back(ending.get());
   }
   for (Ending* ending : over) end(*ending);
 }

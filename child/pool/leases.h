@@ -13,7 +13,7 @@
 #include "child/pool/backend_group.h"
 #include "child/pool/pool_services.h"
 #include "common/base/clock.h"
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 #include "common/ledger/ledger.h"
 
 namespace weir::child {
@@ -51,6 +51,10 @@ public:
 
   // BACKEND has its lease from now on; until on_closed() or on_closing().
   void bind(Backend& backend);
+  // The ledger has the connection's lease as held, and no other connection has it.
+  bool is_holder(const Backend& backend) const;
+  // How many connections have a lease.
+  std::size_t bound() const;
   void note_idle(const Backend& backend);
   void note_in_use(const Backend& backend);
   void on_pid(const Backend& backend) override;
@@ -127,6 +131,7 @@ private:
   void mark_surplus();
   void notify(const ledger::Wakes& wakes);
   void end(Ending& ending);
+  bool is_cut_by_pause(const Ending& ending) const;
   void give_back(ledger::LeaseId lease);
   void unbind(ledger::LeaseId lease);
   void enforce_evictions();

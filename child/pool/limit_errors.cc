@@ -1,6 +1,7 @@
 #include "child/pool/limit_errors.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/base/sqlstate.h"
 #include "common/config/tenants.h"
@@ -75,6 +76,34 @@ Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
                     "query_wait_timeout: no server connection became available in time",
                     std::move(detail),
                     fmt::format("Raise {}, or query_wait_timeout (now {} s).", remedy, waited));
+}
+
+Error with_holders(Error error, const Holders& holders, bool pools_sessions) {
+  using admin::Pin;
+  const auto count = [&](Pin pin) { return holders[static_cast<std::size_t>(pin)]; };
+  std::vector<std::string> parts;
+  std::string remedies;
+  for (std::size_t i = 0; i < std::size(admin::kPins); ++i) {
+    if (holders[i] > 0 && i > static_cast<std::size_t>(Pin::Transaction))
+      parts.push_back(fmt::format("{} pinned ({})", holders[i], admin::kPins[i].name));
+  }
+  if (!parts.empty())
+    remedies += " To end the pins, see SHOW ADVICE and SHOW CLIENTS on the admin console.";
+  if (count(Pin::Transaction) > 0) {
+    parts.push_back(fmt::format("{} idle in a transaction", count(Pin::Transaction)));
+    remedies +=
+        " idle_transaction_timeout ends idle transactions. One that reads on a standby also holds a connection to the primary, unless it is READ ONLY or transaction_routing is move.";
+  }
+  if (count(Pin::None) > 0) {
+    parts.push_back(fmt::format("{} {}", count(Pin::None),
+                                pools_sessions ? "held by sessions" : "running a statement"));
+    remedies += pools_sessions ? " With pool_mode = transaction, idle sessions hold none."
+                               : " SHOW ACTIVITY on the admin console lists the statements.";
+  }
+  if (!parts.empty())
+    error.hint +=
+        fmt::format(" The connections of this pool: {}.{}", fmt::join(parts, ", "), remedies);
+  return error;
 }
 
 Error no_share_in_time(std::uint64_t fingerprint, std::int64_t waited) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "child/runtime/usage_counts.h"
 #include "common/base/error.h"
 #include "common/config/config.h"
 #include "common/config/effective.h"
@@ -15,7 +16,9 @@ namespace weir::child {
 Error no_connection_in_time(ledger::Limit limit, const ledger::PoolName& pool,
                             const config::Config& config, const config::RuntimeOverrides& set,
                             std::int64_t waited);
-// The same for a statement that was over its share of the pool.
+// Adds to the hint of such an error what holds the pool's connections, and the remedy for that.
+Error with_holders(Error error, const Holders& holders, bool pools_sessions);
+// query_wait_timeout, for a statement that was over its share of the pool.
 Error no_share_in_time(std::uint64_t fingerprint, std::int64_t waited);
 // overload_wait_timeout. The statement holds that many of the pool's connections.
 Error statement_overloads_pool(std::uint64_t fingerprint, std::int64_t connections,

@@ -11,18 +11,13 @@ namespace {
 
 using Among = UsageCounts::Among;
 
-// Each call keeps a part of the pool free for other statements a little longer. So one stray
-// statement delays a batch job only briefly, while a steady application is protected.
-constexpr Milliseconds kCreditPerCall{500};
-constexpr Milliseconds kLongestCredit{1500};
-// A call that had to wait shows that the reserve was missing, and earns that time too.
-constexpr Milliseconds kLongestWaitCredit{10'000};
-// The children take turns by the age of their deferred calls, but not for less than this.
-constexpr Milliseconds kTurnTolerance{100};
+// The children take turns by the age of their deferred calls. A turn moves a connection, so they
+// do not take one for less than this.
+constexpr Milliseconds kTurnTolerance{50};
 // A statement is reported as filling its pool when its calls wait this long.
 constexpr Milliseconds kReportAfter{500};
-// After this wait, transactions that are all idle do not hold back another one.
-constexpr Milliseconds kIdlePatience{200};
+// For this long, a statement that was alone does not read the other children's rows again.
+constexpr Milliseconds kAloneRecheck{10};
 constexpr Milliseconds kRefreshPeriod{250};
 
 } // namespace
@@ -37,12 +32,12 @@ std::uint64_t PoolShares::pool_key(BackendGroup& group) const {
   return group.share.key;
 }
 
-void PoolShares::note_use(BackendGroup& group, const AcquireRequest& request,
-                          Monotonic::duration waited) {
-  if (request.statement.fingerprint == 0) return;
-  const auto extra = std::min<Monotonic::duration>(waited, kLongestWaitCredit);
-  usage_.note_user(pool_key(group), request.statement.fingerprint, kCreditPerCall + extra,
-                   kLongestCredit + extra);
+UsageCounts::Hold PoolShares::on_request(BackendGroup& group, const AcquireRequest& request) {
+  UsageCounts::Hold hold;
+  usage_.add_pool(hold, pool_key(group));
+  if (request.statement.fingerprint != 0)
+    usage_.note_user(pool_key(group), request.statement.fingerprint);
+  return hold;
 }
 
 std::int32_t PoolShares::capacity(BackendGroup& group) {
@@ -54,93 +49,91 @@ std::int32_t PoolShares::capacity(BackendGroup& group) {
   return std::min(group.share.capacity, group.limits.pool_size);
 }
 
-// Even with as many connections in every child, the statement would hold only half of the pool.
-// That saves reading the other children's counts.
-bool PoolShares::is_small_part(const BackendGroup& group, const UsageCounts::Hold& hold) const {
-  const config::Config& config = services_.runtime.config();
-  const ledger::Limits& limits = group.limits;
-  const std::int64_t twice = 2 * std::int64_t{usage_.own_count(hold)};
-  const std::int64_t capacity =
-      std::min({group.share.capacity, limits.pool_size, limits.database, limits.user, limits.node});
-  return UsageCounts::is_quick(hold) && twice * config.num_init_children <= capacity &&
-         (config.max_pool <= 0 || twice <= config.max_pool);
+bool PoolShares::has_share(const BackendGroup& group, const AcquireRequest& request) const {
+  // A session that holds a connection must not wait for other sessions (rule 12), and a read that
+  // may not wait would move to the primary.
+  const bool may_be_deferred = request.may_wait && !request.holds_another;
+  // On a node that is failing, the request must reach the queue to learn that.
+  return services_.runtime.config().fair_pool_sharing && request.statement.does_work &&
+         may_be_deferred && services_.cluster.node_accepts(group.key.node);
+}
+
+bool PoolShares::is_alone(BackendGroup& group, std::uint64_t fingerprint) {
+  if (group.share.alone == fingerprint && now() - group.share.alone_at < kAloneRecheck) return true;
+  if (now() - usage_.last_other_use(pool_key(group), fingerprint) < kAloneAfter) return false;
+  group.share.alone = fingerprint;
+  group.share.alone_at = now();
+  return true;
 }
 
 // For one child, the capacity is max_pool.
 PoolUsage PoolShares::usage_of(BackendGroup& group, std::uint64_t statement, Among among) {
   const UsageCounts::Sum pool = usage_.sum(pool_key(group), among);
-  const UsageCounts::Sum own = usage_.sum(statement, among);
   return {.capacity =
               among == Among::AllChildren ? capacity(group) : services_.runtime.config().max_pool,
-          .busy = pool.count,
-          .slow = pool.slow_count,
-          .own = own.count,
-          .own_unchecked = own.quick_elsewhere,
-          .turns_over = usage_.turns_over(statement)};
+          .demand = pool.count,
+          .own = usage_.sum(statement, among).count,
+          .idle = pool.idle,
+          .pinned = pool.pinned,
+          .reserve = services_.runtime.config().fair_pool_reserve};
 }
 
-std::optional<UsageCounts::Hold> PoolShares::admit(BackendGroup& group,
-                                                   const AcquireRequest& request, Monotonic since,
-                                                   Place place) {
-  if (request.statement.fingerprint == 0) return UsageCounts::Hold();
-  const config::Config& config = services_.runtime.config();
-  // A session that holds a connection must not wait for other sessions (rule 12), and a read that
-  // may not wait would move to the primary.
-  const bool is_exempt = !config.fair_pool_sharing || request.holds_another || !request.may_wait;
-  if (!is_exempt && place == Place::NotDeferred &&
-      group.deferred.contains(request.statement.fingerprint))
-    return std::nullopt;
-  const std::uint64_t statement = statement_key(group, request.statement.fingerprint);
-  UsageCounts::Hold hold = usage_.hold(statement, pool_key(group));
-  // On a node that is failing, the request must reach the queue to learn that.
-  const bool has_no_share = is_exempt || !hold || !services_.cluster.node_accepts(group.key.node);
-  const auto is_harmless = [&] {
-    return usage_.prove_quick(hold, since) ||
-           (place == Place::NotDeferred && is_small_part(group, hold));
-  };
-  const auto is_alone = [&] {
-    return !usage_.has_other_users(pool_key(group), request.statement.fingerprint);
-  };
-  const bool is_unchecked = has_no_share || is_harmless() || is_alone();
-  // Nothing limits how many of these return to the queue, so they must not count as connections.
-  if (is_unchecked) return place == Place::FirstDeferred ? UsageCounts::Hold() : std::move(hold);
-  if (usage_.is_deferred_elsewhere(statement, since - kTurnTolerance)) return std::nullopt;
-  const UsageCounts::Sum own = usage_.sum(statement);
-  if (own.count == 1) return hold; // always within the share, whatever the capacity is
-  // Their clients may be waiting for this request, as with a nested transaction.
-  const bool are_all_idle = own.count - own.idle_count == 1;
-  if (are_all_idle && now() - since >= kIdlePatience) return hold;
-  const bool fits =
-      is_within_share(usage_of(group, statement, Among::AllChildren)) &&
-      (config.max_pool <= 0 || is_within_share(usage_of(group, statement, Among::ThisChild)));
-  return fits ? std::optional(std::move(hold)) : std::nullopt;
+std::int64_t PoolShares::room_in_child(BackendGroup& group, std::uint64_t statement,
+                                       Monotonic since) {
+  if (services_.runtime.config().max_pool <= 0) return INT64_MAX;
+  return room_for(usage_of(group, statement, Among::ThisChild), now() - since);
+}
+
+PoolShares::Verdict PoolShares::admit(BackendGroup& group, const AcquireRequest& request,
+                                      Monotonic since, UsageCounts::Hold& hold) {
+  usage_.add_pool(hold, pool_key(group));
+  const std::uint64_t fingerprint = request.statement.fingerprint;
+  if (fingerprint == 0) return Verdict::NoShare;
+  const std::uint64_t statement = statement_key(group, fingerprint);
+  usage_.add_statement(hold, statement);
+  if (!hold.has_statement() || !has_share(group, request) || is_alone(group, fingerprint))
+    return Verdict::NoShare;
+  // The counts include this request, so a room of 0 is enough.
+  if (room_in_child(group, statement, since) >= 0) {
+    PoolUsage usage = usage_of(group, statement, Among::AllChildren);
+    const Milliseconds extra_after(group.limits.reserve_after_ms);
+    if (extra_after.count() > 0 && now() - since >= extra_after)
+      usage.capacity += group.limits.reserve_pool_size;
+    const std::int64_t room = room_for(usage, now() - since);
+    if (room >= 0) {
+      const UsageCounts::Ahead ahead = usage_.deferred_before(statement, since - kTurnTolerance);
+      if (room >= ahead.children) return Verdict::Within;
+      hold.reset(); // before that child counts
+      services_.runtime.wake_child(ahead.oldest);
+    }
+  }
+  hold.reset();
+  return Verdict::Over;
 }
 
 void PoolShares::publish_deferred(BackendGroup& group, std::uint64_t fingerprint,
                                   Monotonic first_since) {
   const std::uint64_t statement = statement_key(group, fingerprint);
-  if (first_since != Monotonic{}) usage_.note_slow(pool_key(group), statement);
   // A call that max_pool holds back could not use the turn that another child leaves to it.
-  if (first_since != Monotonic{} && services_.runtime.config().max_pool > 0) {
-    PoolUsage with_call = usage_of(group, statement, Among::ThisChild);
-    ++with_call.own;
-    ++with_call.busy;
-    ++with_call.slow;
-    if (!is_within_share(with_call)) first_since = {};
-  }
+  if (first_since != Monotonic{} && room_in_child(group, statement, first_since) <= 0)
+    first_since = {};
   usage_.set_deferred(statement, first_since);
 }
 
-const PoolShares::Finding& PoolShares::examine(BackendGroup& group, const PoolStatement& waiting,
-                                               WaitsFor reason) {
+const PoolShares::Finding& PoolShares::examine(BackendGroup& group, const PoolStatement& waiting) {
   const std::uint64_t statement = statement_key(group, waiting.fingerprint);
   Finding& last = last_finding_;
-  if (last.statement == statement && last.reason == reason && last.at == now()) return last;
-  PoolUsage usage = usage_of(group, statement, Among::AllChildren);
-  if (!dominates(usage, reason) && services_.runtime.config().max_pool > 0)
-    usage = usage_of(group, statement, Among::ThisChild);
-  last = {statement, reason, now(), usage, dominates(usage, reason)};
-  if (last.dominates) last.culprit = find_culprit(statement, waiting);
+  if (last.statement == statement && last.at == now()) return last;
+  usage_.note_user(pool_key(group), waiting.fingerprint); // it still asks for a connection
+  Among among = Among::AllChildren;
+  if (services_.runtime.config().max_pool > 0 && !fills_pool(usage_of(group, statement, among)))
+    among = Among::ThisChild;
+  last = {.statement = statement,
+          .at = now(),
+          .usage = usage_of(group, statement, among),
+          .finished = usage_.sum(statement).finished,
+          .last_other_use = usage_.last_other_use(pool_key(group), waiting.fingerprint)};
+  if (fills_pool(last.usage)) last.culprit = find_culprit(statement, waiting);
   return last;
 }
 
@@ -172,32 +165,34 @@ bool PoolShares::has_answered_since(BackendGroup& group, Monotonic since) {
 }
 
 std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
-                                                 BackendGroup::Waiting& waiting, WaitsFor reason) {
-  AcquireRequest& request = waiting.request;
+                                                 BackendGroup::Waiting& waiting) {
+  const AcquireRequest& request = waiting.request;
   const config::Config& config = services_.runtime.config();
   const Milliseconds timeout(config.overload_wait_timeout);
   const Monotonic since = std::max(waiting.since, group.share.resumed_at);
   const bool is_overdue = timeout.count() > 0 && now() - since >= timeout;
-  const bool would_move = request.has_alternative && request.deadline <= now();
-  const bool needs_review = is_overdue || would_move || now() - since >= kReportAfter;
-  // A request with a hold has been admitted, and is about to get its connection.
-  const bool is_excess = !waiting.hold && !waiting.no_room && !request.holds_another;
-  if (!needs_review || request.statement.fingerprint == 0 || !is_serving(group))
+  const bool is_due = is_overdue || now() - since >= kReportAfter;
+  const bool needs_count = timeout.count() > 0 && !waiting.finished_before;
+  if (!(is_due || needs_count) || request.statement.fingerprint == 0 || !is_serving(group))
     return std::nullopt;
 
-  const Finding& found = examine(group, request.statement, reason);
-  if (would_move && config.fair_pool_sharing && (found.dominates || reason == WaitsFor::Share))
-    request.deadline = std::min(request.last_deadline, now() + kRefreshPeriod);
+  const Finding& found = examine(group, request.statement);
+  const std::uint32_t finished_before = waiting.finished_before.value_or(found.finished);
+  waiting.finished_before = finished_before;
+  if (!is_due || !fills_pool(found.usage)) return std::nullopt;
   // A burst of a new read chooses its node again. The lookup has probably answered by now.
-  if (request.statement.may_be_read && config.fair_pool_sharing && found.dominates)
+  if (request.statement.may_be_read && config.fair_pool_sharing)
     return AcquireFailure{.kind = AcquireFailure::Kind::Timeout, .login = {}};
+  // A request whose hold has a statement has been admitted, and is about to get its connection.
+  const bool is_excess =
+      !waiting.hold.has_statement() && !waiting.no_room && !request.holds_another;
   if (found.culprit == 0 || !is_excess) return std::nullopt;
   report(group, found.culprit, found.usage);
-  if (!is_overdue || found.culprit != request.statement.fingerprint) return std::nullopt;
-  const Monotonic::duration overdue_for = usage_.note_overdue(found.statement);
-  if (!is_overload(timeout, usage_.usual_hold(found.statement), overdue_for) ||
-      !has_answered_since(group, since))
-    return std::nullopt;
+  const bool is_culprit = found.culprit == request.statement.fingerprint;
+  const bool is_beside_others = found.last_other_use >= since;
+  if (!is_overdue || !is_culprit || !is_beside_others) return std::nullopt;
+  const auto finished = static_cast<std::int32_t>(found.finished - finished_before);
+  if (!is_overload(found.usage, finished) || !has_answered_since(group, since)) return std::nullopt;
   return AcquireFailure{.kind = AcquireFailure::Kind::Overload,
                         .login = {},
                         .overload = {found.culprit, found.usage.own, found.usage.capacity}};

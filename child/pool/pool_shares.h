@@ -19,32 +19,41 @@ public:
   PoolShares(const PoolServices& services, Leases& leases)
       : services_(services), usage_(services.usage), leases_(leases) {}
 
-  // Call when a request arrives, and again when it leaves the queue after a wait.
-  void note_use(BackendGroup& group, const AcquireRequest& request,
-                Monotonic::duration waited = {});
+  // Call when a request arrives. The hold counts it as a demand on the pool.
+  UsageCounts::Hold on_request(BackendGroup& group, const AcquireRequest& request);
+  // Whether the request must queue behind deferred calls of its statement.
+  bool follows_deferred(const BackendGroup& group, const AcquireRequest& request) const {
+    return group.deferred.contains(request.statement.fingerprint) && has_share(group, request);
+  }
 
-  enum class Place : std::uint8_t { NotDeferred, FirstDeferred };
-  // Nothing if the request must be deferred. `since` is its arrival. An empty hold lets it
-  // proceed, but it is judged again if it has to queue.
-  std::optional<UsageCounts::Hold> admit(BackendGroup& group, const AcquireRequest& request,
-                                         Monotonic since, Place place = Place::NotDeferred);
+  enum class Verdict : std::uint8_t {
+    NoShare, // it is served in order of arrival, and judged again when its turn comes
+    Within,
+    Over, // the hold is empty, and the request must be deferred
+  };
+  // Adds the request's statement to its hold. `since` is its arrival.
+  Verdict admit(BackendGroup& group, const AcquireRequest& request, Monotonic since,
+                UsageCounts::Hold& hold);
+  // The statement's connections in all children.
+  std::int32_t held_by(BackendGroup& group, std::uint64_t fingerprint) const {
+    return usage_.sum(statement_key(group, fingerprint)).count;
+  }
+  Holders holders(BackendGroup& group) const { return usage_.holders(pool_key(group)); }
   // Call after each change of the statement's deferred requests, and at each poll.
   void publish_deferred(BackendGroup& group, std::uint64_t fingerprint, Monotonic first_since);
 
-  // Applies overload_wait_timeout, and reports a statement that fills the pool. It extends the
-  // deadline of such a read, which would otherwise move to the primary, and returns an early
-  // Timeout for one that is on the primary needlessly.
-  std::optional<AcquireFailure> review(BackendGroup& group, BackendGroup::Waiting& waiting,
-                                       WaitsFor reason);
+  // Applies overload_wait_timeout, and reports a statement that fills the pool. It returns an early
+  // Timeout for such a read that is on the primary needlessly.
+  std::optional<AcquireFailure> review(BackendGroup& group, BackendGroup::Waiting& waiting);
 
 private:
   struct Finding {
     std::uint64_t statement = 0;
-    WaitsFor reason = WaitsFor::Connection;
     Monotonic at{};
     PoolUsage usage{};
-    bool dominates = false;
-    std::uint64_t culprit = 0; // then the fingerprint that runs on those connections, if known
+    std::uint32_t finished = 0;
+    Monotonic last_other_use{};
+    std::uint64_t culprit = 0; // if it fills the pool: what runs on those connections, if known
   };
 
   std::uint64_t pool_key(BackendGroup& group) const;
@@ -53,9 +62,11 @@ private:
   }
   Monotonic now() const { return services_.runtime.loop().now(); }
   std::int32_t capacity(BackendGroup& group);
-  bool is_small_part(const BackendGroup& group, const UsageCounts::Hold& hold) const;
+  bool has_share(const BackendGroup& group, const AcquireRequest& request) const;
+  bool is_alone(BackendGroup& group, std::uint64_t fingerprint);
+  std::int64_t room_in_child(BackendGroup& group, std::uint64_t statement, Monotonic since);
   PoolUsage usage_of(BackendGroup& group, std::uint64_t statement, UsageCounts::Among among);
-  const Finding& examine(BackendGroup& group, const PoolStatement& waiting, WaitsFor reason);
+  const Finding& examine(BackendGroup& group, const PoolStatement& waiting);
   bool is_serving(const BackendGroup& group) const;
   bool has_answered_since(BackendGroup& group, Monotonic since);
   std::uint64_t find_culprit(std::uint64_t statement, const PoolStatement& waiting) const;

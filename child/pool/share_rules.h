@@ -1,4 +1,5 @@
-// How much of a pool one statement may hold, and when its excess is refused. Pure functions.
+// How much of a pool one statement may hold while others use it, and when its excess is refused.
+// Pure functions. doc/overload.md states the same rules for operators.
 #pragma once
 
 #include <algorithm>
@@ -8,56 +9,61 @@
 
 namespace weir::child {
 
-// The connections of one pool.
+// A statement is alone in its pool if no other has asked for a connection for this long.
+inline constexpr Milliseconds kAloneAfter{2000};
+// After this wait, a call may use the reserve.
+inline constexpr Milliseconds kReserveWait{200};
+
 struct PoolUsage {
   std::int64_t capacity = 0;
-  std::int64_t busy = 0;
-  std::int64_t slow = 0; // of those, held by statements that are not known to be quick
-  std::int64_t own = 0;  // of those, held by the statement in question
-  // Of those, the ones in child processes where it is quick, and so takes connections unchecked.
-  std::int64_t own_unchecked = 0;
-  bool turns_over = false; // see UsageCounts::turns_over()
+  std::int64_t demand = 0;  // connections in use, and requests that queue for one
+  std::int64_t own = 0;     // connections of the statement in question
+  std::int64_t idle = 0;    // of `demand`: idle in a transaction
+  std::int64_t pinned = 0;  // of `demand`
+  std::int64_t reserve = 1; // fair_pool_reserve
 };
 
-// Whether a statement may hold `usage.own` connections while others use the pool. `usage` includes
-// the connection that it asks for.
-//
-// The main rule is a dynamic threshold, as in a switch's packet buffer: it depends on what is
-// free. One slow statement leaves half of the pool, two leave a third, and all give way as the
-// others' demand grows.
-constexpr bool is_within_share(const PoolUsage& usage) {
-  // The connections of a statement that keeps finishing calls soon come free anyway.
-  const std::int64_t held_per_free = usage.turns_over ? 4 : 1;
-  constexpr std::int64_t kAssuredPart = 10;
-  const std::int64_t checked = usage.own - usage.own_unchecked;
-  // So a call waits only for earlier calls of its own statement, and none starves.
-  const bool is_assured = checked <= 1 + usage.capacity / kAssuredPart;
-  const bool leaves_reserve = usage.own <= held_per_free * (usage.capacity - usage.busy);
-  // Quick statements can keep a pool full, but must not push a slow one below a quarter. With
-  // more, it would take the server's processors from them.
-  constexpr std::int64_t kQuickPerSlow = 3;
-  const bool is_least_share =
-      checked * kQuickPerSlow <= usage.capacity - std::max(usage.slow, checked);
-  return is_assured || leaves_reserve || is_least_share;
+// Up to this many connections, a statement is served in order of arrival.
+constexpr std::int64_t assured_share(std::int64_t capacity) {
+  return std::max<std::int64_t>(capacity / 4, 1);
 }
 
-enum class WaitsFor : std::uint8_t {
-  Connection, // the pool is full
-  Share,      // the statement is over its share
-};
-
-// A statement that is over its share may be one of several slow ones, so a fifth is enough.
-constexpr bool dominates(const PoolUsage& usage, WaitsFor reason) {
-  return usage.own > 0 && usage.own * (reason == WaitsFor::Share ? 5 : 2) >= usage.capacity;
+// What a statement leaves to the others however long it has waited.
+constexpr std::int64_t lasting_reserve(const PoolUsage& usage) {
+  return std::max<std::int64_t>(std::min(usage.reserve, usage.capacity / 2), 1);
 }
 
-// Whether the calls of a dominating statement are refused once they have waited for `timeout`.
-// The queue of a fast statement may be a burst, which clears by itself. `overdue_for` is how long
-// the statement has had such calls.
-constexpr bool is_overload(Monotonic::duration timeout, Monotonic::duration usual_hold,
-                           Monotonic::duration overdue_for) {
-  constexpr std::chrono::seconds kLongestBurst{5};
-  return usual_hold >= timeout / 2 || overdue_for >= kLongestBurst;
+// The pool without its reserve.
+constexpr std::int64_t maximum_share(const PoolUsage& usage) {
+  constexpr std::int64_t kSmallestWithReserve = 5;
+  if (usage.capacity < kSmallestWithReserve) return usage.capacity;
+  return usage.capacity - std::max(usage.capacity / 10, lasting_reserve(usage));
+}
+
+// How many more connections the statement may take. Negative if it has too many.
+constexpr std::int64_t room_for(const PoolUsage& usage, Monotonic::duration waited) {
+  const std::int64_t unused = usage.capacity - usage.demand;
+  // A pin may give way, but only to a request that queues.
+  std::int64_t room = std::min(unused + usage.pinned, maximum_share(usage) - usage.own);
+  if (waited >= kReserveWait) {
+    // The client of an idle transaction may be waiting for this call, as with a nested transaction.
+    const std::int64_t kept = std::max<std::int64_t>(lasting_reserve(usage) - usage.idle, 0);
+    room = std::max(room, std::min(unused - std::min<std::int64_t>(kept, 1),
+                                   usage.capacity - kept - usage.own));
+  }
+  return std::max(room, assured_share(usage.capacity) - usage.own);
+}
+
+// If its calls also wait, the statement is reported.
+constexpr bool fills_pool(const PoolUsage& usage) {
+  return usage.own > 0 && 2 * usage.own >= usage.capacity;
+}
+
+// Whether a call that has waited for overload_wait_timeout beside other statements is refused.
+// `finished` counts the statement's calls that have ended during that wait.
+constexpr bool is_overload(const PoolUsage& usage, std::int64_t finished) {
+  constexpr std::int64_t kBurstTurnovers = 2; // the queue of a quick statement clears by itself
+  return usage.own >= maximum_share(usage) && finished < kBurstTurnovers * usage.own;
 }
 
 } // namespace weir::child

@@ -45,7 +45,6 @@ public:
   // LUCK in [0, 1) spreads those who have failed together. STARTING: the server answers that it
   // cannot be used yet (57P03), which makes nobody give up.
   void failed(Error error, bool starting, Monotonic now, std::chrono::seconds retry, double luck);
-  void succeeded() { *this = {}; }
   bool failing() const { return failures_ > 0; }
   // Has it failed for so long that whoever waits is told?
   bool gives_up(Monotonic now, std::chrono::seconds wait) const {

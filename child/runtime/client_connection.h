@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "common/base/error.h"
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 
 namespace weir::child {
 

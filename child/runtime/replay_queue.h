@@ -5,8 +5,8 @@
 #include <boost/intrusive/list.hpp>
 
 #include "child/runtime/runtime.h"
-#include "common/base/event.h"
-#include "common/base/precise_timer.h"
+#include "common/base/io/event.h"
+#include "common/base/io/precise_timer.h"
 #include "common/shmem/wal_positions.h"
 
 namespace weir::child {

@@ -29,7 +29,8 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   lends_ = config::lends_connections(*config_);
   has_session_pools_ = config::has_session_pools(*config_);
   smallest_pool_ = config::smallest_pool(*config_);
-  checks_replay_ = policy_.load_balance() && config_->backends.size() > 1 &&
+  const bool uses_standbys = policy_.load_balance() || config::has_standby_route(*config_);
+  checks_replay_ = uses_standbys && config_->backends.size() > 1 &&
                    modes_.clustering == config::Clustering::Streaming;
   tells_statements_ = config_->log_statement || config_->log_per_node_statement ||
                       config_->notice_per_node_statement || config_->log_client_messages ||
@@ -37,6 +38,10 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   lets_reads_through_ = !config_->routing_dry_run &&
                         policy_.algorithm() != lb::Algorithm::LeastLatency &&
                         policy_.write_keeps() != lb::WriteKeeps::RecentTables;
+}
+
+shmem::ConnectionEvents& Runtime::events() const {
+  return context_.mapping->status().events;
 }
 
 std::uint64_t Runtime::next_serial() const {

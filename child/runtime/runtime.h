@@ -7,7 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event_loop.h"
+#include "common/admin/causes.h"
+#include "common/base/io/event_loop.h"
 #include "common/base/random.h"
 #include "common/config/modes.h"
 #include "common/config/route.h"
@@ -16,6 +17,9 @@
 #include "lb/policy.h"
 
 namespace weir::child {
+
+using admin::CloseCause;
+using admin::RetryCause;
 
 class Runtime {
 public:
@@ -60,6 +64,9 @@ public:
   bool pgbouncer_log() const { return modes_.pgbouncer.log_texts; }
   // For a new client or server connection. Unique over all children.
   std::uint64_t next_serial() const;
+  // Of all children.
+  shmem::ConnectionEvents& events() const;
+  void count_retry(RetryCause cause) const { ++events().retried[static_cast<std::size_t>(cause)]; }
 
   EventLoop& loop() { return loop_; }
   process::RoleContext& context() const { return context_; }

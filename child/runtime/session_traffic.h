@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "common/base/clock.h"
-#include "common/shmem/database_counts.h"
+#include "common/shmem/counters/database_counts.h"
 
 namespace weir::child {
 

@@ -6,26 +6,19 @@
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
-namespace {
-
-std::int64_t wall_seconds() {
-  return epoch_seconds(wall_now());
-}
-
-} // namespace
 
 SharedRows::SharedRows(process::RoleContext& context)
     : context_(context), node_seen_(shmem::kMaxNodes, false) {}
 
 void SharedRows::started() {
-  shmem::ChildRow& row = context_.mapping->child_row(context_.slot);
-  row.started_at = wall_seconds();
+  shmem::ChildRow& row = own_row();
+  row.started_at = epoch_seconds(wall_now());
   row.pid = getpid();
   row.state = shmem::ChildState::Running;
 }
 
 void SharedRows::draining() {
-  context_.mapping->child_row(context_.slot).state = shmem::ChildState::Draining;
+  own_row().state = shmem::ChildState::Draining;
 }
 
 bool SharedRows::has_spare_slot() const {
@@ -36,30 +29,27 @@ bool SharedRows::has_spare_slot() const {
 }
 
 void SharedRows::set_clients(std::size_t clients) {
-  context_.mapping->child_row(context_.slot)
-      .clients.store(static_cast<std::uint32_t>(clients), std::memory_order_relaxed);
+  own_row().clients.store(static_cast<std::uint32_t>(clients), std::memory_order_relaxed);
 }
 
 void SharedRows::count_served() {
-  context_.mapping->child_row(context_.slot).served.fetch_add(1, std::memory_order_relaxed);
+  own_row().served.fetch_add(1, std::memory_order_relaxed);
 }
 
 void SharedRows::set_waiting(std::size_t waiting) {
-  context_.mapping->child_row(context_.slot)
-      .waiting.store(static_cast<std::uint32_t>(waiting), std::memory_order_relaxed);
+  own_row().waiting.store(static_cast<std::uint32_t>(waiting), std::memory_order_relaxed);
 }
 
 void SharedRows::set_asleep(std::size_t asleep) {
-  context_.mapping->child_row(context_.slot)
-      .asleep.store(static_cast<std::uint32_t>(asleep), std::memory_order_relaxed);
+  own_row().asleep.store(static_cast<std::uint32_t>(asleep), std::memory_order_relaxed);
 }
 
 void SharedRows::count_moved() {
-  context_.mapping->child_row(context_.slot).moved_away.fetch_add(1, std::memory_order_relaxed);
+  own_row().moved_away.fetch_add(1, std::memory_order_relaxed);
 }
 
 void SharedRows::set_unauthenticated(std::size_t clients) {
-  context_.mapping->child_row(context_.slot).unauthenticated = static_cast<std::uint32_t>(clients);
+  own_row().unauthenticated = static_cast<std::uint32_t>(clients);
 }
 
 std::int64_t SharedRows::authenticated_clients() const {
@@ -73,7 +63,7 @@ std::int64_t SharedRows::authenticated_clients() const {
 }
 
 void SharedRows::set_config_generation(std::uint64_t generation) {
-  context_.mapping->child_row(context_.slot).config_generation = generation;
+  own_row().config_generation = generation;
 }
 
 SharedRows::Clients SharedRows::count_clients(std::string_view database,
@@ -123,7 +113,7 @@ void SharedRows::update_counts(int slot, const shmem::SessionRow& row) {
 void SharedRows::publish_session(int slot, const shmem::SessionRow& row) {
   update_counts(slot, row);
   if (slot >= context_.mapping->plan().sessions_per_child) return;
-  shmem::ChildRow& child = context_.mapping->child_row(context_.slot);
+  shmem::ChildRow& child = own_row();
   const auto used = static_cast<std::uint32_t>(slot + 1);
   if (child.session_slots.load(std::memory_order_relaxed) < used)
     child.session_slots.store(used, std::memory_order_relaxed);
@@ -142,10 +132,24 @@ void SharedRows::forget_session(int slot) {
 }
 
 void SharedRows::note_latency(int node, std::int64_t sample) {
-  auto& latency =
-      context_.mapping->child_row(context_.slot).latency.at(static_cast<std::size_t>(node));
+  auto& latency = own_row().latency.at(static_cast<std::size_t>(node));
   latency.store(lb::smoothed_latency(latency.load(std::memory_order_relaxed), sample),
                 std::memory_order_relaxed);
+}
+
+void SharedRows::set_statements(int node, int count) {
+  shmem::ChildRow& row = own_row();
+  row.statements.at(static_cast<std::size_t>(node)).store(count, std::memory_order_relaxed);
+}
+
+int SharedRows::statements_elsewhere(int node) const {
+  int sum = 0;
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    const auto& counts = context_.mapping->child_row(slot).statements;
+    if (slot != context_.slot)
+      sum += counts.at(static_cast<std::size_t>(node)).load(std::memory_order_relaxed);
+  }
+  return sum;
 }
 
 void SharedRows::read_loads(int nodes, lb::NodeLoads& loads) const {

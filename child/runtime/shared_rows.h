@@ -8,8 +8,8 @@
 
 #include "common/process/role_context.h"
 #include "common/shmem/client_counts.h"
+#include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/session_rows.h"
-#include "common/shmem/statement_counts.h"
 #include "lb/choose.h"
 
 namespace weir::child {
@@ -47,6 +47,9 @@ public:
   void forget_session(int slot);
   // A read on NODE had its first answer after SAMPLE microseconds.
   void note_latency(int node, std::int64_t sample);
+  // The statements that wait or run on the node: this child's, and the sum of the others.
+  void set_statements(int node, int count);
+  int statements_elsewhere(int node) const;
   // Of all children: connections, and the mean latency of those that have measured one.
   void read_loads(int nodes, lb::NodeLoads& loads) const;
   // A client's statement goes to NODE: the parent is told of the first.
@@ -61,6 +64,7 @@ private:
     shmem::ClientCounts::Place database;
     shmem::ClientCounts::Place user;
   };
+  shmem::ChildRow& own_row() const { return context_.mapping->child_row(context_.slot); }
   void update_counts(int slot, const shmem::SessionRow& row);
 
   process::RoleContext& context_;

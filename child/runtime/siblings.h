@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "common/base/bytes.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
 #include "common/process/role_context.h"
 

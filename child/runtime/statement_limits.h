@@ -29,7 +29,11 @@ public:
   }
 
   // Counts one call, whatever the limit is. Empty if it cannot be counted.
-  UsageCounts::Hold count(std::uint64_t fingerprint) { return usage_.hold(key_of(fingerprint)); }
+  UsageCounts::Hold count(std::uint64_t fingerprint) {
+    UsageCounts::Hold hold;
+    usage_.add_statement(hold, key_of(fingerprint));
+    return hold;
+  }
   // In all children.
   std::int32_t calls(std::uint64_t fingerprint) const {
     return usage_.sum(key_of(fingerprint)).count;

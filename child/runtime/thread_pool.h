@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "child/runtime/callback_guard.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 
 namespace weir::child {

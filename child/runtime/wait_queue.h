@@ -4,7 +4,7 @@
 
 #include <boost/intrusive/list.hpp>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 

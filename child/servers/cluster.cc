@@ -165,6 +165,23 @@ void Cluster::read_delay(int node) {
   delay.measured_at = monotonic_milliseconds(runtime_.loop().now());
 }
 
+int Cluster::on_statement_start(int node) {
+  constexpr Milliseconds kReadPeriod{1};
+  if (runtime_.loop().now() - statements_read_at_ >= kReadPeriod) {
+    statements_read_at_ = runtime_.loop().now();
+    for (int id = 0; id < nodes_.count; ++id)
+      load_->node(id).set_running_elsewhere(rows_.statements_elsewhere(id));
+  }
+  const int concurrency = load_->node(node).on_start();
+  rows_.set_statements(node, load_->node(node).running());
+  return concurrency;
+}
+
+void Cluster::on_statement_end(int node) {
+  load_->node(node).on_end();
+  rows_.set_statements(node, load_->node(node).running());
+}
+
 const lb::NodeLoads& Cluster::loads() {
   if (loads_at_ != runtime_.loop().now()) { // once a turn of the loop
     loads_at_ = runtime_.loop().now();

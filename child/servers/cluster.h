@@ -109,6 +109,9 @@ public:
   const lb::NodeLoads& loads();
   // What this child has measured.
   lb::ClusterLoad& load() { return *load_; }
+  // NodeLoad::on_start() and on_end(), with the counts of the other children.
+  int on_statement_start(int node);
+  void on_statement_end(int node);
 
   // For causal reads; times are as in WalPositions.
   const shmem::WalPositions& positions() const { return positions_; }
@@ -179,6 +182,7 @@ private:
   std::unique_ptr<lb::ClusterLoad> load_;
   lb::NodeLoads loads_;
   Monotonic loads_at_{};
+  Monotonic statements_read_at_{};
   std::array<std::int64_t, shmem::kMaxNodes> connection_lost_at_us_{};
   std::array<Monotonic, shmem::kMaxNodes> recalled_{};
   std::array<std::uint64_t, shmem::kMaxNodes> recalls_seen_{};

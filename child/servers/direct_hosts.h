@@ -8,7 +8,7 @@
 #include <string>
 
 #include "child/servers/cluster.h"
-#include "common/base/host_resolver.h"
+#include "common/base/io/host_resolver.h"
 #include "common/config/database_route.h"
 
 namespace weir::child {

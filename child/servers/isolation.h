@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
