@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/ascii.h"
+#include "common/base/sql_literal.h"
+
 namespace weir::child {
 
 void ClientChannels::drop(std::string_view channel) {
@@ -44,14 +47,8 @@ std::vector<std::string> ClientChannels::on_ready(char status, bool failed) {
   if (failed) changes_.clear();
   commit();
   std::vector<std::string> given_up;
-  for (auto it = reserved_.begin(); it != reserved_.end();) {
-    if (listened_.contains(*it)) {
-      ++it;
-    } else {
-      given_up.push_back(*it);
-      it = reserved_.erase(it);
-    }
-  }
+  std::ranges::set_difference(reserved_, listened_, std::back_inserter(given_up));
+  for (const std::string& channel : given_up) reserved_.erase(channel);
   return given_up;
 }
 
@@ -94,21 +91,14 @@ void ClientChannels::release(std::string_view savepoint) {
 }
 
 bool is_certain_channel(std::string_view folded, bool utf8) {
-  return utf8 || std::all_of(folded.begin(), folded.end(),
-                             [](char c) { return static_cast<unsigned char>(c) < 0x80; });
+  return utf8 || is_ascii(folded);
 }
 
 std::string for_each_channel(std::string_view verb, const std::vector<std::string>& channels) {
   std::string sql;
   for (const std::string& channel : channels) {
     if (!sql.empty()) sql += ';';
-    sql += verb;
-    sql += " \"";
-    for (const char c : channel) {
-      if (c == '"') sql += '"';
-      sql += c;
-    }
-    sql += '"';
+    sql.append(verb).append(" ").append(double_quoted(channel));
   }
   return sql;
 }

@@ -178,9 +178,7 @@ private:
 
   void logged_in(const LoginFailure* failure) {
     if (failure != nullptr) {
-      const bool server_is_away = failure->kind == LoginFailure::Kind::Unreachable ||
-                                  failure->kind == LoginFailure::Kind::NotUsable ||
-                                  failure->kind == LoginFailure::Kind::Timeout;
+      const bool server_is_away = failure->is_outage();
       close();
       if (!server_is_away) refuse(failure->error.one_line());
       return;
@@ -281,7 +279,6 @@ private:
     for (Subscriber* subscriber : subscriptions_.everybody()) subscriber->on_notification(notice);
   }
 
-  void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend&, const Error& error) override { lose(error); }
 
   void lose(const Error& error) {

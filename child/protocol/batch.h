@@ -47,6 +47,7 @@ struct BatchItem {
   PreparedPtr statement;     // Parse: the new one; Bind, Describe, Execute: the one meant, if known
   FactsPtr facts;            // Query; or in place of the statement's, with bound values filled in
   bool limited = false;      // Execute: of some rows only
+  bool fetches_more = false; // Execute: an earlier batch has begun to read its portal
   bool of_statement = false; // Describe and Close: a statement, not a portal
   // Parse, Bind, Describe and Close of a statement; valid as `name` is
   std::string_view statement_name = {};

@@ -30,6 +30,9 @@ constexpr bool is_login_id(std::uint32_t id) {
   return id >= kFirstLoginId && id <= INT32_MAX;
 }
 
+// Marks the ID in a request that a replica of peer_host has forwarded. No login ID has this bit.
+inline constexpr std::uint32_t kForwardedBit = 1U << 31U;
+
 // A child's IDs repeat after this many logins.
 std::uint32_t ids_per_child(int children);
 std::uint32_t local_id(std::uint64_t login, int child, int children);

@@ -5,6 +5,8 @@
 #include <optional>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
+#include "parser/lexical.h"
 
 namespace weir::child {
 namespace {
@@ -17,8 +19,7 @@ struct SqlSpan {
 };
 
 bool is_word_character(char c) {
-  const bool letter = lower(c) >= 'a' && lower(c) <= 'z';
-  return letter || is_digit(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
+  return parser::is_word_start(c) || is_digit(c);
 }
 
 std::size_t word_size(std::string_view text) {
@@ -31,25 +32,14 @@ std::size_t size_through(std::string_view text, std::string_view end, std::size_
   return at == std::string_view::npos ? text.size() : at + end.size();
 }
 
-std::size_t nested_comment_size(std::string_view text) {
-  std::size_t at = 2;
-  for (int depth = 1; depth > 0 && at < text.size(); ++at) {
-    const std::string_view pair = text.substr(at, 2);
-    if (pair != "/*" && pair != "*/") continue;
-    depth += pair == "/*" ? 1 : -1;
-    ++at;
-  }
-  return at;
-}
-
 // `text` is not empty. A doubled quote ends one span and starts the next.
 SqlSpan first_span(std::string_view text) {
   using enum SpanKind;
   if (text.starts_with(';')) return {Semicolon, 1};
   if (text.starts_with('\'')) return {Literal, size_through(text, "'", 1)};
   if (text.starts_with('"')) return {Code, size_through(text, "\"", 1)};
-  if (text.starts_with("--")) return {Comment, std::min(text.find_first_of("\r\n"), text.size())};
-  if (text.starts_with("/*")) return {Comment, nested_comment_size(text)};
+  bool closed = false;
+  if (const std::size_t size = parser::comment_length(text, closed)) return {Comment, size};
   if (text.starts_with('$')) {
     const std::string_view tag = text.substr(0, word_size(text.substr(1)) + 2);
     if (tag.size() < 2 || !tag.ends_with('$') || is_digit(tag[1])) return {Code, 1};
@@ -105,7 +95,7 @@ private:
   }
 
   bool starts_value(std::string_view rest, SpanKind kind) const {
-    while (!rest.empty() && is_space(rest.front())) rest.remove_prefix(1);
+    rest = skip_spaces(rest);
     if (rest.starts_with('=') && kind != SpanKind::Code) return true;
     if (sets_parameter_ && (rest.starts_with('=') || rest.substr(0, word_size(rest)) == "to"))
       return true;

@@ -40,11 +40,11 @@ struct PreparedStatement {
   bool by_sql = false;      // by PREPARE: there is a text instead, and facts of kind Prepare
   std::string prepare_text; // the whole PREPARE statement; empty: must not be run anywhere else
   PreparedUnder under;
-  FactsPtr facts;               // null: a PREPARE too long to be kept
-  std::uint64_t generation = 0; // a name may be used again for another statement
-  bool primary_pattern = false;
-  bool infers_types = false;     // its Parse may leave the type of a parameter to the server
-  mutable ResultShape shape = 0; // as the client was last told
+  FactsPtr facts;                       // null: a PREPARE too long to be kept
+  std::uint64_t generation = 0;         // a name may be used again for another statement
+  mutable bool primary_pattern = false; // follows the configuration
+  bool infers_types = false;            // its Parse may leave the type of a parameter to the server
+  mutable ResultShape shape = 0;        // as the client was last told
 
   // The text in the message. Empty if that was not kept.
   std::string_view text() const;

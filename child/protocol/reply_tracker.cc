@@ -3,6 +3,8 @@
 #include <iterator>
 #include <utility>
 
+#include "common/base/invariant.h"
+
 namespace weir::child {
 
 void ReplyTracker::count(Sent what, int delta) {
@@ -71,6 +73,8 @@ void ReplyTracker::pop() {
   ++head_;
   while (head_ < queue_.size() && head() == Sent::CopyEnd) ++head_;
   if (head_ == queue_.size()) {
+    if (!WEIR_INVARIANT(exchanges_ == 0 && executing_ == 0 && describing_ == 0))
+      exchanges_ = executing_ = describing_ = 0;
     queue_.clear();
     head_ = 0;
   } else if (head_ > 1024 && head_ * 2 > queue_.size()) {

@@ -4,6 +4,7 @@
 
 #include "child/protocol/cancel_key.h"
 #include "common/base/sqlstate.h"
+#include "common/base/text.h"
 #include "common/wire/frontend.h"
 
 namespace weir::child {
@@ -92,8 +93,6 @@ std::optional<SignalRequest> find_signal_request(const Batch& batch) {
 // The role's name is in hexadecimal, so that no setting or encoding changes its meaning. The
 // functions are named by their fixed OIDs, because one signature differs between versions.
 std::string signal_permission_sql(parser::Signal signal, std::string_view role) {
-  std::string hex;
-  for (const char byte : role) hex += fmt::format("{:02x}", static_cast<unsigned char>(byte));
   return fmt::format(
       "SELECT CASE WHEN NOT pg_catalog.has_function_privilege({}::pg_catalog.oid, 'EXECUTE') "
       "THEN 'execute' WHEN caller.rolsuper THEN 'allowed' WHEN target.rolsuper THEN 'superuser' "
@@ -103,7 +102,7 @@ std::string signal_permission_sql(parser::Signal signal, std::string_view role) 
       "WHERE caller.rolname OPERATOR(pg_catalog.=) CURRENT_USER "
       "AND target.rolname OPERATOR(pg_catalog.=) pg_catalog.convert_from("
       "pg_catalog.decode('{}', 'hex'), pg_catalog.getdatabaseencoding())::pg_catalog.name",
-      signal == parser::Signal::Cancel ? 2171 : 2096, hex);
+      signal == parser::Signal::Cancel ? 2171 : 2096, to_hex(role));
 }
 
 std::optional<Error> signal_denial(parser::Signal signal, std::string_view verdict) {

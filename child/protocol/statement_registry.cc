@@ -9,6 +9,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/byte_reader.h"
+#include "common/base/byte_writer.h"
 #include "common/base/check.h"
 
 namespace weir::child {
@@ -38,9 +39,7 @@ std::string_view definition_of(Bytes parse) {
 }
 
 void append_length(std::string& out, std::size_t length) {
-  for (int shift = 24; shift >= 0; shift -= 8)
-    out += static_cast<char>(static_cast<std::uint32_t>(length) >> static_cast<unsigned>(shift) &
-                             0xffU);
+  ByteWriter(out).u32(static_cast<std::uint32_t>(length));
 }
 
 // Where OLD_NAME ends in a digit and another follows, a longer name begins like it.
@@ -50,8 +49,7 @@ std::string renamed(std::string_view text, std::string_view old_name, std::strin
     const std::size_t at = text.find(old_name);
     if (at == std::string_view::npos) break;
     const std::size_t end = at + old_name.size();
-    const bool any_end = old_name.back() < '0' || old_name.back() > '9';
-    const bool whole = any_end || end == text.size() || text[end] < '0' || text[end] > '9';
+    const bool whole = !is_digit(old_name.back()) || end == text.size() || !is_digit(text[end]);
     out += text.substr(0, at);
     out += whole ? new_name : old_name;
     text.remove_prefix(end);
@@ -118,10 +116,7 @@ bool names_a_moment(std::string_view text) {
     if (first == '\\') return true; // an escape may spell anything
     if (first != 'n' && first != 't' && first != 'y') continue;
     for (const std::string_view word : kWords) {
-      if (text.size() - i < word.size()) continue;
-      if (!std::equal(word.begin(), word.end(), text.begin() + static_cast<std::ptrdiff_t>(i),
-                      [](char a, char b) { return a == lower(b); }))
-        continue;
+      if (!is_same_word(text.substr(i, word.size()), word)) continue;
       // now() is of each execution
       const bool call = i + word.size() < text.size() && text[i + word.size()] == '(';
       if (!call) return true;

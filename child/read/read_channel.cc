@@ -45,11 +45,14 @@ std::size_t ReadChannel::on_backend_bytes(Backend& /*backend*/, Bytes bytes) {
   const std::int64_t now_us = monotonic_microseconds(monotonic_now());
   const std::size_t first = head_;
   std::size_t taken = 0;
+  const auto unrequested = [&] {
+    return fault_after_reply(bytes.subspan(taken)).value_or(CloseCause::UnexpectedData);
+  };
   while (head_ < queue_.size() && taken < bytes.size()) {
     const auto [kind, size] = splitter_.next(bytes.subspan(taken));
     if (kind == Kind::NeedMore) break;
     if (kind == Kind::Invalid || head_ == sent_) {
-      pool_.discard(close());
+      pool_.discard(close(), head_ == sent_ ? unrequested() : CloseCause::UnexpectedData);
       return bytes.size();
     }
     if (kind != Kind::Whole) decline(head_, DeclineCause::OwnReply);
@@ -59,8 +62,9 @@ std::size_t ReadChannel::on_backend_bytes(Backend& /*backend*/, Bytes bytes) {
   if (head_ > first) progress_at_ = services_.runtime.loop().now();
   if (head_ < queue_.size()) return taken;
   // A cancel request may still be on its way.
-  const bool is_reusable = taken == bytes.size() && state_ != State::Canceling;
-  is_reusable ? pool_.give_back(close()) : pool_.discard(close());
+  if (state_ == State::Canceling) backend_->taint(CloseCause::Canceled);
+  if (taken < bytes.size()) backend_->taint(unrequested());
+  pool_.give_back(close());
   return bytes.size();
 }
 
@@ -86,7 +90,7 @@ std::int64_t ReadChannel::head_age_us(std::int64_t now_us) const {
 void ReadChannel::on_backend_lost(Backend& backend, const Error& /*error*/) {
   services_.cluster.suspect(backend.node());
   services_.cluster.on_connection_lost(backend.node());
-  pool_.discard(close());
+  pool_.discard(close(), CloseCause::ServerClosed);
 }
 
 void ReadChannel::check_progress() {
@@ -94,7 +98,7 @@ void ReadChannel::check_progress() {
   const std::int64_t waited = head_age_us(monotonic_microseconds(services_.runtime.loop().now()));
   const Overdue overdue = judge_wait(waited);
   if (overdue == Overdue::No) return;
-  if (overdue == Overdue::Close) return pool_.discard(close());
+  if (overdue == Overdue::Close) return pool_.discard(close(), CloseCause::Unresponsive);
   if (state_ == State::Running) {
     state_ = State::Stalled;
     decline_from(head_ + 1);

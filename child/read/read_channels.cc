@@ -22,7 +22,7 @@ ReadChannels::ReadChannels(const BackendServices& services, BackendCache& pool)
 }
 
 std::int64_t ReadChannels::budget(const BackendGroup& group, const Lane& lane) {
-  return work_budget(lane.start_delay_us, !group.waiters.empty());
+  return work_budget(lane.start_delay_us, group.has_requests());
 }
 
 void ReadChannels::note_concurrency(const BackendGroup& group, Lane& lane) const {
@@ -152,12 +152,11 @@ void ReadChannels::check_progress() {
 }
 
 void ReadChannels::sweep(Monotonic now) {
-  for (auto entry = lanes_.begin(); entry != lanes_.end();) {
-    const Lane& lane = entry->second;
-    const bool is_unused = lane.channels.empty() && lane.waiting.empty() &&
-                           now - lane.last_read_at > std::chrono::seconds(1);
-    entry = is_unused ? lanes_.erase(entry) : std::next(entry);
-  }
+  erase_if(lanes_, [now](const auto& entry) {
+    const Lane& lane = entry.second;
+    return lane.channels.empty() && lane.waiting.empty() &&
+           now - lane.last_read_at > std::chrono::seconds(1);
+  });
 }
 
 } // namespace weir::child

@@ -20,7 +20,7 @@ const ResultStore::Result* ResultStore::find(const CacheKey& key) {
 }
 
 void ResultStore::put(const CacheKey& key, const Result& result, Size limit) {
-  erase(key);
+  if (const auto found = index_.find(key); found != index_.end()) remove(found->second);
   const std::size_t size = key.bytes.size() + result.reply.size();
   if (cost_of(size) > limit.bytes || limit.entries == 0) return;
   shrink_to({limit.bytes - cost_of(size), limit.entries - 1});
@@ -31,10 +31,6 @@ void ResultStore::put(const CacheKey& key, const Result& result, Size limit) {
   entry.result = {result.origin, result.rows, bytes.substr(key.bytes.size())};
   index_.emplace(entry.key, entries_.begin());
   bytes_ += cost_of(size);
-}
-
-void ResultStore::erase(const CacheKey& key) {
-  if (const auto found = index_.find(key); found != index_.end()) remove(found->second);
 }
 
 void ResultStore::shrink_to(Size limit) {

@@ -49,7 +49,6 @@ public:
   // Copies the key and the reply, and replaces an earlier result. Does nothing if it alone exceeds
   // the limit.
   void put(const CacheKey& key, const Result& result, Size limit);
-  void erase(const CacheKey& key);
   void shrink_to(Size limit);
   // Frees the part of the index that removed results have left. Takes time.
   void compact() { index_.rehash(0); }

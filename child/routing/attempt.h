@@ -14,9 +14,12 @@ public:
   // `dry_run_node`: where the batch would go without routing_dry_run.
   void set_target(const lb::Target& target, std::optional<int> dry_run_node = {}) {
     target_ = target;
+    if (target.reason == lb::Reason::BlockMoves) move_cause_ = target.cause;
     dry_run_node_ = dry_run_node;
   }
   const lb::Target& target() const { return target_; }
+  // Why it has moved its transaction. After the move, its target says only InTransaction.
+  std::optional<lb::Reason> move_cause() const { return move_cause_; }
   std::optional<int> dry_run_node() const { return dry_run_node_; }
   bool is_read() const {
     return target_.scope == lb::Scope::AnyReadable || target_.scope == lb::Scope::Node;
@@ -44,6 +47,10 @@ public:
   void reject_lagging(int node) {
     exclude(node);
     rejected_lagging_ = true;
+  }
+  void forget_exclusions() {
+    excluded_.reset();
+    rejected_lagging_ = false;
   }
   bool rejected_lagging() const { return rejected_lagging_; }
   const lb::NodeSet& excluded() const { return excluded_; }
@@ -88,6 +95,15 @@ public:
     awaits_replay_ = true;
     drawn_ = drawn;
   }
+  // It keeps its draw while its transaction is opened on the primary. Afterwards it must see what
+  // has been committed until then, so it counts as arriving again.
+  void on_awaits_anchor(int drawn) {
+    drawn_ = drawn;
+    arrived_at_us_ = 0;
+    writes_epoch_.reset();
+    awaits_replay_ = false;
+    choose_again();
+  }
   int drawn() const { return drawn_; }
   bool awaits_replay() const { return awaits_replay_; }
   // True once after each wait.
@@ -114,17 +130,30 @@ public:
   // False when there have been too many.
   bool count_failure() { return ++failures_ <= kMaxRetries; }
   int failures() const { return failures_; }
-  // The batch was sent before, so its side effects are already recorded.
   void resend(bool reprepared) {
+    has_recorded_effects_ = !restarted_ && !target_.stands_in;
     resent_ = true;
     writes_epoch_.reset();
     reprepared_ |= reprepared;
     deadline_ = {};
   }
+  // See RestartRule.
+  void allow_restart(bool allowed) { may_restart_ = allowed; }
+  bool may_restart() const { return may_restart_; }
+  // Its server was lost with all that it had done. It is routed again like a new batch.
+  void restart() {
+    restarted_ = true;
+    primary_only_ = false;
+    reason_.reset();
+    choose_again();
+  }
+  bool restarted() const { return restarted_; }
   // The last standby that canceled it because of a conflict with recovery, or -1.
   void set_conflict_node(int node) { conflict_node_ = node; }
   int conflict_node() const { return conflict_node_; }
   bool resent() const { return resent_; }
+  // It was sent before, and SideEffectTracker still has its effects.
+  bool has_recorded_effects() const { return has_recorded_effects_; }
   bool reprepared() const { return reprepared_; }
 
   // A shared connection has not answered it, so it needs one of its own.
@@ -170,6 +199,7 @@ private:
   int failures_ = 0;
   int routings_ = 0;
   std::optional<lb::Reason> reason_;
+  std::optional<lb::Reason> move_cause_;
   bool primary_only_ = false;
   bool rejected_lagging_ = false;
   bool aside_ = false;
@@ -177,6 +207,9 @@ private:
   bool reads_tables_ = false;
   bool awaits_replay_ = false;
   bool resent_ = false;
+  bool may_restart_ = false;
+  bool restarted_ = false;
+  bool has_recorded_effects_ = false;
   bool reprepared_ = false;
   bool declined_ = false;
   bool shed_ = false;

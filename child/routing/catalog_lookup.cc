@@ -146,7 +146,7 @@ bool CatalogLookup::is_suspect(const std::string& database, std::int64_t now_ms)
 
 void CatalogLookup::suspect(const std::string& database) {
   if (is_left_to_sessions(services_, database)) {
-    suspects_direct_ = true;
+    unchecked_suspects_.insert(database);
     if (services_.runtime.loop().now() < flush_at_)
       extend_suspicion(suspicion_of(services_.runtime, database, is_on_host(database)), flush_at_);
     return sweep_direct(services_.runtime.loop().now());
@@ -161,9 +161,9 @@ void CatalogLookup::suspect(const std::string& database) {
 void CatalogLookup::resume_postponed(Database& database, Monotonic now) {
   if (database.postponed.empty() || database.busy || database.graph || !database.wanted.empty())
     return;
-  const std::uint64_t epoch = shared_facts(services_.runtime).epoch();
-  if (std::exchange(seen_epoch_, epoch) != epoch) changed_at_ = now;
-  if (now < database.rest_until && now - changed_at_ < kMigrationOver) return;
+  const std::uint64_t version = shared_facts(services_.runtime).version(database.name);
+  if (std::exchange(database.seen_version, version) != version) database.changed_at = now;
+  if (now < database.rest_until && now - database.changed_at < kMigrationOver) return;
   database.wanted.push_back(std::move(database.postponed.front()));
   database.postponed.erase(database.postponed.begin());
 }
@@ -299,12 +299,13 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
     // After a timeout assume a change, and also after a refused login, because sessions then look
     // names up themselves. If the server is full, compare later.
     if (rows.error().sqlstate == sqlstate::kCannotConnectNow) {
-      if (database.checks_suspicion) shared_facts(services_.runtime).bump_epoch();
+      if (database.checks_suspicion) shared_facts(services_.runtime).invalidate_all(database.name);
     } else if (rows.error().sqlstate == sqlstate::kTooManyConnections) {
       database.suspect = database.suspect || database.checks_suspicion;
     } else {
       const bool suspected = std::exchange(database.suspect, false) || database.checks_suspicion;
-      suspects_direct_ |= suspected && rows.error().sqlstate != sqlstate::kInvalidCatalogName;
+      if (suspected && rows.error().sqlstate != sqlstate::kInvalidCatalogName)
+        unchecked_suspects_.insert(database.name);
     }
     return;
   }
@@ -318,7 +319,7 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
     log::info(
         "the catalog of database \"{}\" may have changed; discarding cached catalog information",
         database.name);
-    shared_facts(services_.runtime).bump_epoch();
+    shared_facts(services_.runtime).invalidate_all(database.name);
   }
   database.fingerprint = std::move(fingerprint);
   database.failing = database.failing || !rows;
@@ -377,9 +378,10 @@ void CatalogLookup::give_up(Database& database, std::string_view cause) {
 // Where no service connection can compare the catalog, a change is assumed.
 void CatalogLookup::sweep_direct(Monotonic now) {
   constexpr std::chrono::seconds kBetweenFlushes{10};
-  if (now < flush_at_ || !std::exchange(suspects_direct_, false)) return;
+  if (now < flush_at_ || unchecked_suspects_.empty()) return;
   flush_at_ = now + kBetweenFlushes;
-  shared_facts(services_.runtime).bump_epoch();
+  for (const std::string& database : std::exchange(unchecked_suspects_, {}))
+    shared_facts(services_.runtime).invalidate_all(database);
 }
 
 void CatalogLookup::check_versions(Monotonic now) {

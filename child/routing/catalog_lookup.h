@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "analysis/catalog/catalog_graph.h"
 #include "child/backend/service_client.h"
 #include "child/routing/catalog_watch.h"
 #include "child/runtime/wait_queue.h"
-#include "lb/catalog/catalog_graph.h"
 
 namespace weir::child {
 
@@ -61,6 +61,8 @@ private:
     std::vector<lb::Missing> postponed;        // expensive names that are wanted
     Monotonic::duration spent{};               // on the graph, and not yet added to rest_until
     Monotonic rest_until{};                    // no expensive lookup starts before
+    std::uint64_t seen_version = 0;
+    Monotonic changed_at{}; // when seen_version was first seen
     // names at the head of `wanted` to be asked each alone: together they failed
     std::size_t one_by_one = 0;
     bool busy = false;
@@ -101,10 +103,8 @@ private:
   WaitQueue& waiters_;
   CatalogWatch watch_;
   std::map<std::string, Database> databases_;
-  bool suspects_direct_ = false;
+  std::set<std::string> unchecked_suspects_; // databases whose catalog cannot be compared
   Monotonic flush_at_{};
-  std::uint64_t seen_epoch_ = 0;
-  Monotonic changed_at_{}; // when seen_epoch_ was first seen
   bool asked_standby_ = false;
   CallbackGuard guard_;
 };

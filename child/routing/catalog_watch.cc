@@ -56,10 +56,10 @@ void CatalogWatch::add(Uses& uses, std::string_view versions, Monotonic learnt,
   if (added_ >= kMaxWatched) make_room();
   for (lb::ObjectVersion& seen : lb::decode_versions(versions)) {
     // The base epoch changes with the primary, whose WAL positions may then be used again.
-    const std::uint64_t key =
-        boost::hash_value(std::tuple(facts_.base_epoch(), std::string_view(uses.database->name),
-                                     static_cast<char>(seen.request.id.kind), seen.request.id.oid,
-                                     std::string_view(seen.request.name), seen.version));
+    const std::uint64_t key = boost::hash_value(
+        std::tuple(facts_.base_epoch(uses.database->name), std::string_view(uses.database->name),
+                   static_cast<char>(seen.request.id.kind), seen.request.id.oid,
+                   std::string_view(seen.request.name), seen.version));
     std::shared_ptr<Object>& object = uses.database->objects[key];
     if (object == nullptr) {
       ++added_;
@@ -220,7 +220,8 @@ CatalogWatch::Outcome CatalogWatch::finish(const Check& check,
   if (changed.empty()) return Outcome::Unchanged;
   log::debug("the definition of \"{}\" has changed", changed.objects.front()->seen.request.name);
   const auto is_news = [&](const auto& object) { return !is_outdated(*check.database, *object); };
-  if (outside_ddl_ != nullptr && std::ranges::any_of(changed.objects, is_news)) ++*outside_ddl_;
+  if (outside_ddl_ != nullptr && std::ranges::any_of(changed.objects, is_news))
+    ++outside_ddl_->of(check.database->name);
   discard(changed);
   return Outcome::Changed;
 }

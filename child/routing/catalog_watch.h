@@ -19,10 +19,11 @@
 #include <string_view>
 #include <vector>
 
+#include "analysis/catalog/object_version.h"
 #include "common/base/clock.h"
 #include "common/shmem/catalog_checks.h"
 #include "common/shmem/catalog_facts.h"
-#include "lb/catalog/object_version.h"
+#include "common/shmem/counters/database_counters.h"
 
 namespace weir::child {
 
@@ -69,8 +70,7 @@ public:
   enum class Outcome : std::uint8_t { Unchanged, Changed, Failed };
 
   // `outside_ddl` counts the changes that pgweir did not know.
-  explicit CatalogWatch(shmem::CatalogFacts facts,
-                        std::atomic<std::uint64_t>* outside_ddl = nullptr)
+  explicit CatalogWatch(shmem::CatalogFacts facts, shmem::DatabaseCounters* outside_ddl = nullptr)
       : facts_(facts), outside_ddl_(outside_ddl) {}
 
   // The result lives as long as the watch.
@@ -125,7 +125,7 @@ private:
   void make_room();
 
   shmem::CatalogFacts facts_;
-  std::atomic<std::uint64_t>* outside_ddl_;
+  shmem::DatabaseCounters* outside_ddl_;
   std::map<std::string, Database, std::less<>> databases_;
   std::size_t added_ = 0; // objects since the last make_room()
 };

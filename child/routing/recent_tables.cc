@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "analysis/table_name.h"
 #include "common/base/catalog_name.h"
 #include "common/shmem/mapping.h"
-#include "lb/table_name.h"
 
 namespace weir::child {
 namespace {
@@ -61,6 +61,22 @@ TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {
   return keys;
 }
 
+TableKeys lock_keys(std::string_view database, const parser::Statement& statement) {
+  TableKeys keys;
+  if (!statement.locks_exclusively) return keys;
+  for (const parser::Name& table : statement.written_relations) {
+    const bool has_schema = !table.schema.empty();
+    keys.push_back(
+        key_of(database, has_schema ? lb::table_in_schema(table.name, table.schema) : table.name));
+    if (has_schema) keys.push_back(some_schema_key(database, table.name));
+  }
+  if (!keys.empty() || !statement.changed_objects) return keys;
+  for (const std::string& name : *statement.changed_objects) {
+    if (!name.empty()) keys.push_back(key_of(database, name));
+  }
+  return keys;
+}
+
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database) {
   return {key_of(database, kAllTables), key_of(database, kSomeTable)};
 }
@@ -99,6 +115,18 @@ std::int64_t RecentTables::last_possible_write(std::span<const std::uint64_t> re
   std::int64_t last = 0;
   for (const std::uint64_t key : read) last = std::max(last, pending_.pending_until(key));
   for (const std::uint64_t key : read) last = std::max(last, table_.find(key).last);
+  return last;
+}
+
+void RecentTables::note_locks(std::span<const std::uint64_t> keys) const {
+  shmem::TableLocks& locks = runtime_.context().mapping->status().table_locks;
+  for (const std::uint64_t key : keys) locks.note(key, monotonic_milliseconds(monotonic_now()));
+}
+
+std::int64_t RecentTables::last_lock(std::span<const std::uint64_t> read) const {
+  const shmem::TableLocks& locks = runtime_.context().mapping->status().table_locks;
+  std::int64_t last = 0;
+  for (const std::uint64_t key : read) last = std::max(last, locks.last(key));
   return last;
 }
 

@@ -4,11 +4,11 @@
 
 #include <boost/container/small_vector.hpp>
 
+#include "analysis/resolve.h"
 #include "child/servers/cluster.h"
 #include "common/shmem/pending_writes.h"
 #include "common/shmem/recent_writes.h"
 #include "lb/recent.h"
-#include "lb/resolve.h"
 
 namespace weir::child {
 
@@ -18,6 +18,8 @@ using TableKeys = boost::container::small_vector<std::uint64_t, 4>;
 // A write meets a read if they have a key in common.
 TableKeys read_keys(std::string_view database, const lb::Resolved& read);
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables);
+// Of the tables that the statement locks exclusively.
+TableKeys lock_keys(std::string_view database, const parser::Statement& statement);
 // Of a write whose targets are unknown.
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database);
 // Has the bits that all keys of the database have in common: see shmem::PendingWrites.
@@ -44,6 +46,9 @@ public:
   std::int64_t last_possible_write(std::span<const std::uint64_t> read) const;
   std::int64_t last_note(std::uint64_t key) const { return table_.find(key).last; }
   std::int64_t started_at() const { return table_.created_at(); }
+  // See shmem::TableLocks.
+  void note_locks(std::span<const std::uint64_t> keys) const;
+  std::int64_t last_lock(std::span<const std::uint64_t> read) const;
   // dml_adaptive_global keeps the read on the primary.
   bool is_recent(const TableKeys& read) const;
 

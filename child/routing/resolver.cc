@@ -8,6 +8,7 @@
 #include "common/shmem/mapping.h"
 #include "lb/route.h"
 #include "parser/guess.h"
+#include "parser/long_text.h"
 #include "parser/own_command.h"
 
 namespace weir::child {
@@ -34,7 +35,9 @@ lb::Target fresh_session_target(const Resolution& resolution, const lb::Policy& 
   lb::RouteItem item;
   item.facts = &resolution.facts->facts;
   item.resolved = &resolution.resolved;
-  return lb::route({&item, 1}, lb::SessionRouting{}, policy);
+  lb::SessionRouting session;
+  session.reads_back_locals = true;
+  return lb::route({&item, 1}, session, policy);
 }
 
 std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::Target& target) {
@@ -110,7 +113,7 @@ FactsPtr Resolver::guessed_facts(std::string_view text) {
 
 FactsPtr Resolver::long_facts(parser::StatementFacts facts) {
   const parser::Statement& statement = facts.statements.front();
-  if (statement.kind == parser::StatementKind::Unknown) return unclassified_;
+  if (parser::is_unclassified(statement)) return unclassified_;
   if (!facts.runs.empty() || parser::kind_and_names(statement) != statement) {
     return long_entry(std::move(facts));
   }
@@ -231,12 +234,7 @@ bool Resolver::may_have_relation(std::string_view name, ContextId context) {
 }
 
 void Resolver::catalog_changed() {
-  shmem::CatalogFacts::attach(runtime_.context().mapping->catalog_region()).bump_epoch();
-}
-
-void Resolver::objects_changed(std::string_view database, std::span<const std::string> names) {
-  shmem::CatalogFacts::attach(runtime_.context().mapping->catalog_region())
-      .invalidate(database, names);
+  catalog_->facts().bump_epoch();
 }
 
 // A session that releases a connection can run another session from inside its own dispatch.

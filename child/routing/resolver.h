@@ -10,18 +10,18 @@
 #include <string_view>
 #include <vector>
 
+#include "analysis/effects.h"
+#include "analysis/prepared_use.h"
+#include "analysis/resolve.h"
+#include "analysis/sequence_use.h"
 #include "child/protocol/prepared.h"
 #include "child/routing/catalog_watch.h"
 #include "child/routing/recent_tables.h"
 #include "child/runtime/runtime.h"
 #include "common/shmem/catalog_facts.h"
-#include "lb/effects.h"
-#include "lb/prepared_use.h"
-#include "lb/resolve.h"
-#include "lb/sequence_use.h"
 #include "lb/target.h"
-#include "parser/bound_set_cache.h"
 #include "parser/facts_cache.h"
+#include "parser/settings/bound_set_cache.h"
 
 namespace weir::shmem {
 struct Obstacle;
@@ -77,6 +77,7 @@ public:
   // An entry with these FACTS of a text that was too long to be kept; shared if they are names
   // only.
   FactsPtr long_facts(parser::StatementFacts facts);
+  parser::FactsCache& facts_cache() { return cache_; }
   // See BoundSetCache::get().
   FactsPtr bound_facts(const FactsPtr& select, std::span<const parser::BoundValue> values) {
     return bound_sets_.get(select, values);
@@ -101,7 +102,6 @@ public:
   bool may_have_relation(std::string_view name, ContextId context);
   // Something passed that may have changed the catalogue.
   void catalog_changed();
-  void objects_changed(std::string_view database, std::span<const std::string> names);
   void forget();
   const shmem::SharedCatalog& catalog() const { return *catalog_; }
   // A statement has had Effect::FoldsSetting, so one that is being looked up again may have it.

@@ -26,6 +26,12 @@ struct RoutePlan {
   template <typename Test> bool any(Test test) const {
     return std::ranges::any_of(std::span(entries.data(), entries.size()), test);
   }
+  // Includes the statements that EXECUTE runs.
+  template <typename Test> bool any_text(Test test) const {
+    return any([&](const Entry& one) {
+      return test(*one.text) || (one.executed != nullptr && test(*one.executed));
+    });
+  }
   template <typename Test> bool any_statement(Test test) const {
     return any([&](const Entry& one) {
       return std::ranges::any_of(one.text->facts->facts.statements, test);

@@ -1,14 +1,11 @@
 #include "child/routing/show_route.h"
 
 #include <cmath>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace weir::child {
 namespace {
-
-void add_line(std::string& text, std::string_view line) {
-  if (!text.empty()) text += '\n';
-  text += line;
-}
 
 std::string name_line(const lb::NameFact& fact) {
   std::string line(lb::use_text(fact.use));
@@ -27,15 +24,15 @@ std::string name_line(const lb::NameFact& fact) {
 }
 
 std::string facts_text(const RouteAnswer& answer) {
-  std::string text;
-  for (const lb::NameFact& fact : answer.names) add_line(text, name_line(fact));
-  if (answer.more_names) add_line(text, "(further names omitted)");
+  std::vector<std::string> lines;
+  for (const lb::NameFact& fact : answer.names) lines.push_back(name_line(fact));
+  if (answer.more_names) lines.emplace_back("(further names omitted)");
   for (const std::string_view word : answer.session)
-    add_line(text, "session: " + std::string(word));
-  if (!answer.cache.empty()) add_line(text, answer.cache);
+    lines.push_back("session: " + std::string(word));
+  if (!answer.cache.empty()) lines.push_back(answer.cache);
   if (answer.dry_run)
-    add_line(text, "routing_dry_run is on: the statement would still run on the primary");
-  return text;
+    lines.emplace_back("routing_dry_run is on: the statement would still run on the primary");
+  return fmt::format("{}", fmt::join(lines, "\n"));
 }
 
 std::string explanation(const lb::Target& target) {
@@ -85,8 +82,7 @@ std::vector<admin::Column> route_columns() {
 }
 
 admin::Rowset show_route(const RouteAnswer& answer) {
-  std::string nodes;
-  for (const int id : answer.nodes) nodes += (nodes.empty() ? "" : ",") + std::to_string(id);
+  std::string nodes = fmt::format("{}", fmt::join(answer.nodes, ","));
   return {route_columns(),
           {admin::Row{std::string(lb::scope_text(answer.target)), std::move(nodes),
                       lb::reason_name(answer.target.reason), explanation(answer.target),

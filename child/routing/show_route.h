@@ -33,7 +33,7 @@ struct RouteAnswer {
 std::vector<int> route_nodes(const lb::Target& target, const shmem::NodeView& view, int held,
                              int reader, const lb::NodeSet& excluded);
 
-// target, nodes ("1,2"), reason and cause as codes of lb/reasons.def, explanation in words,
+// target, nodes ("1,2"), reason and cause as codes of analysis/reasons.def, explanation in words,
 // statements (int4), facts: a line for each name and for each thing that counts of the session.
 std::vector<admin::Column> route_columns();
 admin::Rowset show_route(const RouteAnswer& answer);

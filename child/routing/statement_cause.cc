@@ -4,17 +4,26 @@
 
 #include <algorithm>
 
+#include "analysis/judge.h"
 #include "child/protocol/batch.h"
 #include "lb/explain.h"
-#include "lb/judge.h"
 
 namespace weir::child {
 namespace {
 
-// The reason lies in one statement's text. In lb/reasons.def those come last.
+// The reason lies in one statement's text. In analysis/reasons.def those come last.
 bool is_about_one_statement(lb::Reason reason) {
   using enum lb::Reason;
   return reason >= Unparsable && !is_one_of(reason, BeginReadWrite, LikelyWrite);
+}
+
+// Why the transaction's later reads are on the primary, after a statement with this reason.
+lb::Reason reason_after(lb::Reason statement) {
+  using enum lb::Reason;
+  const bool only_reads = is_one_of(statement, NowInBlock, NodeSetting, SystemCatalog,
+                                    NotPlainRelation, VolatileFunction, Cursor);
+  if (statement == CatalogPending) return statement;
+  return only_reads ? AfterPrimaryRead : InTransaction;
 }
 
 shmem::Obstacle::Kind obstacle_kind(const lb::Judgement& judgement) {
@@ -79,7 +88,7 @@ void PrimaryReasons::on_batch(const lb::Target& target, lb::Reason reported, boo
   // Only the weights send these to the primary.
   if (is_one_of(batch_, BeginBalanced, BlockOnStandby, ReadAside)) batch_ = PlainRead;
   if (reported != InTransaction)
-    transaction_ = is_about_one_statement(batch_) ? InTransaction : batch_;
+    transaction_ = is_about_one_statement(batch_) ? reason_after(batch_) : batch_;
   const bool may_be_anothers = several && is_about_one_statement(batch_) &&
                                !is_one_of(batch_, NowInBlock, StateThenRead, RecentlyWritten);
   if (may_be_anothers) batch_ = MultiStatement;
@@ -89,8 +98,9 @@ lb::Reason PrimaryReasons::of_statement(std::optional<lb::Reason> own) {
   using enum lb::Reason;
   if (!own) return batch_ == InTransaction ? transaction_ : batch_;
   // A standby could have run these as a part of the transaction.
-  if (!is_one_of(*own, BeginReadWrite, TransactionControl, SessionChange))
-    transaction_ = InTransaction;
+  if (!is_one_of(*own, BeginReadWrite, TransactionControl, SessionChange) &&
+      transaction_ != InTransaction)
+    transaction_ = reason_after(*own);
   return *own;
 }
 
@@ -112,7 +122,7 @@ std::shared_ptr<const shmem::Obstacle> find_obstacle(const Resolver& resolver, C
                                                      const Resolution& text) {
   const lb::Reason reason = text.own_reason.value_or(lb::Reason::PlainRead);
   const bool folds = text.resolved.code.has(parser::Effect::FoldsSetting);
-  // In lb/reasons.def, the reasons that are about an object come last.
+  // In analysis/reasons.def, the reasons that are about an object come last.
   const bool has_object =
       reason == lb::Reason::WriteFunctionList || reason >= lb::Reason::SystemCatalog;
   if (!has_object && !folds) return nullptr;
@@ -132,6 +142,12 @@ bool may_pin(const Resolution& text) {
 }
 
 int pin_likelihood(const Resolution& text, admin::Pin pin) {
+  const auto lacks_returning = [](const parser::Statement& one) {
+    return one.kind == parser::StatementKind::Insert && !one.returning;
+  };
+  if (pin == admin::Pin::Sequences && text.sequences.draws &&
+      std::ranges::any_of(text.facts->facts.statements, lacks_returning))
+    return 3;
   if (declares(text, pin)) return 2;
   return text.effects.opaque_state ? 1 : 0;
 }

@@ -7,7 +7,7 @@
 
 #include "child/routing/resolver.h"
 #include "common/admin/pins.h"
-#include "common/shmem/statement_table.h"
+#include "common/shmem/counters/statement_table.h"
 #include "lb/target.h"
 
 namespace weir::child {

@@ -100,13 +100,11 @@ bool binds_date_word(const Batch& batch) {
 }
 
 bool uses_transaction_time(const Batch& batch, const RoutePlan& plan) {
-  const auto uses = [](const Resolution* text) {
-    return text != nullptr &&
-           (text->resolved.tells_time ||
-            std::ranges::any_of(text->facts->facts.statements, &Statement::now_like));
+  const auto uses = [](const Resolution& text) {
+    return text.resolved.tells_time ||
+           std::ranges::any_of(text.facts->facts.statements, &Statement::now_like);
   };
-  return plan.any([&](auto& one) { return uses(one.text) || uses(one.executed); }) ||
-         binds_date_word(batch);
+  return plan.any_text(uses) || binds_date_word(batch);
 }
 
 bool is_query(const Statement& statement) {
@@ -133,23 +131,21 @@ bool is_driver_cursor(const Batch& batch) {
 
 std::optional<Error> objection_of_snapshot(const Batch& batch, const RoutePlan& plan) {
   // A standby's locks exclude nothing, and its connections are not probed for settings.
-  const auto leaves_state = [](const Resolution* text) {
+  const auto leaves_state = [](const Resolution& text) {
     using enum parser::Effect;
-    if (text == nullptr) return false;
-    const parser::CodeEffects& code = text->effects.code;
+    const parser::CodeEffects& code = text.effects.code;
     // Unknown code counts as changing the session, even if it shows only SET LOCAL.
     const bool sets_session =
         code.has(OutlivesReset)
             ? !code.parameters().empty() || code.has(SetsPassedName, SetsUnknownName)
             : code.has(SetsParameter) && code.has(ChangesSession);
-    return sets_session || text->effects.session_locks || text->resolved.transaction_locks;
+    return sets_session || text.effects.session_locks || text.resolved.transaction_locks;
   };
   bool ended = false;
   const bool runs_after_end = batch.any_executed([&](const Statement& statement) {
     return std::exchange(ended, commits_or_rolls_back(statement));
   });
-  if (!runs_after_end && !plan.any_statement(needs_primary_session) &&
-      !plan.any([&](auto& one) { return leaves_state(one.text) || leaves_state(one.executed); }))
+  if (!runs_after_end && !plan.any_statement(needs_primary_session) && !plan.any_text(leaves_state))
     return std::nullopt;
   return make_error(
       sqlstate::kFeatureNotSupported,

@@ -8,12 +8,12 @@
 #include <utility>
 #include <vector>
 
+#include "analysis/commit_points.h"
+#include "analysis/table_name.h"
 #include "child/pool/leases.h"
 #include "common/base/clock.h"
 #include "common/shmem/mapping.h"
 #include "common/shmem/pending_writes.h"
-#include "lb/commit_points.h"
-#include "lb/table_name.h"
 
 namespace weir::child {
 namespace {

@@ -17,7 +17,7 @@
 #include "child/routing/resolver.h"
 #include "child/runtime/runtime.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/shmem/pending_writes.h"
 
 namespace weir::child {

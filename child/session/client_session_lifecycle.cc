@@ -80,20 +80,16 @@ ClientSession::ClientSession(const SessionServices& services, int slot, UniqueFd
 
 ClientSession::ClientSession(const SessionServices& services, int slot, Transport transport,
                              SessionSnapshot snapshot, Monotonic active_at)
-    : slot_(slot), phase_(ClientState::Idle),
-      client_(services,
-              snapshot.number != 0 ? snapshot.number : services.host.next_session_number()),
+    : slot_(slot), client_(services, snapshot.number != 0 ? snapshot.number
+                                                          : services.host.next_session_number()),
       stream_(client_.loop(), std::move(transport), *this) {
+  core_.phase = ClientState::Idle;
   client_.restore(snapshot);
   restrict_messages();
-  core_.state.restore_saved(std::move(snapshot.state));
-  core_.parameters.restore(snapshot);
-  routing_.balancer.restore(snapshot, active_at);
-  tracking_.writes.restore(snapshot);
-  routing_.causal.restore(snapshot);
-  tracking_.effects.restore(snapshot);
-  tracking_.effects.on_settings_changed();
-  prepared_.statements.restore(snapshot);
+  core_.restore(snapshot);
+  tracking_.restore(snapshot);
+  routing_.restore(snapshot, active_at);
+  prepared_.restore(snapshot);
   core_.timers.on_activity(active_at);
   core_.timers.schedule();
 }
@@ -104,6 +100,7 @@ void ClientSession::welcome(LoginResult& login) {
   std::string out;
   out.reserve(1024);
   if (login.console != ConsoleAccess::None) {
+    stream_.write(login.auth_reply);
     const auto allowed =
         config::effective_client(client_.config(), identity().database, identity().user);
     if (auto error =
@@ -149,16 +146,17 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
       services.runtime.context().mapping->status().session_pool_used = true;
   }
   if (login.backend != nullptr) hold(std::move(login.backend));
+  if (auto error = pooling_.choose_route(fd())) fail(std::move(*error));
+  if (closing()) return false;
+  stream_.write(login.auth_reply); // after this, libpq would not try its next host
   const auto allowed = config::effective_client(
       client_.config(), database, user, services.backends.leases().overrides_for(database, user));
   if (auto error = beyond_limits(services, *this, allowed)) fail(std::move(*error));
   if (closing()) return false;
-  core_.state.set_startup_parameters(std::move(login.startup));
-  core_.parameters.on_login(std::move(login.reported), out);
+  core_.on_login(login, out);
   if (client_.modes().pgbouncer.reports_pooler_parameters)
     encode_pgbouncer_parameters(out, client_.config(), client_.pool_mode);
-  tracking_.effects.on_settings_changed();
-  core_.timers.schedule();
+  tracking_.on_login();
   if (client_.shares_connections()) reads_.judge_session();
   services.host.on_idle();
   return true;
@@ -168,8 +166,8 @@ bool ClientSession::begin_session(LoginResult& login, std::string& out) {
 bool ClientSession::awaits_login_check(Batch& batch) {
   reads_.suspend();
   if (client_.services.control.state().paused(identity().database)) {
-    prepared_.statements.resolve(batch, local_.commands.in_progress());
-    if (local_.commands.handles(batch)) return false;
+    local_.resolve(batch);
+    if (local_.is_own_command(batch)) return false;
   }
   set_phase(ClientState::AwaitBackend);
   if (login_check_ == nullptr) {
@@ -183,7 +181,7 @@ bool ClientSession::awaits_login_check(Batch& batch) {
 void ClientSession::on_login_checked(const Status& outcome) {
   login_check_.reset();
   // The statement was canceled. The next one starts another check.
-  if (phase_ != ClientState::AwaitBackend) return;
+  if (core_.phase != ClientState::AwaitBackend) return;
   if (!outcome) {
     client_.write_log(log::Level::Log, "login failed: {}", outcome.error().message);
     count_failed_login(client_.services.runtime, failure_cause({outcome.error().sqlstate}));
@@ -205,7 +203,9 @@ void ClientSession::config_changed() {
   if (client_.login == nullptr || closing()) return;
   if (!client_.route().server) return kill("database removed");
   restrict_messages();
-  if (tracking_.listen.is_stranded()) resume();
+  prepared_.on_config_changed();
+  routing_.on_config_changed();
+  if (tracking_.listens()) resume(); // its channels may be on another server now
   if (between_transactions()) follow_route();
 }
 
@@ -226,8 +226,8 @@ void ClientSession::on_end_of_input(Stream::Outcome outcome) {
   stream_.send_queued();
   if (outcome != Stream::Outcome::Closed || stream_.broken() || !owes_replies())
     return end("the client closed the connection without a Terminate message");
-  if (half_close_.active()) return;
-  half_close_.begin(client_.now());
+  if (core_.half_close.active()) return;
+  core_.half_close.begin(client_.now());
   client_.services.host.set_deadline(client_.now() + HalfClose::kCheckInterval);
   stream_.pause_reading();
 }
@@ -236,11 +236,7 @@ bool ClientSession::owes_replies() const {
   if (login_ != nullptr) return false;
   if (stream_.pending() > 0 || (core_.reader.has_input() && (blocked() || scheduler_.due())))
     return true;
-  if (console_ != nullptr) return console_->busy();
-  if (core_.exchange.replies().copy_in() || core_.reader.mid_message())
-    return false; // the rest will not come
-  return core_.exchange.client_waits() || tracking_.listen.owes_ready() ||
-         core_.reader.has_batch() || phase_ > ClientState::InExchange;
+  return console_ != nullptr ? console_->busy() : relay_.owes_replies();
 }
 
 void ClientSession::shut_down() {
@@ -252,7 +248,7 @@ void ClientSession::kill(std::string_view why) {
 }
 
 void ClientSession::kill(Error error) {
-  abort_work();
+  recovery_.abort_work();
   fail(std::move(error));
 }
 
@@ -260,7 +256,10 @@ void ClientSession::fail(Error error) {
   if (closing()) return;
   if (login_ != nullptr) login_->count_refusal(error);
   error.severity = Severity::Fatal;
+  // libpq tries its next host only after this SQLSTATE.
+  const bool is_unavailable = login_ != nullptr && error.sqlstate == sqlstate::kCannotConnectNow;
   if (client_.services.runtime.pgbouncer_errors()) error = as_pgbouncer(std::move(error));
+  if (is_unavailable) error.sqlstate = sqlstate::kCannotConnectNow;
   stream_.uncork();
   // A script that sees the error may read the log at once.
   const bool cut_off = core_.output.sent_partial_message();
@@ -285,28 +284,16 @@ void ClientSession::end(std::string_view why, const Error* last) {
     core_.output.error(*last);
     stream_.discard_input(); // closing with unread input would discard the error
   }
-  statistics_.meter.on_lost();
+  statistics_.on_end();
   reads_.abandon();
-  if (waits() && core_.reader.has_batch()) statistics_.meter.on_refused(core_.reader.batch());
   set_phase(ClientState::Closing);
   if (login_ != nullptr) login_->abandon();
   login_check_.reset();
   if (console_ != nullptr) console_->abandon();
-  tracking_.listen.stop();
-  tracking_.effects.publish();
-  tracking_.effects.forget_code();
-  core_.connections.withdraw();
-  if (recovery_.failures.has_cancellable_work()) abort_work();
-  // A cancel request that is on its way must not hit the next client.
-  Backend* active = core_.connections.active();
-  if (active != nullptr && (core_.cancel.in_progress() || !core_.exchange.at_sync_point() ||
-                            core_.output.mid_message() || core_.reader.mid_message()))
-    close(*active);
-  core_.cancel.abandon();
-  core_.connections.release_all();
-  signal_.reset();
-  routing_.limits.release();
-  recovery_.failures.forget_termination();
+  tracking_.on_end();
+  recovery_.on_end();
+  setup_.on_lost();
+  routing_.on_end();
   stream_.close();
   client_.services.waiters.remove(*this);
   client_.services.host.on_closed(slot_);
@@ -316,29 +303,22 @@ bool ClientSession::can_sleep() const {
   const bool quiet = stream_.reading() && stream_.pending() == 0 && !stream_.broken() &&
                      !stream_.has_buffered_input();
   if (!between_transactions() || !quiet || client_.login == nullptr) return false;
-  const bool is_idle = core_.connections.empty() && scheduler_.idle() && core_.reader.idle() &&
-                       !core_.cancel.in_progress();
   const bool is_ordinary = !identity().is_replication() && client_.overrides.config() == nullptr &&
                            !ends_after_transaction_;
   const bool fits_snapshot =
-      local_.commands.idle() && tracking_.can_save() && prepared_.statements.can_save();
-  return is_idle && is_ordinary && fits_snapshot;
+      core_.can_save() && local_.can_save() && tracking_.can_save() && prepared_.can_save();
+  return scheduler_.idle() && is_ordinary && fits_snapshot;
 }
 
 std::optional<std::string> ClientSession::snapshot(For whom) const {
   // Encoding copies everything, and the result would be too large to keep or send.
   constexpr std::size_t kMaxMemory = 8U << 20U;
-  auto state = relay_.replies.session_memory() <= kMaxMemory ? core_.state.saved() : std::nullopt;
-  if (!state) return std::nullopt;
   SessionSnapshot snapshot;
-  snapshot.state = std::move(*state);
+  if (relay_.session_memory() > kMaxMemory || !core_.save(snapshot)) return std::nullopt;
   client_.save(snapshot);
-  core_.parameters.save(snapshot);
-  routing_.balancer.save(snapshot);
-  tracking_.writes.save(snapshot);
-  routing_.causal.save(snapshot);
-  tracking_.effects.save(snapshot);
-  prepared_.statements.save(snapshot);
+  tracking_.save(snapshot);
+  routing_.save(snapshot);
+  prepared_.save(snapshot);
   if (whom == For::ThisProcess) snapshot.number = client_.number;
   if (whom == For::Another) snapshot.pair = facts_of_pair(*client_.login);
   std::string bytes;
@@ -352,18 +332,12 @@ Transport ClientSession::leave() {
   return stream_.release();
 }
 
-const Backend* ClientSession::linked() const {
-  return core_.connections.active() != nullptr || core_.connections.empty()
-             ? core_.connections.active()
-             : held().front().get();
-}
-
 StateSize ClientSession::state_size() const {
   const std::array<StateSize, 4> parts{{
-      {prepared_.statements.memory(), "prepared statements and portals"},
+      {prepared_.memory(), "prepared statements and portals"},
       {core_.state.memory(), "settings and savepoints"},
-      {tracking_.listen.memory(), "LISTEN channels"},
-      {console_ != nullptr ? console_->memory() : local_.commands.memory(), "results of SHOW"},
+      {tracking_.memory(), "LISTEN channels"},
+      {console_ != nullptr ? console_->memory() : local_.memory(), "results of SHOW"},
   }};
   StateSize size;
   for (const StateSize& part : parts) size.bytes += part.bytes;
@@ -373,7 +347,7 @@ StateSize ClientSession::state_size() const {
 }
 
 admin::SocketFacts ClientSession::facts() const {
-  admin::SocketFacts facts = statistics_.report.facts();
+  admin::SocketFacts facts = report().facts();
   if (is_console()) facts.state = admin::SocketState::Active;
   const StateSize size = state_size();
   facts.state_bytes = static_cast<std::int64_t>(size.bytes);

@@ -24,10 +24,11 @@ enum class LoginChange : std::uint8_t {
 };
 LoginChange login_change_of(std::string_view command_tag);
 
-// An SQL expression: a text that tells the settings of USER in the database of the connection, and
-// which role USER is. The same on all nodes that have replayed the same.
-std::string fingerprint_of_defaults(std::string_view user);
-std::string ask_fingerprint(std::string_view user); // a SELECT of one row
+// A SELECT of one text, which changes with the settings of `user` in the connection's database and
+// with the role that has the name. Its role_part() is the same on all nodes that have replayed the
+// same. The rest covers the server's own defaults, and needs a connection without other settings.
+std::string ask_fingerprint(std::string_view user);
+std::string_view role_part(std::string_view fingerprint);
 
 // What a new connection of a database and user has.
 struct LoginDefaults {

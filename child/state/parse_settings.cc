@@ -44,20 +44,11 @@ std::optional<std::string> settings_for_parse(const SessionState& state) {
 }
 
 std::string ask_settings_for_parse() {
-  // The client's own statement and portal without a name stay as they are.
-  constexpr std::string_view kName = "pgweir_settings";
   std::string sql;
   for (const std::string_view name : kSettings)
     ((sql += sql.empty() ? "SELECT pg_catalog.current_setting('"
                          : ", pg_catalog.current_setting('") += name) += "')";
-  std::string out;
-  wire::encode_parse(out, kName, sql);
-  wire::encode_bind(out, kName, kName, {});
-  wire::encode_execute(out, kName, 0);
-  wire::encode_close(out, 'P', kName);
-  wire::encode_close(out, 'S', kName);
-  wire::encode_sync(out);
-  return out;
+  return sql;
 }
 
 std::optional<std::string>
@@ -71,20 +62,12 @@ settings_of_rows(const std::vector<std::vector<std::optional<std::string>>>& row
   return settings;
 }
 
-std::string prepare_messages(std::string_view text) {
-  std::string out;
-  wire::encode_run(out, text);
-  return out;
-}
-
 std::string as_then(std::string_view messages, std::string_view then, bool in_block,
                     bool names_as_now) {
   std::string out;
   if (in_block) wire::encode_run(out, "SAVEPOINT pgweir_prepares");
   for (const std::string_view name : kSettings) {
-    if (names_as_now &&
-        std::find(std::begin(kOfNames), std::end(kOfNames), name) != std::end(kOfNames))
-      continue;
+    if (names_as_now && std::ranges::find(kOfNames, name) != std::end(kOfNames)) continue;
     const std::string line = std::string(name) + '=';
     std::size_t at = then.starts_with(line) ? 0 : then.find('\n' + line);
     if (at == std::string_view::npos) {
@@ -110,26 +93,23 @@ bool is_parse_setting(std::string_view parameter) {
 }
 
 bool may_change_parse_settings(const parser::StatementFacts& facts, bool in_local) {
-  return std::any_of(facts.statements.begin(), facts.statements.end(),
-                     [in_local](const parser::Statement& statement) {
-                       using enum parser::StatementKind;
-                       switch (statement.kind) {
-                       case Begin:
-                       case Savepoint:
-                       case Release:
-                       case SetTransaction: return false;
-                       case Commit: return in_local;
-                       case Set:
-                         return statement.opaque_effects || is_parse_setting(statement.identifier);
-                       case Select:
-                       case Insert:
-                       case Update:
-                       case Delete:
-                         return statement.opaque_effects || statement.creates_temp ||
-                                !statement.functions.empty();
-                       default: return true;
-                       }
-                     });
+  return std::ranges::any_of(facts.statements, [in_local](const parser::Statement& statement) {
+    using enum parser::StatementKind;
+    switch (statement.kind) {
+    case Begin:
+    case Savepoint:
+    case Release:
+    case SetTransaction: return false;
+    case Commit: return in_local;
+    case Set: return statement.opaque_effects || is_parse_setting(statement.identifier);
+    case Select:
+    case Insert:
+    case Update:
+    case Delete:
+      return statement.opaque_effects || statement.creates_temp || !statement.functions.empty();
+    default: return true;
+    }
+  });
 }
 
 } // namespace weir::child

@@ -14,8 +14,8 @@ namespace weir::child {
 // Those that STATE has set, a line each; nothing if the value of one is not known.
 std::optional<std::string> settings_for_parse(const SessionState& state);
 
-// Asks a server for them: one ReadyForQuery, and rows of which settings_of_rows() makes such lines;
-// nothing if they are not of the kind.
+// A SELECT of them, from whose rows settings_of_rows() makes such lines; nothing if they are not of
+// the kind.
 std::string ask_settings_for_parse();
 std::optional<std::string>
 settings_of_rows(const std::vector<std::vector<std::optional<std::string>>>& rows);
@@ -29,9 +29,6 @@ settings_of_rows(const std::vector<std::vector<std::optional<std::string>>>& row
 // THEN may be gone.
 std::string as_then(std::string_view messages, std::string_view then, bool in_block,
                     bool names_as_now = false);
-
-// The messages of a PREPARE.
-std::string prepare_messages(std::string_view text);
 
 // A server reads texts by that parameter.
 bool is_parse_setting(std::string_view parameter);

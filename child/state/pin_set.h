@@ -42,7 +42,7 @@ public:
     if (has(Pin::Temporary)) return;
     add(Pin::Temporary);
     knows_temp_names_ = true;
-    has_temp_view_ = false;
+    has_temp_view_ = has_lasting_temp_ = false;
     temp_names_.clear();
   }
   void add_temp_name(std::string_view name) {
@@ -50,6 +50,11 @@ public:
     if (temp_names_.size() >= kMaxTempNames || name.size() > kMaxNameBytes)
       return lose_temp_names();
     temp_names_.emplace_back(name);
+  }
+  void add_lasting_temp() { has_lasting_temp_ = true; }
+  // All temporary objects are tables with ON COMMIT DROP.
+  bool temp_ends_with_transaction() const {
+    return has(Pin::Temporary) && knows_temp_names_ && !has_lasting_temp_ && !has(Pin::Code);
   }
   void add_temp_view() { has_temp_view_ = true; }
   // A write to a temporary relation may change permanent ones.
@@ -90,6 +95,7 @@ private:
   Pin code_reason_ = Pin::Code;
   bool knows_temp_names_ = false;
   bool has_temp_view_ = false;
+  bool has_lasting_temp_ = false;
 };
 
 } // namespace weir::child

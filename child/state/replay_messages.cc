@@ -73,21 +73,15 @@ bool is_list_of_names(std::string_view parameter) {
 bool add_sets(std::string& out, std::string_view verb, const SessionState::Parameters& parameters) {
   for (const auto& [name, value] : parameters) {
     if (is_list_of_names(name)) return false;
-    std::string sql(verb);
-    for (const char c : name) {
-      if (c == '"') sql += '"';
-      sql += c;
-    }
-    wire::encode_run(out, sql + "\" TO " + sql_literal(value));
+    wire::encode_run(out, std::string(verb) + double_quoted(name) + " TO " + sql_literal(value));
   }
   return true;
 }
 
 void add_settings(std::string& out, const Replay& replay) {
   const bool limits =
-      std::any_of(replay.statements.begin(), replay.statements.end(), names_limit) ||
-      std::any_of(replay.parameters.begin(), replay.parameters.end(),
-                  [](const auto& parameter) { return is_limit(parameter.first); });
+      std::ranges::any_of(replay.statements, names_limit) ||
+      std::ranges::any_of(replay.parameters, [](auto& one) { return is_limit(one.first); });
   if (limits || replay.reset_all) wire::encode_run(out, kNoLimit);
   if (replay.reset_identity) {
     wire::encode_run(out, "RESET SESSION AUTHORIZATION");
@@ -150,8 +144,7 @@ std::string restore_messages(const SessionState::Parameters& parameters,
 std::string restore_by_set(const SessionState::Parameters& parameters,
                            const SessionState::Parameters& local) {
   std::string out;
-  if (!add_sets(out, "SET SESSION \"", parameters) || !add_sets(out, "SET LOCAL \"", local))
-    return {};
+  if (!add_sets(out, "SET SESSION ", parameters) || !add_sets(out, "SET LOCAL ", local)) return {};
   wire::encode_close(out, 'S', "");
   wire::encode_sync(out);
   return out;

@@ -1,5 +1,7 @@
 #include "child/state/search_path.h"
 
+#include "common/base/ascii.h"
+
 #include <algorithm>
 #include <cctype>
 
@@ -47,7 +49,7 @@ std::optional<std::vector<std::string>> path_of_literal(std::string_view literal
     const bool in_word =
         !folded.empty() && std::string_view(", \"").find(folded.back()) == std::string_view::npos;
     if (c == '"' && quoted && in_word) return std::nullopt;
-    folded += !quoted && c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    folded += quoted ? c : lower(c);
   }
   std::vector<std::string> path = split_path(folded, user);
   const auto too_long = [](const std::string& name) { return name.size() > kMaxNameBytes; };

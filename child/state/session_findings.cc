@@ -1,9 +1,9 @@
 #include "child/state/session_findings.h"
 
+#include "analysis/catalog/catalog_query.h"
 #include "common/base/ascii.h"
 #include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
-#include "lb/catalog/catalog_query.h"
 #include "parser/names.h"
 
 namespace weir::child {
@@ -34,6 +34,12 @@ constexpr std::string_view kLimit = "statement_timeout";
 constexpr std::string_view kLift =
     "SELECT 'lifted', 'statement_timeout', pg_catalog.current_setting('statement_timeout'), pg_catalog.set_config('statement_timeout', '0', true)";
 
+std::string as_query_message(std::string_view sql) {
+  std::string out;
+  wire::encode_query(out, sql);
+  return out;
+}
+
 std::string findings_query(std::span<const std::string> parameters, std::string_view user,
                            bool settings, bool replays_as_login = true) {
   std::string text(kTag);
@@ -56,15 +62,11 @@ std::string findings_query(std::span<const std::string> parameters, std::string_
 } // namespace
 
 std::string ask_pins(std::string_view user) {
-  std::string out;
-  wire::encode_query(out, findings_query({}, user, false));
-  return out;
+  return as_query_message(findings_query({}, user, false));
 }
 
 std::string ask_baseline(std::span<const std::string> parameters, std::string_view user) {
-  std::string out;
-  wire::encode_query(out, findings_query(parameters, user, true, false));
-  return out;
+  return as_query_message(findings_query(parameters, user, true, false));
 }
 
 std::string ask_setting_names() {
@@ -77,19 +79,14 @@ std::string ask_setting_names() {
 }
 
 std::string ask_temp_objects() {
-  std::string out;
-  wire::encode_query(out, std::string(kTag).append(kTempQuestion));
-  return out;
+  return as_query_message(std::string(kTag).append(kTempQuestion));
 }
 
 std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
                          Limit limit) {
   const std::string text = findings_query(parameters, user, true);
+  if (limit == Limit::AsItIs) return as_query_message(text);
   std::string out;
-  if (limit == Limit::AsItIs) {
-    wire::encode_query(out, text);
-    return out;
-  }
   for (const std::string_view sql : {kLift, std::string_view(text)}) wire::encode_run(out, sql);
   wire::encode_close(out, 'S', "");
   wire::encode_sync(out);

@@ -1,6 +1,7 @@
 // The parameters that one session has set with PGPOOL SET, over those of the configuration. Pure.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -30,15 +31,20 @@ public:
   // As the session has it; null: as the configuration is.
   const config::Config* config() const { return config_.get(); }
   const config::Modes& modes() const { return modes_; } // only if config() is not null
-  // Nothing unless the session has set it. It may differ from the parameter by database and user.
+  // Nothing unless the session has set it. These two may differ by database and user.
   std::optional<config::CausalMode> causal_reads() const {
-    for (const auto& [parameter, value] : values_) {
-      if (parameter->name == "causal_reads") return modes_.causal_reads;
-    }
-    return std::nullopt;
+    return has_set("causal_reads") ? std::optional(modes_.causal_reads) : std::nullopt;
+  }
+  std::optional<config::TransactionRouting> transaction_routing() const {
+    return has_set("transaction_routing") ? std::optional(modes_.transaction_routing)
+                                          : std::nullopt;
   }
 
 private:
+  bool has_set(std::string_view name) const {
+    return std::ranges::any_of(values_, [name](auto& one) { return one.first->name == name; });
+  }
+
   std::vector<std::pair<const config::Parameter*, std::string>> values_;
   std::unique_ptr<config::Config> config_;
   config::Modes modes_;

@@ -24,7 +24,8 @@ BOOST_DESCRIBE_STRUCT(SessionSnapshot, (),
                        redirect_unit, reader_node, server_database, server_user, fixed, secret_from,
                        secret, client_key, generation, transactions_kept, reads_kept,
                        asks_sequences, pair, last_write, serial, check_deferred, nextval_connection,
-                       unread_tables, last_read_us, last_read_node, last_read_server, awaited_lsn))
+                       unread_tables, last_read_us, last_read_node, last_read_server, awaited_lsn,
+                       settings_read, settings_set, on_standby_port, standby_only))
 
 namespace {
 

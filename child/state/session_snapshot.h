@@ -91,6 +91,10 @@ struct SessionSnapshot {
   std::int32_t last_read_node = 0; // plus one, so that none takes no space
   std::int64_t last_read_server = 0;
   std::uint64_t awaited_lsn = 0;
+  std::uint64_t settings_read = 0; // see CustomSettingUse
+  std::uint64_t settings_set = 0;
+  bool on_standby_port = false;
+  bool standby_only = false;
 
   bool operator==(const SessionSnapshot&) const = default;
 };

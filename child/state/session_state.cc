@@ -16,12 +16,7 @@ bool is_identity(std::string_view parameter) {
 
 std::string reset_text(const std::string& parameter) {
   if (parameter == "session_authorization") return "RESET SESSION AUTHORIZATION";
-  std::string quoted = "RESET \"";
-  for (char c : parameter) {
-    if (c == '"') quoted += '"';
-    quoted += c;
-  }
-  return quoted + "\"";
+  return "RESET " + double_quoted(parameter);
 }
 
 namespace {
@@ -58,16 +53,6 @@ std::string set_text_of_bytes(std::string_view parameter, std::string_view value
 std::string startup_text(std::string_view parameter, std::string_view value) {
   return is_ascii(value) ? set_text(parameter, value, false)
                          : set_text_of_bytes(parameter, value, "SQL_ASCII");
-}
-
-std::string savepoint_text(std::string_view verb, std::string_view name) {
-  std::string text(verb);
-  text += " \"";
-  for (char c : name) {
-    if (c == '"') text += '"';
-    text += c;
-  }
-  return text + "\"";
 }
 
 std::size_t entry_memory(const SessionState::Entry& entry) {
@@ -112,10 +97,8 @@ void SessionState::restore_saved(Saved saved) {
 
 const SessionState::Entry* SessionState::find(const std::vector<Entry>& entries,
                                               std::string_view parameter) {
-  for (const Entry& entry : entries) {
-    if (entry.parameter == parameter) return &entry;
-  }
-  return nullptr;
+  const auto it = std::ranges::find(entries, parameter, &Entry::parameter);
+  return it != entries.end() ? &*it : nullptr;
 }
 
 const std::string* SessionState::startup_value(std::string_view parameter) const {
@@ -130,11 +113,10 @@ bool SessionState::takes_back_startup(const parser::Statement& statement) const 
   if (startup_.empty() || in_packets_) return false;
   if (statement.kind == parser::StatementKind::Unknown) return true; // it could
   if (statement.kind == parser::StatementKind::Discard) return statement.all;
-  return std::any_of(
-      statement.sets.begin(), statement.sets.end(), [this](const parser::SetChange& change) {
-        return change.action == parser::SetAction::ResetAll ||
-               (back_to_default(change) && startup_value(change.parameter) != nullptr);
-      });
+  return std::ranges::any_of(statement.sets, [this](const parser::SetChange& change) {
+    return change.action == parser::SetAction::ResetAll ||
+           (back_to_default(change) && startup_value(change.parameter) != nullptr);
+  });
 }
 
 void SessionState::note_local(const parser::SetChange& change) {
@@ -165,10 +147,6 @@ SessionState::Current SessionState::current(std::string_view parameter) const {
   return {value || !has_set(parameter), value};
 }
 
-void SessionState::remember_base() {
-  if (!base_) base_ = entries_;
-}
-
 void SessionState::apply(const parser::SetChange& change, std::string_view encoding) {
   if (change.scope == parser::SetScope::Local) {
     has_local_ = true;
@@ -182,7 +160,7 @@ void SessionState::apply(const parser::SetChange& change, std::string_view encod
     reset_everything(false);
     return;
   }
-  remember_base();
+  if (!base_) base_ = entries_;
   overrule_locals(change.parameter);
   std::erase_if(entries_, [&](const Entry& entry) { return entry.parameter == change.parameter; });
   // SET SESSION AUTHORIZATION resets the role.
@@ -230,7 +208,7 @@ void SessionState::apply_characteristics(const parser::TransactionModes& modes) 
 }
 
 void SessionState::reset_everything(bool discard) {
-  remember_base();
+  if (!base_) base_ = entries_;
   overrule_locals({});
   // RESET ALL leaves role and authorization alone; DISCARD ALL resets them too.
   std::erase_if(entries_,
@@ -243,14 +221,12 @@ void SessionState::reset_everything(bool discard) {
 void SessionState::restore(std::vector<Entry> entries) {
   std::vector<Entry> undone;
   for (const Entry& now : entries_) {
-    const auto was = std::find_if(entries.begin(), entries.end(),
-                                  [&](const Entry& e) { return e.parameter == now.parameter; });
-    if (was != entries.end()) continue;
-    Entry reset;
-    reset.replay = reset_text(now.parameter);
-    reset.parameter = now.parameter;
-    reset.is_reset = true;
-    undone.push_back(std::move(reset));
+    if (find(entries, now.parameter) != nullptr) continue;
+    undone.push_back({.parameter = now.parameter,
+                      .replay = reset_text(now.parameter),
+                      .literal = {},
+                      .is_reset = true,
+                      .stamp = version_ + 1});
   }
   bool changed = !undone.empty();
   for (Entry& was : entries) {
@@ -262,10 +238,7 @@ void SessionState::restore(std::vector<Entry> entries) {
   }
   if (!changed) return;
   ++version_;
-  for (Entry& reset : undone) {
-    reset.stamp = version_;
-    entries.push_back(std::move(reset));
-  }
+  std::ranges::move(undone, std::back_inserter(entries));
   entries_ = std::move(entries);
 }
 
@@ -296,7 +269,7 @@ void SessionState::add_savepoint(const std::string& name) {
   }
   savepoints_.push_back({name, std::move(entries), version_, memory, block_texts_.size() + 1,
                          block_modes_, locals_.size()});
-  note_block(savepoint_text("SAVEPOINT", name));
+  note_block("SAVEPOINT " + double_quoted(name));
 }
 
 std::size_t SessionState::memory() const {
@@ -318,7 +291,7 @@ void SessionState::begin_block(const parser::TransactionModes& modes, bool inher
   }
   in_block_ = true;
   // BEGIN takes over what earlier statements of its request have set, and block() lacks that.
-  block_repeatable_ = locals_.empty() && !has_implicit_modes_;
+  block_repeatable_ = locals_.empty() && !has_implicit_modes_ && !has_uncommitted();
   block_failed_ = false;
   block_version_ = version_;
   query_at_ = kNoQuery;
@@ -360,8 +333,7 @@ void SessionState::set_block_modes(const parser::TransactionModes& modes) {
 }
 
 bool SessionState::has_savepoint(std::string_view name) const {
-  return std::any_of(savepoints_.begin(), savepoints_.end(),
-                     [&](const Savepoint& savepoint) { return savepoint.name == name; });
+  return std::ranges::find(savepoints_, name, &Savepoint::name) != savepoints_.end();
 }
 
 void SessionState::end_block() {
@@ -392,22 +364,20 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
   }
   case StatementKind::Savepoint: add_savepoint(statement.identifier); break;
   case StatementKind::Release: {
-    const auto it = std::find_if(savepoints_.rbegin(), savepoints_.rend(), [&](const Savepoint& s) {
-      return s.name == statement.identifier;
-    });
+    const auto it = std::ranges::find(savepoints_.rbegin(), savepoints_.rend(),
+                                      statement.identifier, &Savepoint::name);
     // Drivers that wrap each statement in a savepoint must not reach the memory limit.
     if (it != savepoints_.rend() && it->block_size == block_texts_.size()) {
       truncate_block(it->block_size - 1);
     } else {
-      note_block(savepoint_text("RELEASE SAVEPOINT", statement.identifier));
+      note_block("RELEASE SAVEPOINT " + double_quoted(statement.identifier));
     }
     if (it != savepoints_.rend()) savepoints_.erase(std::next(it).base(), savepoints_.end());
     break;
   }
   case StatementKind::RollbackTo: {
-    const auto it = std::find_if(savepoints_.rbegin(), savepoints_.rend(), [&](const Savepoint& s) {
-      return s.name == statement.identifier;
-    });
+    const auto it = std::ranges::find(savepoints_.rbegin(), savepoints_.rend(),
+                                      statement.identifier, &Savepoint::name);
     if (it == savepoints_.rend()) break;
     restore(*it->entries);
     truncate_block(it->block_size);
@@ -456,10 +426,7 @@ StateVersion SessionState::on_ready(char status, bool failed) {
   base_.reset();
   end_block();
   const StateVersion reached = version_;
-  if (startup_again_) {
-    startup_again_ = false;
-    startup_stamp_ = ++version_;
-  }
+  if (std::exchange(startup_again_, false)) startup_stamp_ = ++version_;
   if (leaves_out()) {
     require_left_out();
     left_out_.clear();
@@ -528,12 +495,11 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   replay.discard_all = had_state && applied < discard_stamp_;
   const bool everything = applied == 0 || replay.discard_all;
   replay.reset_all = had_state && !replay.discard_all && applied < reset_stamp_;
-  const bool after_reset = replay.reset_all;
   bool parameters_follow = false;
   std::vector<const Entry*> identity;
   std::vector<const Entry*> others;
   for (const Entry& entry : wanted) {
-    const bool needed = everything ? !entry.is_reset : (entry.stamp > applied || after_reset);
+    const bool needed = everything ? !entry.is_reset : (entry.stamp > applied || replay.reset_all);
     if (is_identity(entry.parameter)) {
       if (needed) parameters_follow = true;
       identity.push_back(&entry);
@@ -541,8 +507,8 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
       others.push_back(&entry);
     }
   }
-  const bool startup =
-      !startup_.empty() && !in_packets_ && (everything || after_reset || applied < startup_stamp_);
+  const bool startup = !startup_.empty() && !in_packets_ &&
+                       (everything || replay.reset_all || applied < startup_stamp_);
   const bool work = startup || !others.empty() || parameters_follow;
   // Parameters are set with the rights of the login role: go back to it first, and into the role
   // again at the end.
@@ -559,8 +525,7 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
       }
     }
   }
-  std::stable_sort(others.begin(), others.end(),
-                   [](const Entry* a, const Entry* b) { return a->stamp < b->stamp; });
+  std::ranges::stable_sort(others, {}, &Entry::stamp);
   for (const Entry* entry : others) {
     // Back to the startup value, which the server does not know.
     if (const std::string* value = startup_value(entry->parameter);
@@ -571,8 +536,7 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
     replay.statements.push_back(entry->is_reset ? reset_text(entry->parameter) : entry->replay);
   }
   if (work || replay.discard_all) {
-    for (std::string_view identity_name :
-         {std::string_view("session_authorization"), std::string_view("role")}) {
+    for (std::string_view identity_name : {"session_authorization", "role"}) {
       for (const Entry* entry : identity) {
         if (entry->parameter == identity_name && !entry->is_reset)
           replay.statements.push_back(entry->replay);
@@ -599,9 +563,7 @@ StateImage SessionState::image(bool before_block) const {
   const auto rank = [](const Entry* entry) {
     return entry->parameter == "role" ? 2 : entry->parameter == "session_authorization" ? 1 : 0;
   };
-  std::sort(set.begin(), set.end(), [&](const Entry* a, const Entry* b) {
-    return rank(a) != rank(b) ? rank(a) < rank(b) : a->stamp < b->stamp;
-  });
+  std::ranges::sort(set, {}, [&](const Entry* one) { return std::pair(rank(one), one->stamp); });
   for (const Entry* entry : set) image.settings.push_back({entry->parameter, entry->replay});
   return image;
 }

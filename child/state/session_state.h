@@ -226,7 +226,6 @@ private:
   void apply(const parser::SetChange& change, std::string_view encoding);
   void apply_characteristics(const parser::TransactionModes& modes);
   void reset_everything(bool discard);
-  void remember_base();
   void restore(std::vector<Entry> entries);
   void begin_block(const parser::TransactionModes& modes, bool inherited);
   void set_block_modes(const parser::TransactionModes& modes);

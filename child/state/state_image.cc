@@ -10,14 +10,8 @@ namespace {
 
 const StateImage::Setting* find(const StateImage* image, std::string_view parameter) {
   if (image == nullptr) return nullptr;
-  const auto it = std::find_if(image->settings.begin(), image->settings.end(),
-                               [&](const auto& s) { return s.parameter == parameter; });
+  const auto it = std::ranges::find(image->settings, parameter, &StateImage::Setting::parameter);
   return it != image->settings.end() ? &*it : nullptr;
-}
-
-bool has_identity(const StateImage* image) {
-  return image != nullptr && std::any_of(image->settings.begin(), image->settings.end(),
-                                         [](const auto& s) { return is_identity(s.parameter); });
 }
 
 std::size_t key_of(const StateImage& image) {
@@ -32,7 +26,8 @@ std::size_t key_of(const StateImage& image) {
 Replay difference(const StateImage* from, const StateImage* to) {
   Replay replay;
   if (from == to) return replay;
-  replay.reset_identity = has_identity(from);
+  replay.reset_identity =
+      find(from, "role") != nullptr || find(from, "session_authorization") != nullptr;
   if (from != nullptr) {
     for (const auto& setting : from->settings) {
       if (!is_identity(setting.parameter) && find(to, setting.parameter) == nullptr)

@@ -3,9 +3,11 @@
 #pragma once
 
 #include "child/state/session_state.h"
+#include "child/state/split_state.h"
 #include "child/state/standby_ties.h"
 #include "common/base/error.h"
 #include <memory>
+#include <span>
 
 namespace weir::child {
 
@@ -22,7 +24,6 @@ public:
   explicit Transaction(SessionState& state) : state_(state) {}
 
   char status() const { return status_; }
-  Phase phase() const { return phase_; }
   // Where it is open, or -1.
   int node() const { return node_; }
   bool idle() const { return phase_ == Phase::Idle; }
@@ -32,15 +33,42 @@ public:
   bool lost() const { return phase_ == Phase::Lost; }
   // Everything it has done can be repeated on another node.
   bool can_move() const {
-    return on_standby() && state_.block_is_repeatable() && !ties_.has_snapshot();
+    return on_standby() && state_.block_is_repeatable() && !ties_.has_snapshot() &&
+           !has_unread_locals_;
+  }
+  // The current exchange runs code on a standby that may set these parameters locally.
+  void expect_locals(std::span<const std::string> names) {
+    locals_.insert(locals_.end(), names.begin(), names.end());
+  }
+  // That code has run, and only the standby knows the values.
+  bool has_unread_locals() const { return has_unread_locals_; }
+  const std::vector<std::string>& unread_locals() const { return locals_; }
+  void forget_locals() {
+    locals_.clear();
+    has_unread_locals_ = false;
   }
   // After a move, the standby keeps its copy of the transaction open for these.
   const StandbyTies& ties() const { return ties_; }
   StandbyTies& ties() { return ties_; }
+  const SplitState& split() const { return split_; }
+  SplitState& split() { return split_; }
+  // What the text of its BEGIN says about the node. Meaningless while it is idle.
+  struct BeginRoute {
+    parser::Hint hint;
+    bool matches_pattern = false;
+  };
+  BeginRoute begin_route() const { return begin_route_; }
+  void set_begin_route(BeginRoute route) { begin_route_ = route; }
+  // What it has sent so far. Only the standby route maintains this.
+  enum class Progress : std::uint8_t { Settings, Locks, Snapshot };
+  Progress progress() const { return progress_; }
+  void set_progress(Progress progress) { progress_ = progress; }
   // Also for AND CHAIN, which does not change the status.
   void on_completed(const parser::Statement& statement) {
     using enum parser::StatementKind;
-    if (statement.kind == Commit || statement.kind == Rollback) ties_.clear();
+    if (statement.kind != Commit && statement.kind != Rollback) return;
+    ties_.clear();
+    split_.clear();
   }
 
   void open_on(int node, bool primary) {
@@ -52,6 +80,8 @@ public:
     ties_.confirm();
     if (status == 'I') enter(Phase::Idle);
     if (status != 'I' && node_ < 0) open_on(node, primary);
+    has_unread_locals_ = status == 'T' && on_standby() && !locals_.empty();
+    if (!has_unread_locals_) locals_.clear();
     return state_.on_ready(status, failed);
   }
   // pgweir reports the status itself, and no server has the transaction.
@@ -72,6 +102,7 @@ public:
     state_.on_ready('E', true);
     state_.forget_savepoints();
     enter(Phase::Lost);
+    split_.clear();
     unreported_ = std::make_unique<Error>(std::move(error));
   }
   std::unique_ptr<Error> take_unreported() { return std::move(unreported_); }
@@ -81,14 +112,24 @@ private:
     phase_ = phase;
     node_ = node;
     if (phase != Phase::Lost) unreported_.reset();
-    if (phase == Phase::Idle) ties_.clear();
-    if (node < 0) ties_.lose();
+    if (phase == Phase::Idle) {
+      ties_.clear();
+      split_.clear();
+    }
+    if (node >= 0) return;
+    ties_.lose();
+    forget_locals();
   }
 
   SessionState& state_;
   std::unique_ptr<Error> unreported_;
   StandbyTies ties_;
+  SplitState split_;
+  BeginRoute begin_route_;
+  std::vector<std::string> locals_;
+  bool has_unread_locals_ = false;
   int node_ = -1;
+  Progress progress_ = Progress::Settings;
   Phase phase_ = Phase::Idle;
   char status_ = 'I';
 };

@@ -5,6 +5,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/log_settings.h"
 #include "common/shmem/mapping.h"
+#include "parser/hints.h"
 
 namespace weir::child {
 namespace {
@@ -66,6 +67,14 @@ std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
       "Close or release those that are no longer needed, or raise max_client_state_size."));
 }
 
+// Something other than a hint precedes the statement, so Pgpool-II would not see a SELECT.
+bool ClientContext::has_plain_lead(std::string_view sql) const {
+  const parser::Lead lead = parser::read_lead(sql);
+  if (lead.length == 0 || lead.hint.kind != parser::Hint::Kind::None) return false;
+  const bool has_comment = sql.substr(0, lead.length).find_first_of("/-") != sql.npos;
+  return has_comment || !config().ignore_leading_white_space;
+}
+
 bool ClientContext::is_administrator() const {
   return child::is_administrator(services.runtime.config(), identity.user);
 }
@@ -99,6 +108,8 @@ void ClientContext::save(SessionSnapshot& snapshot) const {
   snapshot.cancel_secret = cancel_key.secret;
   snapshot.pool_mode = pool_mode;
   snapshot.check_deferred = check_deferred;
+  snapshot.on_standby_port = on_standby_port;
+  snapshot.standby_only = standby_only;
   if (secret) save_secret(snapshot, *secret, services.credentials.find(identity.user));
 }
 
@@ -117,6 +128,8 @@ void ClientContext::restore(SessionSnapshot& snapshot) {
   cancel_key = {snapshot.cancel_pid, snapshot.cancel_secret};
   pool_mode = snapshot.pool_mode;
   check_deferred = snapshot.check_deferred;
+  on_standby_port = snapshot.on_standby_port;
+  standby_only = snapshot.standby_only;
   login = &services.logins.entry(identity.key.target());
   servers = login->servers;
   traffic.resume(statistics_row());

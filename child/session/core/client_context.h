@@ -11,6 +11,7 @@
 #include "child/state/session_snapshot.h"
 #include "common/base/log.h"
 #include "common/config/section_settings.h"
+#include "common/shmem/mapping.h"
 
 namespace weir::child {
 
@@ -28,6 +29,10 @@ struct ClientContext {
   LoginInfoPtr login; // null before the login ends, and on the console
   std::optional<auth::Secret> secret;
   bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
+  bool on_standby_port = false;
+  // route = standby is in effect. It follows wants_standby() when the session can change its
+  // server.
+  bool standby_only = false;
   PoolMode pool_mode = PoolMode::Session;
   // After a reload it follows `login` once the session holds no connection. Null without `login`.
   ServerGroupPtr servers;
@@ -41,6 +46,11 @@ struct ClientContext {
   const config::Modes& modes() const {
     return overrides.config() != nullptr ? overrides.modes() : services.runtime.modes();
   }
+  // Commits wait for the list of synchronous_mode, which another proxy may manage.
+  bool has_synchronous_commits() const {
+    return modes().synchronous_commits ||
+           services.runtime.context().mapping->status().has_managed_list;
+  }
   const config::Route& route() const { return *login->route; }
   const lb::Policy& policy() const { return services.runtime.policy(); }
   const shmem::NodeView& nodes() const { return servers->nodes(); }
@@ -50,7 +60,15 @@ struct ClientContext {
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
   EventLoop& loop() const { return services.runtime.loop(); }
   Monotonic now() const { return loop().now(); }
-  std::uint64_t catalog_epoch() const { return services.resolver.catalog().epoch(); }
+  // Changes with the catalog of the session's database.
+  std::uint64_t catalog_epoch() const {
+    return services.resolver.catalog().facts().version(catalog());
+  }
+  // The catalog_epoch() that the current resolutions reflect, or 0 if they may be older.
+  std::uint64_t resolved_epoch() const {
+    const std::uint64_t version = catalog_epoch();
+    return services.resolver.catalog().epoch() == services.resolver.epoch() ? version : 0;
+  }
   StatementRegistry& registry() const { return services.backends.statements(); }
 
   config::CausalMode causal_mode() const {
@@ -60,6 +78,20 @@ struct ClientContext {
   config::CausalMode effective_causal_mode() const {
     return services.runtime.checks_replay() && servers->replicates() ? causal_mode()
                                                                      : config::CausalMode::Off;
+  }
+  bool wants_standby() const {
+    return on_standby_port || route().client.route == config::ClientRoute::Standby;
+  }
+  bool primary_only() const {
+    return route().client.route == config::ClientRoute::Primary && !standby_only;
+  }
+  config::TransactionRouting transaction_routing() const {
+    return overrides.transaction_routing().value_or(route().client.transaction_routing);
+  }
+  // By primary_routing_query_pattern_list or allow_sql_comments.
+  bool keeps_on_primary(std::string_view sql) const {
+    return policy().matches_primary_pattern(sql) ||
+           (!config().allow_sql_comments && has_plain_lead(sql));
   }
   // If not, no setting asks for a log of this client's statements or messages.
   bool may_log_traffic() const {
@@ -80,12 +112,18 @@ struct ClientContext {
   }
   // By the health checks.
   bool is_primary(const Backend& backend) const { return backend.node() == nodes().primary; }
+  // No other node could run what this one refuses.
+  bool is_last_resort(const Backend& backend) const { return standby_only || is_primary(backend); }
   // By the server's own report. Before PostgreSQL 14: unless it is known to be a standby.
   bool is_writable(const Backend& backend) const {
     if (!servers->replicates()) return true;
     const auto standby = backend.parameters.standby();
     return standby ? !*standby : nodes().primary < 0 || is_primary(backend);
   }
+  // The session's pins and transactions belong to this connection, and cannot move to another. The
+  // standby route holds one connection at most, and treats it as the other routes treat the
+  // primary's.
+  bool is_home(const Backend& backend) const { return standby_only || is_writable(backend); }
 
   // The FATAL error if that many bytes exceed max_client_state_size; otherwise null.
   // Reports any growth to the host, which enforces the limit for all clients.
@@ -100,6 +138,9 @@ struct ClientContext {
 
   void save(SessionSnapshot& snapshot) const;
   void restore(SessionSnapshot& snapshot);
+
+private:
+  bool has_plain_lead(std::string_view sql) const;
 };
 
 } // namespace weir::child

@@ -1,7 +1,7 @@
 // Writes to the client. Holds back replies that may be withdrawn, and tracks message boundaries.
 #pragma once
 
-#include "common/base/stream.h"
+#include "common/base/io/stream.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {

@@ -1,5 +1,8 @@
 #include "child/session/core/connection_set.h"
 
+#include "child/routing/unknown_code.h"
+#include "common/base/invariant.h"
+
 namespace weir::child {
 namespace {
 
@@ -19,7 +22,8 @@ bool reduce_to_image(Backend& backend, StateVersion version, const StateImagePtr
 
 void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateVersion version,
                     const StateImagePtr& image) {
-  if (backend->status != 'I' || !backend->alive()) return pool.discard(std::move(backend));
+  if (!WEIR_INVARIANT(backend->status == 'I'))
+    return pool.discard(std::move(backend), CloseCause::InternalError);
   if (!reduce_to_image(*backend, version, image)) return pool.release(std::move(backend));
   pool.give_back(std::move(backend));
 }
@@ -29,14 +33,13 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
                                               const Attempt& attempt, PoolStatement statement,
                                               BackendWaiter& waiter) {
-  const bool primary = node == client_.nodes().primary;
+  const bool has_no_alternative = node == client_.nodes().primary || client_.standby_only;
   // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
   // session pooling a connection rarely becomes free.
   const bool first_choice = attempt.excluded().none();
   const Milliseconds patience(client_.config().standby_wait_timeout);
-  const bool queues =
-      !primary && first_choice && empty() && client_.shares_connections() && patience.count() > 0;
-  const Monotonic last_deadline = deadline;
+  const bool queues = !has_no_alternative && first_choice && empty() &&
+                      client_.shares_connections() && patience.count() > 0;
   if (queues)
     deadline =
         client_.now() + std::min<Monotonic::duration>(patience, (deadline - client_.now()) / 2);
@@ -49,7 +52,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
        .group = &groups[index],
        .node = node,
        .secret = &client_.secret,
-       .may_wait = primary || queues,
+       .may_wait = has_no_alternative || queues,
        .has_alternative = queues,
        .lent = client_.shares_connections(),
        .holds_another = !empty(),
@@ -57,9 +60,21 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
        .image = std::move(image),
        .server = node == attempt.wanted().read_node ? attempt.wanted().read_server : 0,
        .deadline = deadline,
-       .last_deadline = last_deadline,
-       .statement = statement},
+       .statement = statement,
+       .sets = custom_settings_.so_far().set,
+       .unset = unset_settings()},
       waiter);
+}
+
+void ConnectionSet::report_foreign_setting(const Backend& backend) const {
+  if ((backend.custom_settings & custom_settings_.read_but_unset()) == 0 ||
+      !client_.services.unknown_code.first_warning(
+          fmt::format("{}\nunset\n{}", client_.catalog(), client_.identity.key.user)))
+    return;
+  client_.write_log(log::Level::Warning,
+                    "a session reads a custom parameter that it has not set, and may get an empty "
+                    "string instead of NULL because it cannot change its server connection; set "
+                    "isolate_custom_settings = on if the application tells the two apart");
 }
 
 void ConnectionSet::withdraw() {
@@ -73,6 +88,7 @@ Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
 
 [[gnu::always_inline]] inline std::unique_ptr<Backend> ConnectionSet::take(Backend& backend) {
   if (active_ == &backend) active_ = nullptr;
+  backend.custom_settings |= custom_settings_.so_far().set;
   const auto it = std::ranges::find(set_, &backend, &std::unique_ptr<Backend>::get);
   std::unique_ptr<Backend> taken = std::move(*it);
   set_.erase(it);
@@ -83,24 +99,27 @@ std::unique_ptr<Backend> ConnectionSet::share(Backend& backend, StateVersion ver
                                               const StateImagePtr& image) {
   const bool is_idle = backend.status == 'I' && backend.alive() && backend.quiet();
   const bool is_reusable =
-      !backend.tainted && !backend.needs_reset && !client_.config().server_reset_query_always;
+      !backend.tainted() && !backend.needs_reset && !client_.config().server_reset_query_always;
   if (set_.size() != 1 || !is_idle || !is_reusable) return nullptr;
   if (!reduce_to_image(backend, version, image)) return nullptr;
   backend.hold.finish();
   return take(backend);
 }
 
-void ConnectionSet::close(Backend& backend) {
+void ConnectionSet::close(Backend& backend, CloseCause cause) {
   if (at(backend.node()) != &backend) return;
   runner_.abandon(backend);
-  client_.services.backends.discard(take(backend));
+  client_.services.backends.discard(take(backend), cause);
 }
 
 void ConnectionSet::release_all() {
   while (!empty()) {
     Backend& backend = *set_.front();
     if (is_busy(backend) || backend.state() != BackendState::Busy) {
-      close(backend);
+      const SetupQuery* awaited = runner_.foreground();
+      const bool in_background =
+          is_busy(backend) && (awaited == nullptr || &awaited->backend != &backend);
+      close(backend, in_background ? CloseCause::Interrupted : CloseCause::ClientEnded);
     } else {
       client_.services.backends.release(take(backend));
     }
@@ -111,14 +130,17 @@ bool ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateI
   for (std::size_t i = set_.size(); i-- > 0;) {
     Backend& backend = *set_[i];
     backend.hold.finish();
-    if (!is_busy(backend) && (pin == Pin::None || !client_.is_writable(backend)))
+    if (!is_busy(backend) && (pin == Pin::None || !client_.is_home(backend)))
       return_to_pool(client_.services.backends, take(backend), version, image);
+    else
+      backend.hold.set_holder(pin);
   }
   // SHOW PINS counts each change of the reason.
   if (empty()) pin = Pin::None;
   if (pin == Pin::LookUp || std::exchange(counted_pin_, pin) == pin || pin == Pin::None)
     return false;
   client_.traffic.count_pin(static_cast<std::size_t>(pin));
+  ++client_.services.runtime.events().pinned[static_cast<std::size_t>(pin)];
   return true;
 }
 

@@ -4,6 +4,7 @@
 #include "child/routing/attempt.h"
 #include "child/session/core/client_context.h"
 #include "child/session/core/setup_runner.h"
+#include "child/state/custom_setting_use.h"
 #include "child/state/pin_set.h"
 
 namespace weir::child {
@@ -25,13 +26,22 @@ public:
     return find([node](Backend& one) { return one.node() == node; });
   }
   Backend* primary() const {
-    return find([this](Backend& one) { return client_.is_writable(one); });
+    return find([this](Backend& one) { return client_.is_home(one); });
   }
   // The connection of the latest exchange, while it is held.
   Backend* active() const { return active_; }
   void activate(Backend& backend) { active_ = &backend; }
   // A setup query is running on it.
   bool is_busy(const Backend& backend) const { return runner_.uses(backend); }
+
+  CustomSettingUse& custom_settings() { return custom_settings_; }
+  const CustomSettingUse& custom_settings() const { return custom_settings_; }
+  // It would return an empty string for a custom parameter that must be NULL for this session.
+  bool has_foreign_setting(const Backend& backend) const {
+    return (backend.custom_settings & unset_settings()) != 0;
+  }
+  // The session has to use such a connection. Tells the operator, once for each pool.
+  void report_foreign_setting(const Backend& backend) const;
 
   // Only a request for the primary queues (rule 12). If the result is empty, `waiter` is called,
   // possibly before this returns. Follow with add(), request_failed() or withdraw().
@@ -43,7 +53,7 @@ public:
   void request_failed() { waiter_ = nullptr; }
   Backend& add(std::unique_ptr<Backend> backend);
 
-  void close(Backend& backend);
+  void close(Backend& backend, CloseCause cause);
   // Returns all connections to the pool for a reset, and closes the busy ones.
   void release_all();
   // Between transactions: returns the connections with their settings, which `version` and `image`
@@ -55,6 +65,9 @@ public:
                                  const StateImagePtr& image);
 
 private:
+  parser::SettingBits unset_settings() const {
+    return custom_settings_.unset(client_.config().isolate_custom_settings);
+  }
   std::unique_ptr<Backend> take(Backend& backend);
 
   const ClientContext& client_;
@@ -62,6 +75,7 @@ private:
   std::vector<std::unique_ptr<Backend>> set_;
   Backend* active_ = nullptr;
   BackendWaiter* waiter_ = nullptr;
+  CustomSettingUse custom_settings_;
   Pin counted_pin_ = Pin::None;
 };
 

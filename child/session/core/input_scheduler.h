@@ -2,7 +2,7 @@
 #pragma once
 
 #include "child/runtime/callback_guard.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 

@@ -6,6 +6,8 @@
 namespace weir::child {
 namespace {
 
+constexpr std::string_view kInHotStandby = "in_hot_standby";
+
 template <typename List> auto* reported_value(List& list, std::string_view name) {
   const auto it = std::ranges::find(list, name, &ParameterList::value_type::first);
   return it != list.end() ? &it->second : nullptr;
@@ -16,12 +18,18 @@ template <typename List> auto* reported_value(List& list, std::string_view name)
 void ParameterReporter::on_login(ParameterList own, std::string& out) {
   own_ = std::move(own);
   login_change_ = client_.login->checked_change;
+  if (client_.standby_only) record(kInHotStandby, "on");
   const ParameterList& shared = client_.login->parameters;
   for (const auto& [name, usual] :
        client_.identity.is_replication() || shared.empty() ? own_ : shared) {
     const std::string* changed = reported_value(own_, name);
     wire::encode_parameter_status(out, name, changed != nullptr ? *changed : usual);
   }
+}
+
+void ParameterReporter::on_route_changed() {
+  const std::string_view value = client_.standby_only ? "on" : "off";
+  if (record(kInHotStandby, value)) output_.parameter(kInHotStandby, value);
 }
 
 std::string_view ParameterReporter::value(std::string_view name) const {
@@ -32,8 +40,9 @@ std::string_view ParameterReporter::value(std::string_view name) const {
 
 bool ParameterReporter::update(const Backend& backend, std::string_view name,
                                std::string_view value) {
+  if (client_.standby_only) return name != kInHotStandby && record(name, value);
   if (!client_.is_primary(backend) &&
-      is_one_of(name, "in_hot_standby", "server_version", "server_encoding", "integer_datetimes",
+      is_one_of(name, kInHotStandby, "server_version", "server_encoding", "integer_datetimes",
                 "default_transaction_read_only"))
     return false;
   return record(name, value);

@@ -14,6 +14,8 @@ public:
 
   // `own`: the values that differ from those of the database and user. Appends the first reports.
   void on_login(ParameterList own, std::string& out);
+  // ClientContext::standby_only has changed.
+  void on_route_changed();
   // Empty if the parameter was never reported.
   std::string_view value(std::string_view name) const;
   // Records a server's report. True if the client must get it.

@@ -11,7 +11,7 @@ void QueryCancel::send(const std::function<void()>& done, int attempt) {
   const auto finished = [=, this](bool settled) {
     client_.loop().destroy_later(std::move(request_));
     // The request could still hit the connection's next client.
-    if (!settled && connections_.active() == target) target->tainted = true;
+    if (!settled && connections_.active() == target) target->taint(CloseCause::Canceled);
     // A server that has not read the statement yet ignores the request.
     if (settled && attempt < kRepeats && still_runs()) {
       repeat_.set(client_.loop(), [=, this] {

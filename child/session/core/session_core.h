@@ -4,32 +4,16 @@
 
 #include "child/protocol/batch_reader.h"
 #include "child/protocol/prepared.h"
+#include "child/session/core/half_close.h"
 #include "child/session/core/parameter_reporter.h"
 #include "child/session/core/parse_context.h"
 #include "child/session/core/query_cancel.h"
 #include "child/session/core/session_timers.h"
+#include "child/session/core/step.h"
 
 namespace weir::child {
 
-enum class ClientState : std::uint8_t {
-  // The loop reads input in these three.
-  Startup,
-  Idle,
-  InExchange,
-  Preparing, // a setup query runs
-  Sharing,   // its read is on a shared connection
-  Closing,
-  // The reasons for waiting.
-  AwaitBackend,  // a pool's queue, or a server login
-  AwaitPrimary,  // admission
-  AwaitListener, // the shared LISTEN connection
-  AwaitSignal,   // the child that has the target of pg_cancel_backend()
-  AwaitCatalog,
-  AwaitFill,        // another session that fetches the same result for the query cache
-  AwaitReplay,      // a standby, or a sample of the primary's position
-  AwaitCommit,      // the outcome of a lost COMMIT
-  AwaitServerCheck, // see TerminationCheck
-};
+Error canceled_by_user();
 
 struct SessionCore {
   SessionCore(const ClientContext& context, Stream& stream) : client(context), output(stream) {}
@@ -37,12 +21,27 @@ struct SessionCore {
   SessionCore(const SessionCore&) = delete;
   SessionCore& operator=(const SessionCore&) = delete;
 
+  bool closing() const { return phase == ClientState::Closing; }
+  bool waits() const { return phase >= ClientState::AwaitBackend; }
+  bool between_transactions() const {
+    return phase == ClientState::Idle && transaction.idle() && exchange.at_sync_point() &&
+           !output.mid_message();
+  }
+  bool server_is_full() const {
+    return connections.active() != nullptr && connections.active()->pending() > kOutputHighMark;
+  }
   // A statement, a transaction or a setup query needs the connection.
   bool is_in_use(const Backend& backend) const {
-    const bool has_transaction =
-        backend.node() == transaction.node() || backend.node() == transaction.ties().node();
+    const bool has_transaction = backend.node() == transaction.node() ||
+                                 backend.node() == transaction.ties().node() ||
+                                 transaction.split().is_anchor(backend.serial);
     return has_transaction || connections.is_busy(backend) ||
            (&backend == connections.active() && !exchange.at_sync_point());
+  }
+  // See SplitState. Null if there is none, or it has been lost.
+  Backend* anchor() const {
+    return connections.find(
+        [this](Backend& one) { return transaction.split().is_anchor(one.serial); });
   }
   // These two are of the current batch.
   bool has_waited(Milliseconds limit) const { return client.now() - timers.query_since() >= limit; }
@@ -50,7 +49,29 @@ struct SessionCore {
     return attempt.deadline(client.now(), client.login->limits.query_wait);
   }
 
+  Step await_replies();
+  // Ends an exchange that has all its replies but no Sync from the client.
+  Step add_sync();
+  Step reach_sync_point() { return exchange.idle() ? add_sync() : await_replies(); }
+  // Like Step::refuse(), for an error in the statement itself: an open transaction fails on its
+  // server too.
+  Step reject(Error error) const;
+
+  // Appends the reported parameters to `out`.
+  void on_login(LoginResult& login, std::string& out);
+  // Call on_answered(), next_batch() if the batch has ended, and then on_finished().
+  void on_answered(Outcome outcome);
+  void next_batch();
+  void on_finished(Outcome outcome);
+  // The error, if a time limit has passed, and when to call it again.
+  std::pair<std::optional<Error>, Monotonic> check_timers(Monotonic now);
+  bool can_save() const { return connections.empty() && reader.idle() && !cancel.in_progress(); }
+  bool save(SessionSnapshot& snapshot) const;
+  void restore(SessionSnapshot& snapshot);
+
   const ClientContext& client;
+  ClientState phase = ClientState::Startup; // only ClientSession changes it
+  HalfClose half_close;
   BatchReader reader;
   ClientWriter output;
   Attempt attempt;

@@ -16,41 +16,44 @@ SetupQueryPtr setup_sql(Backend& backend, std::string_view sql, SetupQuery::Hand
   return setup_messages(backend, std::move(message), std::move(handler));
 }
 
+void encode_named_run(std::string& messages, std::string_view name, std::string_view sql) {
+  wire::encode_parse(messages, name, sql);
+  wire::encode_bind(messages, name, name, {});
+  wire::encode_execute(messages, name, 0);
+  wire::encode_close(messages, 'P', name);
+  wire::encode_close(messages, 'S', name);
+}
+
+SetupQueryPtr setup_named(Backend& backend, std::string messages, SetupQuery::Handler handler) {
+  wire::encode_sync(messages);
+  auto query = setup_messages(backend, std::move(messages), std::move(handler));
+  query->keeps_unnamed = true;
+  return query;
+}
+
 // Two exchanges. The second one cleans up, even if the first has failed.
 SetupQueryPtr setup_check(Backend& backend, std::initializer_list<std::string_view> statements,
                           SetupQuery::Handler handler) {
   static constexpr std::string_view kName = "pgweir_check";
   std::string messages;
-  const auto close = [&] {
-    wire::encode_close(messages, 'P', kName);
-    wire::encode_close(messages, 'S', kName);
-  };
-  const auto run = [&](std::string_view sql) {
-    wire::encode_parse(messages, kName, sql);
-    wire::encode_bind(messages, kName, kName, {});
-    wire::encode_execute(messages, kName, 0);
-    close();
-  };
+  const auto run = [&](std::string_view sql) { encode_named_run(messages, kName, sql); };
   const bool in_transaction = backend.status != 'I';
   if (in_transaction) run("SAVEPOINT pgweir_check");
   for (const std::string_view sql : statements) run(sql);
   wire::encode_sync(messages);
-  close();
+  wire::encode_close(messages, 'P', kName);
+  wire::encode_close(messages, 'S', kName);
   if (in_transaction) {
     run("ROLLBACK TO pgweir_check");
     run("RELEASE pgweir_check");
   }
-  wire::encode_sync(messages);
-  auto query = setup_messages(backend, std::move(messages), std::move(handler), 2);
-  query->keeps_unnamed = true;
+  auto query = setup_named(backend, std::move(messages), std::move(handler));
+  query->ready_count = 2;
   return query;
 }
 
 SetupQueryPtr setup_sync(Backend& backend) {
-  auto query = setup_messages(backend, {}, [](InternalResult&) { return SetupOutcome::Continue; });
-  wire::encode_sync(query->messages);
-  query->keeps_unnamed = true;
-  return query;
+  return setup_named(backend, {}, [](InternalResult&) { return SetupOutcome::Continue; });
 }
 
 void SetupRunner::start(SetupQueryPtr query, Done done) {

@@ -38,6 +38,11 @@ SetupQueryPtr setup_messages(Backend& backend, std::string messages, SetupQuery:
                              int ready_count = 1);
 SetupQueryPtr setup_sql(Backend& backend, std::string_view sql, SetupQuery::Handler handler = {});
 
+// Runs `sql` as a statement and portal with that name, and closes both. A Query message would
+// destroy the client's unnamed ones.
+void encode_named_run(std::string& messages, std::string_view name, std::string_view sql);
+// Adds a Sync to messages that do not use the unnamed statement.
+SetupQueryPtr setup_named(Backend& backend, std::string messages, SetupQuery::Handler handler = {});
 // Runs the statements in a transaction or savepoint of their own. The client's transaction and its
 // unnamed statement survive them, even if one fails.
 SetupQueryPtr setup_check(Backend& backend, std::initializer_list<std::string_view> statements,

@@ -1,8 +1,8 @@
 #include "child/session/local/local_executor.h"
 
-#include "common/admin/exact_show.h"
-#include "common/admin/pgpool_command.h"
-#include "common/admin/show_parameters.h"
+#include "child/admin/exact_show.h"
+#include "child/admin/pgpool_command.h"
+#include "child/admin/show_parameters.h"
 #include "common/base/lsn.h"
 #include "common/base/sqlstate.h"
 #include "common/config/indexed.h"
@@ -115,11 +115,13 @@ Result<LocalAnswer> LocalExecutor::wait_for_lsn(const parser::Statement& command
   return LocalAnswer{{{{"status"}}, {admin::Row{*lsn ? "success" : "timeout"}}}, "WAIT", {}};
 }
 
-// With the value of causal_reads for the session's database and user.
+// With the values for the session's database and user.
 config::Config LocalExecutor::shown_config() const {
   constexpr std::array kModes = {"off", "session", "global", "strict"};
   config::Config shown = client_.config();
   shown.causal_reads = kModes.at(static_cast<std::size_t>(client_.causal_mode()));
+  constexpr std::array kRoutings = {"split", "primary", "move"};
+  shown.transaction_routing = kRoutings.at(static_cast<std::size_t>(client_.transaction_routing()));
   return client_.is_administrator() ? shown : config::without_sensitive_values(shown);
 }
 
@@ -195,18 +197,23 @@ int LocalExecutor::load_balance_node(std::string_view command) {
       admin::show_command(command) == admin::ShowCommand::Nodes &&
       admin::pgpool_form(client_.config(), client_.identity.database) == admin::ShowForm::Exact;
   if (balancer_.node() >= 0 || !must_mark) return balancer_.node();
-  return client_.policy().load_balance() ? balancer_.choose(false).node : client_.nodes().primary;
+  if (client_.standby_only) return balancer_.choose(true).node;
+  return client_.policy().load_balance() && !client_.primary_only() ? balancer_.choose(false).node
+                                                                    : client_.nodes().primary;
 }
 
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
   if (parser::waits_for_lsn(command)) return wait_for_lsn(command);
+  if (command.identifier == "route") {
+    RouteAnswer route = router_.explain(batch, command.argument);
+    route.cache = cache_.explain(command.argument);
+    return LocalAnswer{show_route(route), {}, {}};
+  }
   Result<admin::Rowset> rows =
-      command.identifier == "route"
-          ? explain(batch, command.argument)
-          : run_show(client_.services.console, client_.identity.database, command.identifier,
-                     load_balance_node(command.identifier), client_.is_administrator());
+      run_show(client_.services.console, client_.identity.database, command.identifier,
+               load_balance_node(command.identifier), client_.is_administrator());
   if (!rows) return fail(rows.error());
   return LocalAnswer{std::move(*rows), {}, {}};
 }
@@ -224,12 +231,6 @@ Result<std::vector<admin::Column>> LocalExecutor::describe(const parser::Stateme
   auto rows = admin::show_parameters(client_.config(), parsed->name);
   if (!rows) return fail(rows.error());
   return std::move(rows->columns);
-}
-
-admin::Rowset LocalExecutor::explain(const Batch& batch, std::string_view text) const {
-  RouteAnswer answer = router_.explain(batch, text);
-  answer.cache = cache_.explain(text);
-  return show_route(answer);
 }
 
 // It counts as a write that only the results of this query string depend on, so all children see

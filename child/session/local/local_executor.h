@@ -49,7 +49,6 @@ private:
   Result<std::optional<std::uint64_t>> awaited_lsn(const parser::Statement& command) const;
   Result<LocalAnswer> wait_for_lsn(const parser::Statement& command);
   config::Config shown_config() const;
-  admin::Rowset explain(const Batch& batch, std::string_view text) const;
   LocalAnswer delete_cached(std::string_view text) const;
   Result<LocalAnswer> run_pgpool(std::string_view words);
   Result<std::vector<admin::Column>> describe(const parser::Statement& command) const;

@@ -14,7 +14,7 @@ using parser::StatementKind;
 bool is_plain_parameter(std::string_view name) {
   return !is_identity(name) &&
          !is_one_of(name, "session_characteristics", "seed", "temp_buffers") &&
-         !name.starts_with("core_.transaction") && !name.starts_with("pgweir.");
+         !name.starts_with("transaction_") && !name.starts_with("pgweir.");
 }
 
 bool executes(const Batch& batch) {
@@ -91,10 +91,7 @@ SetupQueryPtr LocalStatements::next_close() {
   backend->forget_own(deallocated_);
   std::string messages;
   wire::encode_close(messages, 'S', deallocated_);
-  wire::encode_sync(messages);
-  auto query = setup_messages(*backend, std::move(messages), {});
-  query->keeps_unnamed = true;
-  return query;
+  return setup_named(*backend, std::move(messages));
 }
 
 bool LocalStatements::may_set(const parser::Statement& statement) const {
@@ -134,6 +131,7 @@ LocalReply LocalStatements::set(const Batch& batch, const parser::Statement& sta
     return LocalReply::NeedsServer;
   }
   if (executes(batch)) {
+    core_.connections.custom_settings().add({.set = parser::setting_bit(change.parameter)});
     core_.state.on_completed(statement, "SET");
     core_.transaction.on_local_ready('I', false);
   }

@@ -4,7 +4,7 @@
 #include "child/state/parse_settings.h"
 #include "common/base/byte_reader.h"
 #include "common/wire/frontend.h"
-#include "parser/bound_sets.h"
+#include "parser/settings/bound_sets.h"
 
 namespace weir::child {
 namespace {
@@ -57,6 +57,14 @@ std::size_t portal_memory(std::string_view name, const PreparedStatement& statem
   return name.size() + (statement.parse_message.empty() ? Batch::kLimit : statement.memory());
 }
 
+// A named statement that is not kept pins its session. That is better than reaching the limit,
+// which disconnects the client.
+bool has_room_for_oversize(std::size_t memory, const config::Config& config) {
+  constexpr std::size_t kWithoutLimit = 256U << 20U;
+  const auto limit = static_cast<std::size_t>(config.max_client_state_size);
+  return memory <= (limit == 0 ? kWithoutLimit : limit / 2);
+}
+
 void read_names(const Batch& batch, BatchItem& item) {
   if (item.parses()) item.name = item.statement_name = item.statement->name;
   if (is_one_of(item.what, Sent::Parse, Sent::Sync)) return;
@@ -87,23 +95,41 @@ PreparedPtr find_statement(const StatementNames& names, const BatchItem* previou
   return previous->closes_statement() ? nullptr : previous->statement;
 }
 
-PreparedPtr find_portal(const NameMap<PreparedPtr>& portals, const BatchItem* bind,
-                        const BatchItem& item) {
-  if (bind != nullptr) return bind->statement;
-  const auto it = portals.find(item.name);
-  return it != portals.end() ? it->second : nullptr;
-}
-
 bool has_bound_sets(const BatchItem& item) {
   const Statement* only =
       item.statement != nullptr ? only_statement(item.statement->facts) : nullptr;
   return only != nullptr && !only->bound_sets.empty();
 }
 
+// The bytes of a bound value are its text only if the parameter has a text type. Without a declared
+// type it gets that of its first use, so it must not also be a call's is_local.
+bool binds_plain_text(const PreparedStatement& statement) {
+  constexpr std::uint32_t kBool = 16, kText = 25, kJson = 114, kUnknown = 705, kVarchar = 1043,
+                          kJsonb = 3802;
+  const auto message = wire::parse_parse(as_bytes(statement.parse_message).subspan(5));
+  const auto type_of = [&](const parser::SetConfigCall::Argument& argument) -> std::uint32_t {
+    const auto number = static_cast<std::size_t>(argument.parameter);
+    if (number == 0 || number > message->type_count()) return 0;
+    return ByteReader(message->types.subspan(4 * (number - 1))).u32();
+  };
+  const auto& calls = only_statement(statement.facts)->bound_sets;
+  const auto is_text = [&](const parser::SetConfigCall::Argument& argument) {
+    const auto is_also_scope = [&](auto& call) { return call.is_local == argument; };
+    return is_one_of(type_of(argument), 0U, kText, kUnknown, kVarchar) &&
+           (argument.parameter == 0 || std::ranges::none_of(calls, is_also_scope));
+  };
+  return std::ranges::all_of(calls, [&](const parser::SetConfigCall& call) {
+    if (call.is_list && is_one_of(type_of(call.name), kJson, kJsonb)) return true;
+    return is_text(call.name) && is_text(call.value) &&
+           is_one_of(type_of(call.is_local), 0U, kBool, kText, kUnknown, kVarchar);
+  });
+}
+
 // The facts of set_config($1, $2, ...) with the values of its Bind, so that it is tracked like SET.
 // Null if they are not known; the statement's own facts then lead to a probe.
 FactsPtr bound_facts(Resolver& resolver, const Batch& batch, const BatchItem* bind) {
   if (bind == nullptr || batch.is_oversize(*bind)) return nullptr;
+  if (bind->statement->parse_message.empty() || !binds_plain_text(*bind->statement)) return nullptr;
   const wire::BindMessage message = *wire::parse_bind(batch.body(*bind));
   std::vector<parser::BoundValue> values(message.value_count);
   ByteReader reader(message.values);
@@ -114,6 +140,15 @@ FactsPtr bound_facts(Resolver& resolver, const Batch& batch, const BatchItem* bi
   return resolver.bound_facts(bind->statement->facts, values);
 }
 
+// Only the Execute has an effect. A row limit could stop that in the middle of a list.
+FactsPtr facts_with_values(Resolver& resolver, const Batch& batch, const BatchItem& item,
+                           const BatchItem* bind) {
+  if (!item.executes()) return resolver.facts("SELECT");
+  const bool may_stop =
+      item.limited && only_statement(item.statement->facts)->bound_sets.front().is_list;
+  return may_stop ? nullptr : bound_facts(resolver, batch, bind);
+}
+
 } // namespace
 
 void ClientStatements::parse(Batch& batch) {
@@ -121,7 +156,7 @@ void ClientStatements::parse(Batch& batch) {
     BatchItem& item = batch.items.front();
     item.facts = batch.complete() ? core_.parsing.parse(batch.query(item))
                                   : client_.services.resolver.unclassified();
-    batch.pattern = client_.policy().matches_primary_pattern(batch.query(item));
+    batch.pattern = client_.keeps_on_primary(batch.query(item));
     return;
   }
   // Settings that a statement changes matter only to the messages after its Execute.
@@ -157,10 +192,18 @@ std::shared_ptr<PreparedStatement> ClientStatements::create(std::string_view nam
   return statement;
 }
 
+void ClientStatements::match_patterns_again() const {
+  for (const auto& [name, statement] : core_.names.known()) {
+    const std::string_view sql = statement->by_sql ? statement->prepare_text : statement->text();
+    if (!sql.empty() && sql.size() < Batch::kLimit)
+      statement->primary_pattern = client_.keeps_on_primary(sql);
+  }
+}
+
 void ClientStatements::classify(PreparedStatement& statement) const {
   statement.facts = core_.parsing.parse(statement.text());
   statement.infers_types = may_infer_types(as_bytes(statement.parse_message));
-  statement.primary_pattern = client_.policy().matches_primary_pattern(statement.text());
+  statement.primary_pattern = client_.keeps_on_primary(statement.text());
   if (!statement.name.empty() && client_.shares_statements()) statement.shared = share(statement);
 }
 
@@ -170,6 +213,13 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
     auto statement = create(batch.oversize_statement);
     statement->facts = client_.services.resolver.unclassified();
     statement->primary_pattern = true;
+    const std::size_t memory = core_.names.memory() + batch.oversize;
+    if (!statement->name.empty() && client_.shares_connections() &&
+        has_room_for_oversize(memory, client_.config())) {
+      statement->parse_message.reserve(batch.oversize); // BatchSender fills it
+      statement->settings = parse_settings(settings_changed);
+      unread_settings_ |= effects_.pins().has(Pin::Code) && core_.transaction.status() == 'T';
+    }
     return statement;
   }
   const Bytes message = batch.message(item);
@@ -214,6 +264,14 @@ SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) c
   return client_.registry().intern(message, *statement.settings);
 }
 
+// `bind` is the batch's latest Bind of that portal, or null.
+void ClientStatements::resolve_portal(const BatchItem* bind, BatchItem& item) const {
+  const auto open = bind == nullptr ? portals_.find(item.name) : portals_.end();
+  const bool is_open = open != portals_.end();
+  item.statement = is_open ? open->second.statement : bind != nullptr ? bind->statement : nullptr;
+  item.fetches_more = is_open && open->second.has_run;
+}
+
 void ClientStatements::resolve(Batch& batch, bool names_only) const {
   if (!batch.extended()) return;
   SmallMap<std::string_view, const BatchItem*> latest; // by statement name
@@ -227,13 +285,11 @@ void ClientStatements::resolve(Batch& batch, bool names_only) const {
       if (!names_only && !item.parses())
         item.statement = find_statement(core_.names, previous, item);
     } else if (!names_only && is_one_of(item.what, Sent::Execute, Sent::DescribePortal)) {
-      item.statement = find_portal(portals_, binds[item.name], item);
+      resolve_portal(binds[item.name], item);
     }
-    item.facts = nullptr;
-    if (!has_bound_sets(item)) continue;
-    // Only its Execute has an effect.
-    item.facts = item.executes() ? bound_facts(client_.services.resolver, batch, binds[item.name])
-                                 : client_.services.resolver.facts("SELECT");
+    item.facts = has_bound_sets(item)
+                     ? facts_with_values(client_.services.resolver, batch, item, binds[item.name])
+                     : nullptr;
   }
   for (BatchItem& item : batch.items) {
     if (!item.statement_name.empty()) item.parsed_twice = latest[item.statement_name]->parsed_twice;
@@ -285,14 +341,17 @@ bool ClientStatements::parses_existing_name(const Batch& batch) const {
 }
 
 void ClientStatements::update_portals(const BatchItem& item) {
+  if (item.limited) { // any other Execute leaves nothing to fetch
+    if (const auto it = portals_.find(item.name); it != portals_.end()) it->second.has_run = true;
+  }
   if (item.what != Sent::Bind && (item.what != Sent::Close || item.of_statement)) return;
   if (const auto it = portals_.find(item.name); it != portals_.end()) {
-    portal_memory_ -= portal_memory(item.name, *it->second);
+    portal_memory_ -= portal_memory(item.name, *it->second.statement);
     portals_.erase(it);
   }
   if (item.statement == nullptr) return;
   portal_memory_ += portal_memory(item.name, *item.statement);
-  portals_.emplace(std::string(item.name), item.statement);
+  portals_.emplace(std::string(item.name), Portal{item.statement});
 }
 
 // PgBouncer counts only the named statements that it tracks.
@@ -390,7 +449,7 @@ void ClientStatements::on_prepare(ServerStatements& server, const Statement& pre
   // A hint before PREPARE is not part of its text. Without facts, EXECUTE stays on the primary.
   if (!sql.empty() && text.hint.kind == parser::Hint::Kind::None)
     statement->facts = core_.parsing.parse(sql);
-  statement->primary_pattern = client_.policy().matches_primary_pattern(sql);
+  statement->primary_pattern = client_.keeps_on_primary(sql);
   if (std::ranges::none_of(text.statements, changes_session) && !names_a_moment(sql))
     statement->prepare_text = sql;
   if (!effects_.pins().has(Pin::Code)) statement->settings = settings_for_parse(core_.state);
@@ -427,7 +486,9 @@ void ClientStatements::on_probed(ServerStatements& server, const std::vector<std
 
 bool ClientStatements::can_save() const {
   for (const auto& [name, statement] : core_.names.known()) {
-    if (statement->parse_message.empty()) return false;
+    // restore() could not classify an oversize one.
+    const std::size_t size = statement->parse_message.size();
+    if (size == 0 || size > Batch::kLimit) return false;
   }
   return core_.names.nothing_pending();
 }

@@ -14,6 +14,8 @@ public:
 
   // Once for each batch: classifies its Query, or creates the statements of its Parse messages.
   void parse(Batch& batch);
+  // After a reload or PGPOOL SET.
+  void match_patterns_again() const;
   // Before each attempt to send: finds the name and the statement of each message.
   // `names_only` keeps the statements of the last call.
   void resolve(Batch& batch, bool names_only = false) const;
@@ -65,6 +67,11 @@ public:
   void restore(SessionSnapshot& snapshot);
 
 private:
+  struct Portal {
+    PreparedPtr statement;
+    bool has_run = false;
+  };
+
   std::shared_ptr<PreparedStatement> create(std::string_view name);
   PreparedPtr from_parse(const Batch& batch, const BatchItem& item, bool settings_changed);
   bool may_change_reading(const Batch& batch, const BatchItem& item) const;
@@ -72,6 +79,7 @@ private:
   void on_prepare(ServerStatements& server, const parser::Statement& prepare,
                   const parser::StatementFacts& text);
   void count(shmem::Traffic kind, const BatchItem& item);
+  void resolve_portal(const BatchItem* bind, BatchItem& item) const;
   void update_portals(const BatchItem& item);
   PreparedUnder conditions() const {
     return {core_.state.version(), client_.catalog_epoch(), core_.state.has_local()};
@@ -82,7 +90,7 @@ private:
   SessionCore& core_;
   const ClientContext& client_;
   const SideEffectTracker& effects_;
-  NameMap<PreparedPtr> portals_;
+  NameMap<Portal> portals_;
   std::size_t portal_memory_ = 0;
   std::size_t checked_memory_ = 0;
   PreparedPtr last_unnamed_;               // reused while the driver repeats the same Parse

@@ -8,10 +8,6 @@
 namespace weir::child {
 namespace {
 
-bool goes_shared(const BatchItem& item) {
-  return is_one_of(item.naming, Naming::Shared, Naming::AlreadyThere);
-}
-
 // Finds the end of a batch's leading transaction control. Later statements are prepared there: a
 // failed transaction rejects Parse, and a Parse before SET TRANSACTION takes the snapshot.
 class LeadingControl {
@@ -159,7 +155,7 @@ void StatementMapper::prepare(Backend& backend, const Batch& batch, std::size_t 
   SmallMap<std::uint64_t, bool> shared_done;
   SmallMap<std::string_view, bool> own_done;
   for (const BatchItem& item : batch.items) {
-    if (item.prepared_at == index && goes_shared(item) &&
+    if (item.prepared_at == index && is_one_of(item.naming, Naming::Shared, Naming::AlreadyThere) &&
         !std::exchange(shared_done[item.shared_number()], true))
       prepare_shared(backend, batch, item, out);
   }
@@ -212,13 +208,10 @@ void StatementMapper::prepare_own(Backend& backend, const BatchItem& item, bool&
   PreparedPtr statement = item.uses_statement() ? item.statement : nullptr;
   if (item.parses_named() && !item.closed_before) statement = core_.names.find(name);
   if (statement == nullptr || statement->parse_message.empty()) return;
-  const auto there = backend.prepared.find(name);
-  const bool exists = there != backend.prepared.end();
-  if (exists && there->second == statement->generation) return;
-  if (done || parsed_as_sent_before(item, statement)) return;
+  if (has_own_copy(backend, *statement) || done || parsed_as_sent_before(item, statement)) return;
   if (core_.names.find(name) == statement && core_.names.is_pending(name)) return;
   done = true;
-  if (exists && !name.empty()) close_own(name, out);
+  if (!name.empty() && backend.prepared.contains(name)) close_own(name, out);
   client_.traffic.count(shmem::Traffic::ServerParses);
   out += statement->parse_message;
   core_.exchange.injected(Sent::Parse);

@@ -2,6 +2,7 @@
 
 #include "child/session/prepared/statement_mapper.h"
 #include "child/state/parse_settings.h"
+#include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -12,9 +13,7 @@ constexpr std::uint64_t kPlaceholder = 0; // the name may exist, but not with th
 
 // A statement that is there for its name alone.
 std::string stand_in(std::string_view name) {
-  std::string text = "PREPARE \"";
-  for (const char c : name) text.append(c == '"' ? 2 : 1, c);
-  return text + "\" AS SELECT 1";
+  return "PREPARE " + double_quoted(name) + " AS SELECT 1";
 }
 
 } // namespace
@@ -107,7 +106,7 @@ void StatementSetup::add_sql_names(const Backend& backend, const Resolution& tex
                                    Work& work) const {
   using enum parser::StatementKind;
   // Unknown code may execute any of them.
-  if (text.effects.opaque_state && client_.shares_connections() && client_.is_writable(backend)) {
+  if (text.effects.opaque_state && client_.shares_connections() && client_.is_home(backend)) {
     for (const auto& [name, statement] : core_.names.known()) {
       if (statement->by_sql) add_name(backend, name, false, work);
     }
@@ -124,17 +123,15 @@ void StatementSetup::add_name(const Backend& backend, std::string_view name, boo
   if (work.names.contains(name) ||
       (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)))
     return;
-  const auto there = backend.prepared.find(name);
-  const bool exists = there != backend.prepared.end();
-  if (statement == nullptr ? !exists
-                           : exists && (name_only || there->second == statement->generation))
+  const bool exists = backend.prepared.contains(name);
+  if (statement == nullptr ? !exists : exists && (name_only || has_own_copy(backend, *statement)))
     return;
   if (statement == nullptr) {
     wire::encode_close(work.messages, 'S', name);
     work.names.emplace(name, kClosed);
     work.sync();
   } else if (name_only) {
-    work.messages += prepare_messages(stand_in(name));
+    wire::encode_run(work.messages, stand_in(name));
     work.names.emplace(name, kPlaceholder);
     work.sync();
   } else {
@@ -144,7 +141,7 @@ void StatementSetup::add_name(const Backend& backend, std::string_view name, boo
 
 void StatementSetup::add_definition(const Backend& backend, const PreparedStatement& statement,
                                     Work& work) const {
-  const bool primary = client_.is_writable(backend);
+  const bool primary = client_.is_home(backend);
   const bool repeatable =
       statement.by_sql ? statements_.is_current(statement) ||
                              (primary && statement.settings && !statement.prepare_text.empty())
@@ -154,8 +151,8 @@ void StatementSetup::add_definition(const Backend& backend, const PreparedStatem
   if (backend.prepared.contains(statement.name))
     wire::encode_close(work.messages, 'S', statement.name);
   work.names.emplace(statement.name, statement.generation);
-  const std::string parse =
-      statement.by_sql ? prepare_messages(statement.prepare_text) : statement.parse_message;
+  std::string parse = statement.by_sql ? std::string() : statement.parse_message;
+  if (statement.by_sql) wire::encode_run(parse, statement.prepare_text);
   if (statement.settings && settings_for_parse(core_.state) != statement.settings)
     return work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
                                    backend.status == 'T', current_names_));
@@ -235,7 +232,7 @@ SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
 
 // False if the transaction cannot leave the standby, or if that stands in for the primary.
 bool StatementSetup::leave_standby(const Backend& standby) {
-  if (client_.is_primary(standby)) return false;
+  if (client_.is_last_resort(standby)) return false;
   if (core_.transaction.node() == standby.node()) {
     if (!core_.transaction.can_move()) return false;
     core_.transaction.detach();
@@ -245,7 +242,7 @@ bool StatementSetup::leave_standby(const Backend& standby) {
 }
 
 SetupOutcome StatementSetup::on_failure(const Backend& backend, const InternalResult& result) {
-  if (client_.is_writable(backend))
+  if (client_.is_home(backend))
     return result.status == 'I' && !std::exchange(current_names_, true) ? SetupOutcome::Continue
                                                                         : SetupOutcome::Refuse;
   if (!leave_standby(backend)) return SetupOutcome::Refuse;
@@ -259,12 +256,12 @@ SetupQueryPtr StatementSetup::read_settings(Backend& backend) {
   if (!statements_.has_unread_settings() || backend.status != 'T' ||
       backend.node() != core_.transaction.node())
     return nullptr;
-  auto query = setup_messages(backend, ask_settings_for_parse(), [this](InternalResult& result) {
+  std::string messages;
+  encode_named_run(messages, "pgweir_settings", ask_settings_for_parse());
+  return setup_named(backend, std::move(messages), [this](InternalResult& result) {
     statements_.on_settings_read(result.error ? std::nullopt : settings_of_rows(result.rows));
     return SetupOutcome::Continue;
   });
-  query->keeps_unnamed = true;
-  return query;
 }
 
 } // namespace weir::child

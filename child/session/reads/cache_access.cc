@@ -53,8 +53,7 @@ std::string CacheAccess::explain(std::string_view text) const {
   const lb::Cacheability& statement = core_.parsing.resolve(core_.parsing.parse(text)).cacheability;
   const lb::CacheHint hint = lb::read_cache_hint(text);
   std::string why(verdict_.objection(Reader::Cached));
-  if (client_.policy().matches_primary_pattern(text))
-    why = "it matches primary_routing_query_pattern_list";
+  if (client_.keeps_on_primary(text)) why = "it matches primary_routing_query_pattern_list";
   if (!lb::may_cache(statement.bar, hint))
     why = hint == lb::CacheHint::Never ? "it has the hint NO QUERY CACHE" : lb::explain(statement);
   if (!why.empty()) return "query cache: not cached, because " + why;
@@ -76,6 +75,8 @@ void CacheAccess::add_session(std::string& key) const {
     add_key_field(key, name);
     add_key_field(key, value);
   }
+  // An earlier SET LOCAL leaves an empty string in place of NULL.
+  add_key_number(key, core_.connections.custom_settings().so_far().set);
   const StateImage* image = sync_.image().get();
   add_key_count(key, image != nullptr ? image->settings.size() : 0);
   if (image != nullptr) {

@@ -55,8 +55,7 @@ bool CachedReader::is_valid(const ResultOrigin& origin, Freshness rules) const {
   const RecentTables& recent = client_.services.recent_tables;
   rules.last_write =
       std::max({rules.last_write, recent.started_at(), recent.last_note(origin.query_key)});
-  return origin.catalog_epoch == client_.services.resolver.epoch() &&
-         is_fresh(origin.stamp_us, rules);
+  return origin.catalog_epoch == client_.catalog_epoch() && is_fresh(origin.stamp_us, rules);
 }
 
 void CachedReader::deliver(const Lookup& lookup, const ResultStore::Result& result) {
@@ -104,7 +103,7 @@ void CachedReader::start_fill(const Lookup& lookup) {
   // Until the read is sent, the stamp only decides whether other sessions wait.
   fill_ = cache().start_fill(
       lookup.key, {.stamp_us = lookup.rules.now_us,
-                   .catalog_epoch = client_.services.resolver.epoch(),
+                   .catalog_epoch = client_.resolved_epoch(),
                    .query_key = query_string_key(client_.catalog(), text_of_read(batch))});
   if (fill_ == nullptr) return;
   last_write_ = lookup.rules.last_write;

@@ -8,6 +8,15 @@
 #include "parser/signal_call.h"
 
 namespace weir::child {
+namespace {
+
+lb::Target on_route(const ClientContext& client, const lb::Target& split) {
+  if (client.standby_only) return lb::standby_route_target();
+  return client.primary_only() && split.scope != lb::Scope::Primary ? lb::primary_route_target()
+                                                                    : split;
+}
+
+} // namespace
 
 bool PlainReader::is_ready() const {
   const bool is_first_try = !core_.attempt.resent() && !core_.attempt.overriding_reason();
@@ -27,11 +36,13 @@ bool PlainReader::route(Batch& batch) {
   const Resolution& text = core_.parsing.resolve(*facts);
   if (!text.plain || parser::calls_signal_function((*facts)->facts.statements.front()))
     return false;
-  core_.attempt.set_target(*text.plain);
+  core_.attempt.set_target(on_route(client_, *text.plain));
   core_.attempt.set_read_key(LoadMeter::read_key(client_, *facts));
   core_.attempt.set_reads_tables(CausalReads::reads_tables(text));
   const lb::Visibility wanted = causal_.wanted(text);
   core_.attempt.set_behind(causal_.behind(wanted), wanted);
+  core_.connections.custom_settings().add(text.resolved.code.custom());
+  core_.connections.custom_settings().on_batch(false);
   read_.emplace(batch, text);
   mode_ = Mode::Routed;
   return true;
@@ -61,9 +72,7 @@ void PlainReader::record(const Backend& backend) {
   const Batch& batch = read().batch();
   if (batch.extended()) statements_.on_transient_bind(batch.items.front());
   if (read().form() != PlainRead::Form::Prepared) statements_.on_sent(batch.items.front());
-  count_statements(client_, batch, core_.attempt, backend.node());
-  if (client_.may_log_traffic())
-    log_statements(client_, batch, core_.attempt, backend, core_.output);
+  report_statements(client_, batch, core_.attempt, backend, core_.output);
   meter_.on_sent(backend, batch);
 }
 

@@ -9,28 +9,17 @@
 
 #include "child/session/reads/cached_reader.h"
 #include "child/session/reads/shared_reader.h"
-#include "child/session/statistics/statistics_part.h"
+#include "child/session/relay/relay_part.h"
 
 namespace weir::child {
 
 class ReadPath {
 public:
-  enum class Start : std::uint8_t {
-    NeedsPlan,
-    Routed,     // the attempt has its target
-    Answered,   // ReadHost::on_read_done() has been called
-    AwaitsFill, // another session fetches the same result
-  };
-
-  ReadPath(SessionCore& core, TrackingPart& tracking, ClientStatements& statements,
-           RoutingPart& routing, ConnectionSetup& setup, StatisticsPart& statistics, ReadHost& host)
-      : core_(core), setup_(setup), verdict_(core, tracking, statements, routing),
-        cache_(core, verdict_, tracking.sync),
-        plain_(core, routing.causal, tracking.effects, tracking.writes, statements, tracking.sync,
-               statistics.meter),
-        shared_(core, setup, routing, tracking.sync, statistics.recorder, statistics.meter, plain_,
-                host),
-        cached_(core, verdict_, cache_, routing.causal, statements, statistics.recorder, host) {}
+  ReadPath(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing,
+           SetupPart& setup, StatisticsPart& statistics, RelayPart& relay, ReadHost& host)
+      : ReadPath(core, tracking.components(), prepared.components().statements, routing,
+                 setup.components().connection, statistics.components(), relay.components(), host) {
+  }
 
   const CacheAccess& cache() const { return cache_; }
   // Between transactions. The verdict on plain reads holds until another kind of batch, or
@@ -41,15 +30,17 @@ public:
   }
   void suspend() { plain_.allow(false); }
 
-  Start start(Batch& batch) {
+  // After Next, the batch needs a plan unless it is active().
+  Step start(Batch& batch) {
     if (core_.client.route().client.caches_results && core_.exchange.at_sync_point()) {
       const CachedReader::Outcome outcome = cached_.serve(batch, core_.timers.query_since());
-      if (outcome == CachedReader::Outcome::Hit) return Start::Answered;
-      if (outcome == CachedReader::Outcome::Wait) return Start::AwaitsFill;
+      if (outcome == CachedReader::Outcome::Hit) return Step::Restart; // after on_read_done()
+      if (outcome == CachedReader::Outcome::Wait) return Step::park(ClientState::AwaitFill);
     }
-    return plain_.route(batch) ? Start::Routed : Start::NeedsPlan;
+    plain_.route(batch);
+    return Step::Next;
   }
-  // The current batch is Routed. The next four require that.
+  // The current batch has its target without a plan. The next four require that.
   bool active() const { return plain_.active(); }
   // True if it has a place on a shared connection: an existing one, or else the session's `own`.
   bool share(Backend* own = nullptr) {
@@ -58,18 +49,21 @@ public:
     return true;
   }
   void on_queued() { shared_.on_waiting(); }
-  // As ConnectionSetup::next_query(). It is not active() afterwards if it needs a plan after all.
-  SetupQueryPtr set_up(Backend& backend, Batch& batch) {
+  // As SetupPart::prepare(). It restarts if the batch needs a plan after all.
+  Step prepare(Backend& backend, Batch& batch) {
     if (!plain_.read().can_run_on(backend)) {
       suspend();
-      return nullptr;
+      return Step::Restart;
     }
     // The batch is then kept for a retry, in case the server has lost the statement.
     if (plain_.read().form() == PlainRead::Form::Prepared)
       batch.items.front().naming = Naming::Shared;
-    return setup_.next_settings_query(backend, batch);
+    if (auto query = setup_.next_settings_query(backend, batch)) return Step::run(std::move(query));
+    return core_.attempt.node() == backend.node() ? Step::Next : Step::Restart;
   }
-  void send(Backend& backend, Retention retention) { plain_.send(backend, retention); }
+  void send(Backend& backend, const Batch& batch) {
+    plain_.send(backend, relay_.sender.retention(backend, batch));
+  }
 
   // The remaining functions are for any batch.
   void before_send(const Backend& backend) { cached_.on_sent(backend); }
@@ -78,6 +72,7 @@ public:
     if (core_.cancel.in_progress()) suspend();
     const bool is_whole = plain_.take_reply(backend, bytes);
     shared_.on_own_reply(backend, bytes.size(), is_whole);
+    if (is_whole) relay_.replies.on_bypassed();
     return is_whole;
   }
   void on_finished(bool answered) { answered ? cached_.on_finished() : cached_.abandon(); }
@@ -92,8 +87,22 @@ public:
   }
 
 private:
+  ReadPath(SessionCore& core, TrackingComponents& tracking, ClientStatements& statements,
+           RoutingPart& routing, ConnectionSetup& setup, StatisticsComponents& statistics,
+           RelayComponents& relay, ReadHost& host)
+      : core_(core), setup_(setup), relay_(relay),
+        verdict_(core, tracking, statements, routing.components()),
+        cache_(core, verdict_, tracking.sync),
+        plain_(core, routing.components().causal, tracking.effects, tracking.writes, statements,
+               tracking.sync, statistics.meter),
+        shared_(core, setup, routing, tracking.sync, statistics.recorder, statistics.meter, plain_,
+                host),
+        cached_(core, verdict_, cache_, routing.components().causal, statements,
+                statistics.recorder, host) {}
+
   SessionCore& core_;
   ConnectionSetup& setup_;
+  RelayComponents& relay_;
   ReadVerdict verdict_;
   CacheAccess cache_;
   PlainReader plain_;

@@ -32,6 +32,8 @@ std::string_view ReadVerdict::objection_to_cache() const {
   if (!core_.transaction.idle() && tracking_.effects.ran_excused_code())
     return "the transaction has called a function that pgweir has not analyzed";
   if (!routing_.router.takes_new_snapshot()) return "the transaction is not READ COMMITTED";
+  if (routing_.split.is_unopened())
+    return "the transaction may write, and has not begun on the primary";
   const auto is_outdated = [this](const Backend& held) { return has_outdated_defaults(held); };
   if (core_.parameters.is_invalidated() || client.is_rerouted() ||
       core_.connections.find(is_outdated) != nullptr)

@@ -51,8 +51,9 @@ bool SharedReader::fits(const Backend& backend) const {
   const bool has_settings = backend.key() == client_.identity.key && sync_.is_current(backend) &&
                             core_.parameters.knows_defaults(backend);
   if (!has_settings || !read.can_run_on(backend)) return false;
+  if (core_.connections.has_foreign_setting(backend)) return false;
   if (read.calls_user_functions() && client_.is_writable(backend)) return false;
-  if (!routing_.causal.admits(backend) || backend.predates_outside_ddl()) return false;
+  if (!routing_.components().causal.admits(backend) || backend.predates_outside_ddl()) return false;
   return !setup_.may_check_definitions(backend, read.facts());
 }
 
@@ -119,13 +120,15 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
   plain_.record(backend);
   meter_.on_pipelined(std::max(sent_at_, timing.started_at));
   plain_.forward(backend, reply, *tag);
-  routing_.load.on_answered();
+  routing_.components().load.on_answered();
   host_.on_read_done(sent_at_);
 }
 
 void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
   const Backend& backend = std::exchange(channel_, nullptr)->backend();
   client_.services.rows.counts(backend.node()).count(shmem::SharedRead::Repeated);
+  client_.services.runtime.count_retry(cause == Cause::OwnReply ? RetryCause::PipelineReply
+                                                                : RetryCause::PipelineStalled);
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
   if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, now_ms());
   core_.attempt.on_declined();

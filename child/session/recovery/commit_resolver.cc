@@ -1,6 +1,7 @@
 #include "child/session/recovery/commit_resolver.h"
 
 #include "child/protocol/local_replies.h"
+#include "child/session/core/server_loss.h"
 #include "child/state/overruled_state.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
@@ -51,7 +52,7 @@ SetupQueryPtr CommitResolver::query(Backend& primary,
                    });
 }
 
-void CommitResolver::answer(std::string_view status) {
+std::optional<Error> CommitResolver::answer(std::string_view status) {
   const std::unique_ptr<LostCommit> lost = std::move(lost_);
   client_.write_log(log::Level::Log,
                     "outcome of transaction {}, which was committing when node {} was lost: {}",
@@ -59,17 +60,20 @@ void CommitResolver::answer(std::string_view status) {
   std::string out;
   if (status == "committed") {
     for (const Sent message : lost->unanswered) encode_empty_reply(out, message, "COMMIT");
-  } else if (status == "aborted") {
-    wire::encode_error(out,
-                       make_error(sqlstate::kSerializationFailure,
-                                  "server connection was lost; the transaction was not committed",
-                                  lost->unknown.detail, "Retry the transaction."));
   } else {
-    wire::encode_error(out, lost->unknown);
+    const Error error =
+        status != "aborted"
+            ? lost->unknown
+            : make_error(sqlstate::kSerializationFailure,
+                         "server connection was lost; the transaction was not committed",
+                         lost->unknown.detail, "Retry the transaction.");
+    if (disconnects_on_loss(client_)) return as_server_loss(client_, error);
+    wire::encode_error(out, error);
   }
   wire::encode_ready_for_query(out, 'I');
   core_.output.write(out);
   core_.transaction.on_local_ready('I', status != "committed");
+  return std::nullopt;
 }
 
 } // namespace weir::child

@@ -29,7 +29,8 @@ public:
   // Calls `done` with the transaction's status.
   SetupQueryPtr query(Backend& primary, std::function<void(std::string_view)> done) const;
   // Answers the client and ends its transaction. `status` is empty if it is unknown.
-  void answer(std::string_view status);
+  // If it returns an error instead, the client must be disconnected with that.
+  [[nodiscard]] std::optional<Error> answer(std::string_view status);
 
 private:
   struct LostCommit {

@@ -1,5 +1,6 @@
 #include "child/session/recovery/node_changes.h"
 
+#include "child/routing/standby_nodes.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -8,6 +9,9 @@ const Backend* NodeChanges::busy_on(int node) const {
   const Backend* backend = core_.connections.at(node);
   if (backend == nullptr || client_.identity.is_replication())
     return nullptr; // streaming never ends
+  const bool is_old_anchor =
+      backend == core_.anchor() && core_.transaction.split().young_anchor_node(client_.now()) < 0;
+  if (is_old_anchor && !core_.connections.is_busy(*backend)) return nullptr;
   return backend->status != 'I' || core_.is_in_use(*backend) ? backend : nullptr;
 }
 
@@ -46,7 +50,26 @@ bool NodeChanges::only_reads(const Backend& backend) const {
   return !core_.exchange.completed_any() && std::ranges::all_of(core_.exchange.running(), is_plain);
 }
 
+bool NodeChanges::drop_former_standby() {
+  Backend* backend = core_.connections.primary();
+  if (backend == nullptr || !backend->alive()) return false;
+  const int node = backend->node();
+  const bool promoted = is_promoted(client_.nodes(), {node, backend->parameters.standby() == false,
+                                                      client_.route().client.standby_fallback});
+  // A pinned session keeps a drained or detached node, as it would keep the primary.
+  const bool is_dispensable = !core_.is_in_use(*backend) && effects_.idle();
+  if (!promoted && (client_.services.cluster.keeps_connections(node) || !is_dispensable))
+    return false;
+  // The server would go on with what it has received.
+  if (!core_.exchange.idle()) client_.services.detached_cancels.start(*backend);
+  backend->give_up(make_error(sqlstate::kConnectionFailure,
+                              fmt::format("node {} is no longer available as a standby", node)),
+                   CloseCause::NodeChanged);
+  return true;
+}
+
 bool NodeChanges::drop_failed() {
+  if (client_.standby_only && drop_former_standby()) return true;
   const shmem::NodeView& nodes = client_.nodes();
   if (Backend* primary = nodes.held ? nullptr : core_.connections.at(nodes.primary))
     primary->finishes_read = false; // the switchover was canceled
@@ -67,21 +90,23 @@ bool NodeChanges::drop_failed() {
   if (lost == nullptr) return false;
   const char* why = frozen(*lost) ? "stopped responding" : "is no longer the primary";
   lost->give_up(
-      make_error(sqlstate::kConnectionFailure, fmt::format("node {} {}", lost->node(), why)));
+      make_error(sqlstate::kConnectionFailure, fmt::format("node {} {}", lost->node(), why)),
+      CloseCause::NodeChanged);
   return true;
 }
 
 void NodeChanges::drop_moved(bool keep_primary) {
   const auto goes = [&](Backend& one) {
-    return is_outdated(one) && !(keep_primary && client_.is_writable(one));
+    return is_outdated(one) && !(keep_primary && client_.is_home(one));
   };
   while (Backend* moved = core_.connections.find(goes))
     moved->give_up(make_error(sqlstate::kConnectionFailure,
-                              fmt::format("the address of node {} has changed", moved->node())));
+                              fmt::format("the address of node {} has changed", moved->node())),
+                   CloseCause::NodeChanged);
 }
 
 bool NodeChanges::has_moved_primary() const {
-  const auto is_due = [this](Backend& one) { return is_outdated(one) && client_.is_writable(one); };
+  const auto is_due = [this](Backend& one) { return is_outdated(one) && client_.is_home(one); };
   return core_.connections.find(is_due) != nullptr;
 }
 
@@ -97,7 +122,7 @@ Backend* NodeChanges::promoted_standby() const {
 Backend* NodeChanges::unusable_standby() const {
   if (client_.nodes().primary < 0) return nullptr;
   return core_.connections.find([this](Backend& one) {
-    const bool is_standby = !client_.is_primary(one) && !client_.is_writable(one);
+    const bool is_standby = !client_.is_primary(one) && !client_.is_home(one);
     return is_standby && !client_.services.cluster.keeps_connections(one.node()) &&
            !core_.is_in_use(one);
   });

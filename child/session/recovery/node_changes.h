@@ -21,6 +21,8 @@ public:
 
   // Drops one connection to a frozen server or a former primary. False if there is none.
   bool drop_failed();
+  // The same for the connection of the standby route, if that may not use its node any longer.
+  bool drop_former_standby();
   // Drops the unused connections to a node's old address.
   void drop_moved(bool keep_primary);
   bool has_moved_primary() const;

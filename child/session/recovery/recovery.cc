@@ -4,6 +4,7 @@
 #include "child/protocol/local_replies.h"
 #include "child/protocol/pgbouncer_errors.h"
 #include "child/protocol/retry.h"
+#include "child/session/core/server_loss.h"
 #include "child/session/routing/admission.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -34,6 +35,28 @@ Error lost_error(std::string_view code, const Backend& backend, const Error& err
                     detail, "Check whether the changes were committed before you retry.");
 }
 
+// Another tool may have promoted it since its last reply.
+bool is_still_standby(const ClientContext& client, const Backend& backend) {
+  return !client.is_writable(backend) &&
+         client.node(backend.node()).role != shmem::NodeRole::Primary;
+}
+
+void rule_out_commits(LostAnswers& lost) {
+  for (LostAnswers::Answer& answer : lost.answers) {
+    if (answer.sqlstate == sqlstate::kStatementCompletionUnknown)
+      answer.sqlstate = sqlstate::kSerializationFailure;
+  }
+}
+
+// Empty if the client would not notice the loss.
+std::string_view worst_loss(const LostAnswers& lost) {
+  for (const std::string_view code :
+       {sqlstate::kStatementCompletionUnknown, sqlstate::kSerializationFailure}) {
+    if (std::ranges::count(lost.answers, code, &LostAnswers::Answer::sqlstate) > 0) return code;
+  }
+  return {};
+}
+
 // pgweir itself closed the connection, for example to enforce a lowered limit.
 bool is_deliberate(const Error& error) {
   return error.sqlstate == sqlstate::kAdminShutdown;
@@ -45,7 +68,8 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
                          bool reprepare) const {
   if (!core_.exchange.retains() || core_.exchange.reply_begun() || core_.attempt.tied())
     return Rerun::No;
-  if (reprepare && !core_.attempt.reprepared() && core_.transaction.idle()) {
+  const bool has_begun = !core_.transaction.idle() || !core_.state.block().empty();
+  if (reprepare && !core_.attempt.reprepared() && !has_begun) {
     client_.write_log(
         log::Level::Info,
         "preparing a statement again on node {}: it no longer exists there, or its result type has changed",
@@ -66,8 +90,16 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
   return is_recovery_conflict(sqlstate) ? Rerun::Elsewhere : Rerun::OnPrimary;
 }
 
+void Recovery::retry_after_error(int node) {
+  const Runtime& runtime = client_.services.runtime;
+  const Rerun rerun = core_.exchange.rerun();
+  if (rerun == Rerun::Reprepare) return runtime.count_retry(RetryCause::StatementLost);
+  runtime.count_retry(rerun == Rerun::Elsewhere ? RetryCause::RecoveryConflict
+                                                : RetryCause::StandbyRefused);
+  prepare_retry(node, rerun);
+}
+
 void Recovery::prepare_retry(int node, Rerun rerun) {
-  if (rerun == Rerun::Reprepare) return;
   if (core_.exchange.rerun() == Rerun::Elsewhere) core_.attempt.set_conflict_node(node);
   core_.attempt.count_failure();
   core_.attempt.exclude(node);
@@ -92,7 +124,7 @@ void Recovery::on_resent(const Backend& backend) const {
 
 Recovery::Verdict Recovery::on_lost(const Backend& backend, bool active, const Error& error) {
   const bool busy = active && !core_.exchange.at_sync_point();
-  if (client_.is_writable(backend))
+  if (client_.is_home(backend))
     effects_.on_primary_lost((busy || backend.node() == core_.transaction.node()) &&
                              !commit_.knows_xid());
   if (active && core_.output.mid_message())
@@ -116,10 +148,13 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
   client_.write_log(log::Level::Log,
                     "a transaction was aborted because its connection to node {} was lost: {}",
                     backend.node(), error.one_line());
-  core_.transaction.on_lost(make_error(sqlstate::kSerializationFailure,
-                                       "server connection was lost; the transaction was aborted",
-                                       fmt::format("Node {}: {}.", backend.node(), error.message),
-                                       "Nothing was committed. Retry the transaction."));
+  Error aborted = make_error(sqlstate::kSerializationFailure,
+                             "server connection was lost; the transaction was aborted",
+                             fmt::format("Node {}: {}.", backend.node(), error.message),
+                             "Nothing was committed. Retry the transaction.");
+  if (disconnects_on_loss(client_))
+    return {Action::Disconnect, as_server_loss(client_, std::move(aborted))};
+  core_.transaction.on_lost(std::move(aborted));
   return {};
 }
 
@@ -133,7 +168,7 @@ bool Recovery::was_terminated_running(const Backend& backend) const {
 
 Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error& error) {
   const bool standby_read =
-      !client_.is_writable(backend) && core_.exchange.retention() == Retention::ForRetry &&
+      !client_.is_home(backend) && core_.exchange.retention() == Retention::ForRetry &&
       (core_.transaction.node() < 0 || core_.transaction.can_move() || core_.attempt.aside());
   const bool primary_read = core_.exchange.retains() && core_.attempt.is_balanced() &&
                             core_.transaction.idle() && client_.has_other_nodes() &&
@@ -144,13 +179,16 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
   const bool may_repeat = standby_read || (primary_read && any_node_would_do);
   if (may_repeat && core_.attempt.failures() < kMaxRetries && !core_.exchange.reply_begun() &&
       !core_.attempt.tied()) {
-    if (standby_read && is_recovery_conflict(backend.farewell.sqlstate))
-      core_.attempt.set_conflict_node(backend.node());
+    const bool conflicts = standby_read && is_recovery_conflict(backend.farewell.sqlstate);
+    if (conflicts) core_.attempt.set_conflict_node(backend.node());
+    client_.services.runtime.count_retry(conflicts ? RetryCause::RecoveryConflict
+                                                   : RetryCause::ConnectionLost);
     if (was_terminated_running(backend)) termination_ = TerminationCheck::join(client_, backend);
     prepare_retry(backend.node(), Rerun::Elsewhere);
     return {Action::Retry};
   }
   if (standby_read) return answer_lost_read(backend, error);
+  if (may_restart(backend, error)) return restart(backend, error);
   if (survives(backend) && !is_deliberate(error)) return answer_lost_exchanges(backend, error);
   if (is_deliberate(error) || core_.transaction.node() >= 0 ||
       !effects_.pins().survives_reconnect())
@@ -159,6 +197,38 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
           make_fatal(sqlstate::kConnectionFailure, error.message,
                      fmt::format("The connection to node {} was lost in the middle of a request.",
                                  backend.node()))};
+}
+
+bool Recovery::may_restart(const Backend& backend, const Error& error) const {
+  const bool relies_on_standby =
+      client_.standby_only && core_.transaction.idle() && core_.exchange.may_write();
+  if (relies_on_standby && !is_still_standby(client_, backend)) return false;
+  const bool is_unanswered = core_.exchange.retains() && !core_.exchange.reply_begun();
+  return core_.attempt.may_restart() && is_unanswered && survives(backend) &&
+         error.sqlstate == sqlstate::kConnectionFailure;
+}
+
+Recovery::Verdict Recovery::restart(const Backend& backend, const Error& error) {
+  client_.write_log(
+      log::Level::Log,
+      "connection to node {} was lost before anything was committed; running the request again: {}",
+      backend.node(), cause_of_loss(backend, error));
+  client_.services.runtime.count_retry(RetryCause::ConnectionLost);
+  if (backend.farewell.sqlstate == sqlstate::kAdminShutdown)
+    termination_ = TerminationCheck::join(client_, backend);
+  if (core_.transaction.idle()) core_.transaction.on_local_ready('I', true); // undoes its own BEGIN
+  core_.transaction.detach();
+  core_.transaction.split().clear();
+  core_.attempt.restart();
+  if (client_.standby_only) core_.attempt.exclude(backend.node());
+  return {Action::Retry};
+}
+
+// A transaction gets the SQLSTATE that the loss of a later statement would have.
+Error Recovery::termination_error() const {
+  Error error = termination_->error();
+  if (core_.attempt.restarted()) error.sqlstate = sqlstate::kSerializationFailure;
+  return as_server_loss(client_, std::move(error));
 }
 
 Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& error) const {
@@ -177,10 +247,12 @@ Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& erro
 Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error& error) {
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
-  if (!core_.exchange.failed())
-    core_.output.error(make_error(
-        sqlstate::kSerializationFailure, "server connection was lost during a read",
-        fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement."));
+  Error lost = make_error(
+      sqlstate::kSerializationFailure, "server connection was lost during a read",
+      fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement.");
+  if (disconnects_on_loss(client_))
+    return {Action::Disconnect, as_server_loss(client_, std::move(lost))};
+  if (!core_.exchange.failed()) core_.output.error(lost);
   if (core_.attempt.aside()) return {Action::FailTransaction};
   core_.transaction.on_local_ready(
       effective_status() != 'I' || core_.reader.batch().leaves_block_open() ? 'E' : 'I', true);
@@ -238,7 +310,8 @@ bool Recovery::may_commit(const Backend& backend) const {
 
 Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const Error& error) {
   const std::vector<LostExchange> exchanges = outstanding();
-  const LostAnswers lost = answer_lost(exchanges, effective_status());
+  LostAnswers lost = answer_lost(exchanges, effective_status());
+  if (client_.standby_only && is_still_standby(client_, backend)) rule_out_commits(lost);
   const bool single = exchanges.size() == 1 && exchanges[0].ended;
   if (single && defer_lost_begin(exchanges[0])) return {Action::Completed};
   client_.write_log(log::Level::Log,
@@ -248,6 +321,8 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   if (single && first == sqlstate::kStatementCompletionUnknown && !core_.transaction.idle() &&
       commit_.begin(backend.node(), lost_error(first, backend, error)))
     return {Action::ResolveCommit};
+  if (const std::string_view code = worst_loss(lost); !code.empty() && disconnects_on_loss(client_))
+    return {Action::Disconnect, as_server_loss(client_, lost_error(code, backend, error))};
   std::string out;
   for (std::size_t i = 0; i < exchanges.size(); ++i) {
     const auto& [code, rolls_back, status] = lost.answers[i];
@@ -317,20 +392,19 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
     core_.attempt.override_reason(lb::Reason::StandbyBusy);
     return {Action::Continue};
   }
-  if (failure.kind == Kind::Timeout && fingerprint != 0)
-    return {Action::Refuse,
-            no_share_in_time(fingerprint, client_.login->limits.query_wait.count())};
   if (failure.kind == Kind::Timeout || (primary && failure.kind == Kind::Full)) {
     const ledger::PoolName pool{client_.identity.key.database, client_.identity.key.user, node};
-    return {Action::Refuse, no_connection_in_time(failure.limit, pool, client_.config(),
-                                                  client_.services.backends.leases().overrides_for(
-                                                      pool.database, pool.user),
-                                                  client_.login->limits.query_wait.count())};
+    const std::int64_t waited = client_.login->limits.query_wait.count();
+    Error error = fingerprint != 0
+                      ? no_share_in_time(fingerprint, waited)
+                      : no_connection_in_time(failure.limit, pool, client_.config(),
+                                              client_.services.backends.leases().overrides_for(
+                                                  pool.database, pool.user),
+                                              waited);
+    return {Action::Refuse,
+            with_holders(std::move(error), failure.holders, !client_.shares_connections())};
   }
-  if (!primary) {
-    core_.attempt.exclude(node);
-    return {core_.attempt.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
-  }
+  if (!primary) return on_standby_failed(node, failure);
   if (failure.login.is_refusal() && client_.services.runtime.pgbouncer_errors())
     return {Action::Disconnect, failure.login.error};
   core_.attempt.choose_again();
@@ -338,6 +412,14 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
       is_one_of(failure.login.kind, Login::Unreachable, Login::NotUsable, Login::Timeout) &&
       !failure.give_up && client_.now() < deadline;
   return {waits ? Action::AwaitPrimary : Action::Refuse, failure.login.error};
+}
+
+Recovery::Verdict Recovery::on_standby_failed(int node, const AcquireFailure& failure) {
+  core_.attempt.exclude(node);
+  // It waits for a standby as other clients wait for the primary.
+  const bool is_refused = failure.kind == AcquireFailure::Kind::Login && failure.login.is_refusal();
+  if (client_.standby_only && !is_refused) return {Action::Continue};
+  return {core_.attempt.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
 }
 
 void Recovery::log_refusal(const Error& error) const {
@@ -350,6 +432,9 @@ void Recovery::log_refusal(const Error& error) const {
 
 Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
   const Batch& batch = core_.reader.batch();
+  const bool has_no_server =
+      error.sqlstate == sqlstate::kCannotConnectNow || error.sqlstate.starts_with("080");
+  if (has_no_server && disconnects_on_loss(client_)) return {Action::Disconnect, std::move(error)};
   error.severity = Severity::Error;
   if (core_.attempt.aside()) {
     core_.output.error(error);

@@ -5,6 +5,7 @@
 #include "child/protocol/lost_exchange.h"
 #include "child/session/core/session_core.h"
 #include "child/session/recovery/commit_resolver.h"
+#include "child/session/recovery/restart_rule.h"
 #include "child/session/recovery/termination_check.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
@@ -34,12 +35,14 @@ public:
   Recovery(SessionCore& core, SideEffectTracker& effects, CommitResolver& commit)
       : core_(core), client_(core.client), effects_(effects), commit_(commit) {}
 
+  RestartRule& restart_rule() { return restart_rule_; }
+
   // Whether a server's error is hidden and the batch sent again. `reprepare`: the error concerns
   // only a shared statement.
   Rerun on_error(const Backend& backend, std::string_view sqlstate, bool fatal,
                  bool reprepare) const;
-  // Updates the attempt and the transaction before a retry.
-  void prepare_retry(int node, Rerun rerun);
+  // Updates the attempt and the transaction for the retry that on_error() has chosen.
+  void retry_after_error(int node);
   // Logs a read that a standby has canceled and that now loads the primary.
   void on_resent(const Backend& backend) const;
   // `active`: it is the connection of the latest exchange. The caller closes it afterwards.
@@ -51,18 +54,19 @@ public:
   // Set after Action::Retry for a read that an administrator may have terminated. The batch must
   // not be sent again before the check has ruled that out.
   const TerminationCheck* termination() const { return termination_.get(); }
+  Error termination_error() const;
   void forget_termination() { termination_.reset(); }
 
   // The session can continue without the connection, though its transaction may fail.
   bool survives(const Backend& backend) const {
-    return !client_.is_writable(backend) ||
+    return !client_.is_home(backend) ||
            (effects_.pins().survives_reconnect() && !client_.identity.is_replication());
   }
   // What is in progress could commit without a further message from the client.
   bool may_commit(const Backend& backend) const;
   // It may be waiting for a synchronous standby.
   bool may_await_standby() const {
-    return client_.modes().synchronous_commits && !core_.exchange.idle() &&
+    return client_.has_synchronous_commits() && !core_.exchange.idle() &&
            may_commit(*core_.connections.active());
   }
   // A statement runs that is useless without its client.
@@ -73,9 +77,13 @@ public:
   }
 
 private:
+  void prepare_retry(int node, Rerun rerun);
   Verdict on_lost_idle(const Backend& backend, const Error& error);
   Verdict on_lost_exchange(const Backend& backend, const Error& error);
+  bool may_restart(const Backend& backend, const Error& error) const;
+  Verdict restart(const Backend& backend, const Error& error);
   bool was_terminated_running(const Backend& backend) const;
+  Verdict on_standby_failed(int node, const AcquireFailure& failure);
   void log_refusal(const Error& error) const;
   Verdict disconnect(const Backend& backend, const Error& error) const;
   Verdict answer_lost_read(const Backend& backend, const Error& error);
@@ -95,6 +103,7 @@ private:
   const ClientContext& client_;
   SideEffectTracker& effects_;
   CommitResolver& commit_;
+  RestartRule restart_rule_{core_};
   std::shared_ptr<const TerminationCheck> termination_;
 };
 

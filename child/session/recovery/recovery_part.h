@@ -1,20 +1,83 @@
 // Recovery: how a session goes on after an error, a lost connection or a change of the nodes.
 #pragma once
 
+#include "child/session/pooling/pooling_part.h"
 #include "child/session/recovery/node_changes.h"
 #include "child/session/recovery/recovery.h"
-#include "child/session/tracking/tracking_part.h"
 
 namespace weir::child {
 
-struct RecoveryPart {
-  RecoveryPart(SessionCore& core, TrackingPart& tracking)
+struct RecoveryComponents {
+  RecoveryComponents(SessionCore& core, TrackingComponents& tracking)
       : commit(core), failures(core, tracking.effects, commit),
         nodes(core, tracking.effects, tracking.writes) {}
 
   CommitResolver commit;
   Recovery failures;
   NodeChanges nodes;
+};
+
+class RecoveryPart : RecoveryComponents {
+public:
+  RecoveryPart(SessionCore& core, TrackingPart& tracking, RoutingPart& routing,
+               StatisticsPart& statistics, PoolingPart& pooling)
+      : RecoveryComponents(core, tracking.components()), core_(core), client_(core.client),
+        tracking_(tracking.components()), balancer_(routing.components().balancer),
+        meter_(statistics.components().meter), pooling_(pooling) {}
+  RecoveryComponents& components() { return *this; }
+
+  Step on_batch() {
+    failures.restart_rule().on_batch();
+    return failures.termination() != nullptr ? await_termination_cause() : Step::Next;
+  }
+  void next_batch() { failures.forget_termination(); }
+
+  // Closes the connection. `cause` applies if it is still open.
+  Recovery::Verdict on_lost(Backend& backend, const Error& error, CloseCause cause);
+  Recovery::Verdict on_acquire_failed(int node, const AcquireFailure& failure);
+  Recovery::Verdict refuse(Error error, bool on_server);
+  // A setup query has lost its connection. False if the batch has used up its retries.
+  bool on_setup_lost();
+  // Closes the connection, so that the batch starts again on another one.
+  void on_setup_failed(Backend& backend, bool skips_node);
+  void drop_transaction(Error error);
+  // Ends a read aside and calls `finish`: at once, or after the returned query.
+  SetupQueryPtr finish_aside(bool failed, const std::function<void(Outcome)>& finish);
+
+  // See CommitResolver.
+  const CommitResolver& lost_commit() const { return commit; }
+  [[nodiscard]] std::optional<Error> answer_commit(std::string_view status);
+
+  const NodeChanges& node_changes() const { return nodes; }
+  // True if the batch has left the queue of a drained node.
+  bool on_nodes_changed(bool grown);
+  // Gives up the connections that the nodes' new states forbid. False if it must be called again.
+  bool follow_nodes();
+  void close_outdated(bool keep_primary);
+  // For the standby route. True if the batch must be routed again.
+  bool leave_former_standby();
+
+  // A cancel request for a batch that waits, and for any other. See QueryCancel for `done`.
+  Step cancel_waiting();
+  void cancel_running(const std::function<void()>& done);
+  // Cancels what runs on a server, and closes that connection.
+  void abort_work();
+  // Returns the error with which to disconnect the client.
+  Error on_timeout(Error error);
+  // A client that has closed its sending side has left, and its statement can be canceled.
+  bool client_is_gone(int fd, Monotonic now);
+  // Gives up all connections.
+  void on_end();
+
+private:
+  Step await_termination_cause();
+
+  SessionCore& core_;
+  const ClientContext& client_;
+  TrackingComponents& tracking_;
+  ReadBalancer& balancer_;
+  StatementMeter& meter_;
+  PoolingPart& pooling_;
 };
 
 } // namespace weir::child

@@ -3,6 +3,7 @@
 #include "child/routing/tie_use.h"
 #include "child/session/statistics/statement_log.h"
 #include "common/wire/encode.h"
+#include "common/wire/frontend.h"
 
 namespace weir::child {
 namespace {
@@ -38,6 +39,18 @@ bool can_repeat(const ClientStatements& statements, const PreparedStatement& sta
   return statement.settings == statements.parse_settings(batch.changes_reading);
 }
 
+void expect_locals(SessionCore& core, const Backend& backend, const RoutePlan& plan) {
+  if (!core.attempt.target().stands_in || core.client.is_home(backend)) return;
+  for (const RoutePlan::Entry& entry : plan.entries)
+    core.transaction.expect_locals(entry.text->resolved.only_locals);
+}
+
+// An oversize Parse is copied as it passes if room was reserved for it.
+void keep_part(const PreparedPtr& statement, Bytes part) {
+  if (statement != nullptr && statement->parse_message.capacity() > Batch::kLimit)
+    std::const_pointer_cast<PreparedStatement>(statement)->parse_message += as_text(part);
+}
+
 } // namespace
 
 void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
@@ -64,11 +77,12 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   start_scan(batch);
   effects_.on_sent(backend, batch, plan, core_.attempt, scan_ != nullptr);
   if (!skipped) {
-    report(backend, batch);
+    report_statements(client_, batch, core_.attempt, backend, core_.output);
     meter_.on_sent(backend, batch);
   }
   writes_.before_send(backend, batch, plan, core_.attempt);
   write(backend, batch, plan, set_up);
+  expect_locals(core_, backend, plan);
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
     backend.prepared.erase(std::string());
   if (!skipped && (core_.attempt.target().read_only || core_.transaction.ties().any()))
@@ -81,35 +95,29 @@ void BatchSender::update_ties(Backend& backend, const Batch& batch, const RouteP
               ties);
   if (core_.exchange.retention() != Retention::ForRetry || core_.attempt.tied()) ties.confirm();
   // Only the primary is probed, so a standby that ran code with unknown effects is not reused.
-  const auto may_leave_state = [](const Resolution* text) {
-    return text != nullptr && (text->effects.opaque_state || !text->effects.unverified.empty());
+  const auto has_unknown_effects = [](const Resolution& text) {
+    return text.effects.opaque_state || !text.effects.unverified.empty();
   };
-  if (ties.has_snapshot())
-    backend.tainted |= batch.calls_unknown() || plan.any([&](auto& one) {
-      return may_leave_state(one.text) || may_leave_state(one.executed);
-    });
+  if (ties.has_snapshot() && !core_.attempt.target().stands_in &&
+      (batch.calls_unknown() || plan.any_text(has_unknown_effects)))
+    backend.taint(CloseCause::UnknownState);
 }
 
 // A batch runs twice only if the server itself reports that it cannot write, if the batch is a
-// plain read, or if nothing of it has run.
+// plain read, if nothing of it has run, or by RestartRule.
 Retention BatchSender::retention(const Backend& backend, const Batch& batch) const {
   const bool movable = core_.transaction.status() == 'T' && !core_.transaction.on_primary() &&
                        core_.state.block_is_repeatable();
-  if (!client_.is_writable(backend) &&
+  if (!client_.is_home(backend) &&
       (core_.attempt.aside() || (core_.transaction.idle() ? core_.attempt.is_read() : movable)))
     return Retention::ForRetry;
+  if (core_.attempt.may_restart()) return Retention::UnlessPipelined;
   const bool alone =
       core_.transaction.idle() && !batch.more_follows && core_.exchange.at_sync_point();
   if (alone && ((core_.attempt.is_balanced() && client_.has_other_nodes()) ||
                 (!core_.attempt.reprepared() && StatementMapper::relies_on_server(batch))))
     return Retention::UnlessPipelined;
   return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;
-}
-
-[[gnu::always_inline]] inline void BatchSender::report(const Backend& backend, const Batch& batch) {
-  count_statements(client_, batch, core_.attempt, backend.node());
-  if (client_.may_log_traffic())
-    log_statements(client_, batch, core_.attempt, backend, core_.output);
 }
 
 // Without a Sync, so that a failure makes the server skip the batch (rule 2).
@@ -133,7 +141,7 @@ bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const Route
   if (!core_.transaction.deferred()) return needs_xid;
   for (const std::string& sql : core_.state.block()) inject(backend, sql, out);
   core_.exchange.opens_transaction(core_.state.block().size());
-  core_.transaction.open_on(backend.node(), client_.is_writable(backend));
+  core_.transaction.open_on(backend.node(), client_.is_home(backend));
   backend.applied = core_.state.version();
   return true;
 }
@@ -256,7 +264,7 @@ std::size_t BatchSender::prepare(Backend& backend, const Batch& batch, const Bat
                                  std::size_t copied, std::string& out) {
   const auto index = static_cast<std::size_t>(&item - batch.items.data());
   if (!mapper_.may_prepare_at(batch, index)) return copied;
-  out += as_text(batch.bytes.subspan(copied, item.offset - copied));
+  copy_up_to(batch, item.offset, copied, out);
   const std::size_t size = out.size();
   mapper_.prepare(backend, batch, index, out);
   if (index == 0 && out.size() > size && core_.transaction.idle() && batch.leaves_block_open())
@@ -269,7 +277,7 @@ void BatchSender::start_scan(const Batch& batch) {
   if (batch.end != Batch::End::Oversize || !core_.parsing.is_standard()) return;
   const BatchItem& item = batch.items.back();
   if (!is_one_of(item.what, Sent::Query, Sent::Parse)) return;
-  scan_ = std::make_unique<Scan>();
+  scan_ = std::make_unique<Scan>(client_.services.resolver.facts_cache());
   scan_->statement = item.statement;
   scan_->header_left = 5 + (item.parses() ? item.name.size() + 1 : 0);
 }
@@ -278,6 +286,7 @@ void BatchSender::pass_through(Backend& backend, Bytes bytes, bool complete) {
   if (const Bytes sync = core_.exchange.take_withheld_sync(); !sync.empty())
     backend.send_soon(sync);
   if (scan_ != nullptr) {
+    keep_part(scan_->statement, bytes);
     const std::size_t header = std::min(bytes.size(), scan_->header_left);
     scan_->header_left -= header;
     const std::string_view rest = as_text(bytes.subspan(header));
@@ -295,7 +304,14 @@ void BatchSender::finish_scan(const Backend& backend) {
   const std::unique_ptr<Scan> scan = std::move(scan_);
   const FactsPtr facts = resolver.long_facts(scan->text.finish());
   if (scan->statement != nullptr) {
-    std::const_pointer_cast<PreparedStatement>(scan->statement)->facts = facts;
+    const auto statement = std::const_pointer_cast<PreparedStatement>(scan->statement);
+    statement->facts = facts;
+    const Bytes message = as_bytes(statement->parse_message);
+    if (!message.empty() && wire::parse_parse(message.subspan(5))) {
+      statement->infers_types = may_infer_types(message);
+    } else {
+      statement->parse_message.clear();
+    }
     return effects_.on_scanned(facts, nullptr);
   }
   core_.exchange.set_oversize_facts(facts);

@@ -35,6 +35,7 @@ public:
 private:
   // An oversize query string is classified as it passes, so that its size does not pin (rule 5).
   struct Scan {
+    explicit Scan(parser::FactsCache& cache) : text(cache) {}
     parser::LongText text;
     PreparedPtr statement; // null for a Query
     std::size_t header_left = 0;
@@ -50,7 +51,6 @@ private:
   void update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan);
   void start_scan(const Batch& batch);
   void finish_scan(const Backend& backend);
-  void report(const Backend& backend, const Batch& batch);
   void inject(Backend& backend, std::string_view sql, std::string& out);
   bool supply_names(Backend& backend, const Batch& batch, const BatchItem& item, Supplied& done,
                     std::string& out);

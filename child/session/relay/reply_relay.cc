@@ -37,8 +37,8 @@ bool is_farewell(Bytes notice) {
 }
 
 // After this warning the server reports success for a commit that no standby has confirmed.
-bool ends_commit_wait(char tag, Bytes message, const config::Modes& modes) {
-  if (tag != 'N' || !modes.synchronous_commits) return false;
+bool ends_commit_wait(char tag, Bytes message, const ClientContext& client) {
+  if (tag != 'N' || !client.has_synchronous_commits()) return false;
   const auto fields = wire::parse_error_fields(message.subspan(5));
   return fields && fields->routine == "SyncRepWaitForLSN";
 }
@@ -130,9 +130,15 @@ ReplyRelay::Event ReplyRelay::stop(Event event, Error error) {
   return event;
 }
 
+ReplyRelay::Event ReplyRelay::lose(CloseCause cause, Error error) {
+  loss_cause_ = cause;
+  return stop(Event::Lost, std::move(error));
+}
+
 ReplyRelay::Event ReplyRelay::violation(const Backend& backend, std::string_view what) {
-  return stop(Event::Lost, make_error(sqlstate::kProtocolViolation,
-                                      fmt::format("node {} sent {}", backend.node(), what)));
+  return lose(CloseCause::UnexpectedData,
+              make_error(sqlstate::kProtocolViolation,
+                         fmt::format("node {} sent {}", backend.node(), what)));
 }
 
 ReplyRelay::Result ReplyRelay::feed(Backend& backend, Bytes bytes) {
@@ -174,10 +180,10 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
     // Further rows reveal nothing.
   } else if (!is_one_of(tag, 'N', 'A', 'S', 'K', 'R', 'v')) {
     event = on_reply(backend, tag, message, run);
-  } else if (ends_commit_wait(tag, message, client_.modes())) {
+  } else if (ends_commit_wait(tag, message, client_)) {
     run.drop();
-    event = stop(
-        Event::Lost,
+    event = lose(
+        CloseCause::Canceled,
         make_error(
             sqlstate::kConnectionFailure,
             "the wait for a synchronous standby was canceled, so a failover may lose the commit"));
@@ -216,13 +222,22 @@ void ReplyRelay::amend_signal_reply(char tag, Bytes message, Run& run) {
 
 // True if the client gets the message.
 bool ReplyRelay::on_asynchronous(Backend& backend, char tag, Bytes message) {
-  if (tag == 'N') return !is_farewell(message);
+  if (tag == 'N') {
+    if (is_farewell(message)) return false;
+    // A long statement may be reporting its progress, which must not be held for a restart.
+    if (core_.attempt.may_restart() && !core_.exchange.discarding()) begin_reply();
+    return true;
+  }
   if (tag == 'A') return !listen_.is_duplicate(message);
   if (tag != 'S') return false;
   const auto parameter = wire::parse_parameter_status(message.subspan(5));
-  return parameter && backend.parameters.note(parameter->name, parameter->value) &&
-         !core_.exchange.discarding() &&
-         core_.parameters.update(backend, parameter->name, parameter->value);
+  if (!parameter || !backend.parameters.note(parameter->name, parameter->value) ||
+      core_.exchange.discarding())
+    return false;
+  // A reset has returned to the server's default, and the client's startup value is yet to follow.
+  const bool is_passing = core_.state.owes_startup() || backend.owes_baseline;
+  compare_parameters_ |= is_passing;
+  return !is_passing && core_.parameters.update(backend, parameter->name, parameter->value);
 }
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag, Bytes message,
@@ -248,7 +263,9 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   default:
     if (progress.hidden && tag == 'D' && !core_.exchange.opening()) commit_.on_xid_row(body);
     if (progress.hidden || core_.exchange.discarding()) break;
-    begin_reply();
+    // JDBC sends BEGIN with the first statement. A restart repeats both.
+    if (!core_.attempt.may_restart() || tag != 'C' || !as_text(body).starts_with("BEGIN"))
+      begin_reply();
     if (progress.event == Reply::StatementDone) return on_completed(backend, tag, body);
   }
   if (progress.hidden) run.drop();
@@ -327,7 +344,8 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
     run.drop();
     // The end of the stream follows. Nothing new may be sent there meanwhile.
     if (fatal && core_.exchange.at_sync_point())
-      return stop(Event::Lost, make_error(sqlstate::kConnectionFailure, backend.farewell.message));
+      return lose(CloseCause::ServerClosed,
+                  make_error(sqlstate::kConnectionFailure, backend.farewell.message));
     return std::nullopt;
   }
   core_.exchange.fail(failure, progress.hidden);
@@ -365,7 +383,9 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
                            "pool_mode is statement."));
   }
   const bool owes_settings = core_.state.owes_startup() || backend.owes_baseline;
-  const bool compare = std::exchange(compare_parameters_, false) && !owes_settings;
+  const bool restores =
+      owes_settings && core_.exchange.idle() && status != 'E' && !core_.exchange.opening();
+  const bool compare = std::exchange(compare_parameters_, false) && !restores;
   if (!core_.exchange.discarding()) begin_reply();
   if (core_.exchange.discarding() || core_.attempt.aside()) {
     if (!core_.attempt.aside()) writes_.on_ready(false);
@@ -380,8 +400,6 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   if (compare || listen_.active()) run.flush();
   if (compare) core_.parameters.report_all(backend);
   if (listen_.active()) listen_.on_ready(backend);
-  const bool restores =
-      owes_settings && core_.exchange.idle() && status != 'E' && !core_.exchange.opening();
   if (core_.exchange.opening() ||
       (listen_.active() && status == 'I' &&
        listen_.delays_ready(core_.exchange.idle() && !restores)) ||
@@ -409,7 +427,7 @@ bool ReplyRelay::on_ready(Backend& backend) {
     core_.output.ready('E');
   } else {
     backend.applied = core_.transaction.on_ready(backend.status, core_.exchange.failed(),
-                                                 backend.node(), client_.is_writable(backend));
+                                                 backend.node(), client_.is_home(backend));
   }
   const bool changed = std::exchange(state_changed_, false);
   // SET DateStyle may change only half of the value. The server has reported all of it.
@@ -434,8 +452,8 @@ ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {
     const Bytes message = rest.first(header.total());
     if (header.tag == 'E') {
       const auto fields = wire::parse_error_fields(message.subspan(5));
-      return {stop(
-          Event::Lost,
+      return {lose(
+          CloseCause::ServerClosed,
           make_error(sqlstate::kConnectionFailure,
                      std::string(fields ? fields->message : "the server closed the connection")))};
     }

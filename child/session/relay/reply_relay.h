@@ -21,7 +21,7 @@ public:
     NeedMore,
     Ready,          // an exchange has ended; call on_ready() unless it is discarded or aside
     RestoreStartup, // the same, but ReadyForQuery is withheld until the startup values are set
-    Lost,           // the connection is unusable; see take_error()
+    Lost,           // the connection is unusable; see take_error() and loss_cause()
     Disconnect,     // the session must end; see take_error()
   };
   struct Result {
@@ -42,6 +42,7 @@ public:
   // Bytes of another connection of the session.
   Result feed_idle(Backend& backend, Bytes bytes);
   Error take_error() { return std::move(*std::exchange(error_, nullptr)); }
+  CloseCause loss_cause() const { return loss_cause_; }
 
   // Of the state that replies add to.
   std::size_t session_memory() const {
@@ -84,6 +85,7 @@ private:
   void report_canceled_commit(Backend& backend, Run& run);
   void forward(Bytes bytes);
   Event stop(Event event, Error error);
+  Event lose(CloseCause cause, Error error);
   Event violation(const Backend& backend, std::string_view what);
 
   SessionCore& core_;
@@ -100,6 +102,7 @@ private:
   std::unique_ptr<Error> error_;
   std::uint64_t signal_exchange_ = 0;
   std::uint32_t signalled_id_ = 0; // 0: none
+  CloseCause loss_cause_ = CloseCause::ServerClosed;
   bool compare_parameters_ = false;
   bool state_changed_ = false; // in the current exchange
 };

@@ -23,11 +23,13 @@ inline bool awaits_new_primary(const ClientContext& client) {
 inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
   const ServerGroup& servers = *client.servers;
   if (node < 0) return false;
-  if (node != transaction.node())
+  if (client.standby_only && client.node(node).role == shmem::NodeRole::Standby) return true;
+  const bool is_anchor = node == transaction.split().young_anchor_node(client.now());
+  if (node != transaction.node() && !is_anchor)
     return node != servers.nodes().primary ||
            (!servers.nodes().held && !servers.is_out_of_touch() && !awaits_new_primary(client));
-  if (transaction.status() != 'T' || transaction.on_standby() || !client.config().use_watchdog)
-    return true;
+  const bool may_commit = is_anchor || (transaction.status() == 'T' && !transaction.on_standby());
+  if (!may_commit || !client.config().use_watchdog) return true;
   return !servers.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
 }
 
@@ -39,15 +41,12 @@ inline bool awaits_lookup_in_isolation(const ClientContext& client, const lb::Ta
   if (cluster.isolation().passage() != shmem::Passage::Reads || cluster.login_node() < 0 ||
       (target.reason != lb::Reason::CatalogPending && target.cause != lb::Reason::CatalogPending))
     return false;
-  const auto misses = [](const Resolution* one) {
-    return one != nullptr && !one->resolved.missing.empty();
-  };
-  const auto fails = [&](const Resolution* one) {
+  const auto misses = [](const Resolution& one) { return !one.resolved.missing.empty(); };
+  const auto fails = [&](const Resolution& one) {
     return misses(one) &&
-           !client.services.catalog_lookup.will_answer(client.catalog(), one->resolved.missing);
+           !client.services.catalog_lookup.will_answer(client.catalog(), one.resolved.missing);
   };
-  return plan.any([&](auto& one) { return misses(one.text) || misses(one.executed); }) &&
-         !plan.any([&](auto& one) { return fails(one.text) || fails(one.executed); });
+  return plan.any_text(misses) && !plan.any_text(fails);
 }
 
 // Why a batch must not wait for admission any longer.

@@ -31,18 +31,14 @@ bool LimitGuard::take(std::uint64_t fingerprint, std::int32_t limit) {
 std::optional<Error> LimitGuard::admit(const Batch& batch) {
   if (refusal_ != nullptr) return *refusal_;
   // In a failed transaction, the server refuses the statement itself.
-  const bool has_failed = core_.transaction.status() == 'E' && core_.exchange.at_sync_point();
-  const bool fetches_more =
-      batch.extended() && !core_.transaction.idle() &&
-      !batch.any([](const BatchItem& item) { return item.what == Sent::Bind; });
-  bool is_exempt = has_failed || fetches_more;
+  bool is_exempt = core_.transaction.status() == 'E' && core_.exchange.at_sync_point();
   for (const BatchItem& item : batch.items) {
     if (!is_call(item)) continue;
     is_exempt |= starts_by_ending_transaction(metered_facts(item));
     const std::uint64_t fingerprint = digest_of(metered_facts(item)).fingerprint;
     const std::optional<std::int32_t> limit = limits_.limit_of(fingerprint);
     if (!limit) continue;
-    if (is_exempt) {
+    if (is_exempt || item.fetches_more) {
       on_running(fingerprint);
     } else if (!take(fingerprint, *limit)) {
       return statement_is_limited(fingerprint, *limit);

@@ -30,9 +30,8 @@ void LoadMeter::start() {
       is_one_of(attempt_.target().cause, lb::Reason::NotReplayed, lb::Reason::LikelyWrite);
   key_ = is_comparable ? attempt_.read_key() : 0;
   started_at_us_ = monotonic_microseconds(client_.now());
-  lb::NodeLoad& load = client_.services.cluster.load().node(node_);
-  concurrency_ = load.on_start();
-  if (key_ != 0) load.on_read_start(started_at_us_);
+  concurrency_ = client_.services.cluster.on_statement_start(node_);
+  if (key_ != 0) client_.services.cluster.load().node(node_).on_read_start(started_at_us_);
 }
 
 void LoadMeter::on_answered() {
@@ -47,7 +46,7 @@ void LoadMeter::on_answered() {
 }
 
 void LoadMeter::stop() {
-  if (node_ >= 0) client_.services.cluster.load().node(std::exchange(node_, -1)).on_end();
+  if (node_ >= 0) client_.services.cluster.on_statement_end(std::exchange(node_, -1));
 }
 
 } // namespace weir::child

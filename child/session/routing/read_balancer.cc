@@ -1,6 +1,7 @@
 #include "child/session/routing/read_balancer.h"
 
 #include "child/routing/show_route.h"
+#include "child/routing/standby_nodes.h"
 #include "lb/choose.h"
 #include <cmath>
 #include <set>
@@ -12,24 +13,20 @@ namespace {
 // redirect's ratio.
 std::vector<int> redirected_nodes(const lb::Redirect& redirect, const shmem::NodeView& view,
                                   const lb::NodeSet& allowed) {
-  lb::NodeSet nodes;
+  std::set<int> nodes;
   const auto add = [&](double unit) {
     const lb::RedirectChoice choice = lb::apply_redirect(redirect, unit, view.primary, allowed);
-    lb::NodeSet some;
+    std::vector<int> some;
     for (std::size_t id = 0; id < choice.nodes.size(); ++id) {
-      if (choice.nodes.test(id) && view.nodes[id].weight > 0) some.set(id);
+      if (choice.nodes.test(id) && view.nodes[id].weight > 0) some.push_back(static_cast<int>(id));
     }
-    const int only = choice.node >= 0 ? choice.node : some.none() ? view.primary : -1;
-    if (only >= 0) some = lb::NodeSet{}.set(static_cast<std::size_t>(only));
-    nodes |= some;
+    const int only = choice.node >= 0 ? choice.node : some.empty() ? view.primary : -1;
+    if (only >= 0) some.assign(1, only);
+    nodes.insert(some.begin(), some.end());
   };
   if (redirect.ratio > 0) add(0);
   if (redirect.ratio < 1) add(std::nextafter(1.0, 0.0));
-  std::vector<int> list;
-  for (std::size_t id = 0; id < nodes.size(); ++id) {
-    if (nodes.test(id)) list.push_back(static_cast<int>(id));
-  }
-  return list;
+  return {nodes.begin(), nodes.end()};
 }
 
 } // namespace
@@ -45,6 +42,8 @@ lb::NodeSet ReadBalancer::avoided() const {
     nodes.set(static_cast<std::size_t>(backend->node()), core_.connections.is_busy(*backend));
   if (client_.nodes().held && client_.nodes().primary >= 0)
     nodes.set(static_cast<std::size_t>(client_.nodes().primary));
+  if (client_.standby_only && client_.nodes().successor.node >= 0)
+    nodes.set(static_cast<std::size_t>(client_.nodes().successor.node));
   return nodes;
 }
 
@@ -72,6 +71,20 @@ bool ReadBalancer::has_standby() const {
   return client_.servers->replicates() &&
          lb::choose(client_.nodes(),
                     lb::eligible(client_.nodes(), lb::Candidates::Standbys) & ~avoided(), 0.5) >= 0;
+}
+
+lb::NodeSet ReadBalancer::usable_standbys() const {
+  lb::NodeSet nodes;
+  if (!client_.servers->replicates()) return nodes;
+  const lb::ReaderInputs in = inputs(true);
+  for (int id = 0; id < in.view.count; ++id)
+    nodes[static_cast<std::size_t>(id)] = lb::may_read(in, id);
+  const lb::Redirect wanted = redirect_ ? *redirect_ : redirect();
+  // Lag is no reason to leave that node, or the connections of pg_dump could not share a snapshot.
+  const bool names_one = wanted.to == lb::Redirect::To::Node && wanted.ratio >= 1;
+  if (names_one && lb::may_read(in, wanted.node))
+    return lb::NodeSet().set(static_cast<std::size_t>(wanted.node));
+  return nodes & route_standbys(in.view, wanted);
 }
 
 bool ReadBalancer::must_draw_again() const {
@@ -176,7 +189,8 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
     inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
   inputs.kept = own_node(inputs);
   const lb::Reader reader = lb::choose_reader(inputs);
-  if (reader.drawn >= 0 && !standby_only && core_.attempt.excluded().none() && !nodes.held) {
+  const bool is_by_hint = standby_only && !client_.standby_only;
+  if (reader.drawn >= 0 && !is_by_hint && core_.attempt.excluded().none() && !nodes.held) {
     choices_ = node_ < 0 ? 1 : choices_ + 1;
     if (node_ < 0 || reader.drawn != node_) chosen_at_ = client_.now();
     node_ = reader.drawn;

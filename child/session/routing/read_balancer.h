@@ -25,13 +25,20 @@ public:
   // Every node that the target may lead to, for SHOW ROUTE. `current`: where the session is.
   std::vector<int> candidates(const lb::Target& target, int current,
                               const lb::NodeSet& behind) const;
+  lb::Redirect redirect() const;
   bool has_standby() const;
+  // Where the standby route may start the batch, apart from causal reads.
+  lb::NodeSet usable_standbys() const;
   // The latest choice, or -1.
   int node() const { return node_; }
   // The choice that the next read will probably keep, or -1.
   int kept_node() const { return client_.config().statement_level_load_balance ? -1 : node_; }
   void forget(int node) {
     if (node_ == node) node_ = -1;
+  }
+  void on_config_changed() {
+    if (redirect_ && *redirect_ != redirect()) node_ = -1;
+    redirect_.reset();
   }
   // `grown`: a node has become usable, and gets its share of the existing sessions.
   void on_nodes_changed(bool grown);
@@ -59,7 +66,6 @@ private:
   int own_node(const lb::ReaderInputs& inputs) const;
   Choice place(const lb::ReaderInputs& inputs, const lb::Reader& reader) const;
   lb::ReaderInputs inputs(bool standby_only) const;
-  lb::Redirect redirect() const;
 
   const SessionCore& core_;
   const ClientContext& client_;

@@ -3,7 +3,9 @@
 #include "child/protocol/small_map.h"
 #include "child/routing/tie_use.h"
 #include "child/routing/write_predictor.h"
+#include "child/session/prepared/statement_mapper.h"
 #include "child/session/routing/replay_check.h"
+#include "child/session/routing/standby_plan.h"
 #include "common/base/ascii.h"
 #include "lb/explain.h"
 
@@ -22,14 +24,12 @@ bool portals_end_with(const Batch& batch) {
   });
 }
 
-bool reads_prepared_view(const RoutePlan::Entry& entry) {
-  return entry.text->prepared == lb::PreparedUse::Shown ||
-         (entry.executed != nullptr && entry.executed->prepared == lb::PreparedUse::Shown);
+bool reads_prepared_view(const Resolution& text) {
+  return text.prepared == lb::PreparedUse::Shown;
 }
 
-bool entry_reads_tables(const RoutePlan::Entry& entry) {
-  return CausalReads::reads_tables(*entry.text) ||
-         (entry.executed != nullptr && CausalReads::reads_tables(*entry.executed));
+bool matches_pattern(const Batch& batch, const BatchItem& item) {
+  return item.statement != nullptr ? item.statement->primary_pattern : batch.pattern;
 }
 
 // Statements that differ only in their constants share their facts, so the address identifies them.
@@ -50,12 +50,12 @@ std::uint64_t opening_of(std::uint64_t hash, const Batch& batch) {
   return hash;
 }
 
-lb::Target make_target(lb::Scope scope, lb::Reason reason, lb::Reason cause) {
-  lb::Target target;
-  target.scope = scope;
-  target.reason = reason;
-  target.cause = cause;
-  return target;
+lb::Target make_target(lb::Scope scope, lb::Reason reason) {
+  return {.scope = scope, .reason = reason, .cause = reason};
+}
+
+lb::Target move_to_primary(lb::Reason cause) {
+  return {.scope = lb::Scope::Primary, .reason = lb::Reason::BlockMoves, .cause = cause};
 }
 
 } // namespace
@@ -70,6 +70,10 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.block_modes = core_.state.block_modes();
   session.chained_modes = core_.state.inherited_modes();
   session.reads_aside = reads_aside;
+  session.primary_route = client_.primary_only();
+  session.transactions_on_primary =
+      client_.transaction_routing() == config::TransactionRouting::Primary;
+  if (!core_.transaction.idle()) session.block_hint = core_.transaction.begin_route().hint;
   session.transactions_kept = writes_.keeps_transactions();
   session.reads_kept = writes_.keeps_reads();
   session.shared_listening = listen_.listens();
@@ -79,6 +83,8 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.session_parameters = core_.parsing.own_settings();
   session.no_primary =
       client_.nodes().held || (client_.nodes().primary < 0 && shmem::all_checked(client_.nodes()));
+  session.primary_is_missing =
+      session.no_primary && client_.nodes().primary < 0 && core_.connections.primary() == nullptr;
   effects_.describe(session);
   session.open_cursor &= !core_.transaction.on_standby(); // it is the transaction's own
   session.allows_ties = client_.servers->replicates();
@@ -92,6 +98,20 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   // The server would end the idle connection while the client is busy on a standby.
   session.pinned = !effects_.pins().survives_reconnect() &&
                    server_timeouts(core_.state, client_.login->timeouts).idle_session.count() > 0;
+  return session;
+}
+
+lb::SessionRouting Router::facts_for(const Batch& batch) const {
+  lb::SessionRouting session = session_facts(may_read_aside(batch));
+  if (core_.transaction.on_primary() || !batch.complete()) return session;
+  // capture_locals() records the values at the end of the batch. So no code may be left to run, and
+  // no savepoint may come between the code and that record.
+  const auto outlasts_batch = [](const parser::Statement& one) {
+    return is_one_of(one.kind, parser::StatementKind::Savepoint,
+                     parser::StatementKind::DeclareCursor);
+  };
+  session.reads_back_locals =
+      portals_end_with(batch) && !batch.leaves_portal() && !batch.any_executed(outlasts_batch);
   return session;
 }
 
@@ -167,6 +187,16 @@ bool Router::is_unfinished(const Batch& batch, const RoutePlan& plan) const {
   return !only_prepares && !may_flush_on_standby(batch, plan);
 }
 
+void Router::note_begin(const Batch& batch) {
+  for (const BatchItem& item : batch.items) {
+    const FactsPtr& facts = item.text_facts();
+    if (!item.executes() || facts == nullptr ||
+        std::ranges::none_of(facts->facts.statements, is_begin))
+      continue;
+    core_.transaction.set_begin_route({facts->facts.hint, matches_pattern(batch, item)});
+  }
+}
+
 Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
   client_.services.resolver.refresh();
   boost::container::small_vector<lb::RouteItem, RoutePlan::kInline> items;
@@ -178,20 +208,23 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
     all_known &= facts != nullptr;
     if (facts == nullptr || std::exchange(planned[facts.get()], true)) continue;
     plan.entries.push_back({&core_.parsing.resolve(facts)});
-    items.push_back(route_item(plan.entries.back(), item.statement != nullptr
-                                                        ? item.statement->primary_pattern
-                                                        : batch.pattern));
+    items.push_back(route_item(plan.entries.back(), matches_pattern(batch, item)));
   }
-  plan.shows_prepared = plan.any(reads_prepared_view) && client_.shares_statements();
+  plan.shows_prepared = plan.any_text(reads_prepared_view) && client_.shares_statements();
+  if (client_.standby_only) {
+    plan_on_standby(core_, causal_, batch, plan, session_facts(false).block_modes);
+    return {};
+  }
   if (is_unfinished(batch, plan))
     core_.attempt.require_primary(batch.end == Batch::End::Oversize ? lb::Reason::TooLong
                                                                     : lb::Reason::Unfinished);
   lb::Target target = decide(batch, plan, {items.data(), items.size()}, all_known);
   if (is_predictable(target)) plan.opening = opening_of(core_.parsing.id(), batch);
   if (plan.opening != 0 && starts_on_primary(plan.opening))
-    target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
+    target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite);
   core_.attempt.set_target(target);
-  core_.attempt.set_reads_tables(!all_known || target.repeatable || plan.any(entry_reads_tables));
+  core_.attempt.set_reads_tables(!all_known || target.repeatable ||
+                                 plan.any_text(CausalReads::reads_tables));
   if (const lb::Placement wait = avoid_stale_standbys(plan); wait.waits())
     return {.catch_up = wait};
   if (client_.config().routing_dry_run) apply_dry_run();
@@ -233,8 +266,7 @@ lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
     if (placement.waits() && !core_.attempt.rejected_lagging()) return placement;
     client_.services.rows.counts(core_.transaction.node()).count(shmem::Diversion::Lag);
   }
-  core_.attempt.set_target(
-      make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed));
+  core_.attempt.set_target(move_to_primary(lb::Reason::NotReplayed));
   return {};
 }
 
@@ -253,6 +285,7 @@ bool Router::must_move(const lb::Target& target, const lb::NodeSet& behind) cons
 lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) const {
   constexpr std::size_t kMaxNameBytes = 62; // longer names may collide on the server
   const Resolution& text = *entry.text;
+  primary_pattern |= !core_.transaction.idle() && core_.transaction.begin_route().matches_pattern;
   lb::RouteItem item{.facts = &text.facts->facts,
                      .resolved = &text.resolved,
                      .primary_pattern = primary_pattern,
@@ -272,8 +305,7 @@ lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) 
   const Backend* reader = core_.connections.at(
       core_.transaction.on_standby() ? core_.transaction.node() : balancer_.kept_node());
   if (statements_.is_current(*prepared) ||
-      (reader != nullptr && reader->prepared.contains(prepared->name) &&
-       reader->prepared.at(prepared->name) == prepared->generation)) {
+      (reader != nullptr && has_own_copy(*reader, *prepared))) {
     item.executed = &prepared->facts->facts;
     item.executed_resolved = &entry.executed->resolved;
   } else {
@@ -284,12 +316,13 @@ lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) 
 
 lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
                           std::span<const lb::RouteItem> items, bool all_known) {
-  if (core_.transaction.lost())
-    return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::BlockMoves);
+  if (core_.transaction.lost()) return move_to_primary(lb::Reason::BlockMoves);
   const lb::Target target = target_of(batch, items, all_known);
-  if (const auto cause = protocol_objection(batch, plan, target.read_only)) {
-    if (core_.transaction.on_standby())
-      return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, *cause);
+  split_.on_routed(batch, target);
+  std::optional<lb::Reason> cause = protocol_objection(batch, plan, target.read_only);
+  if (!cause) cause = split_.objection(batch, plan, target);
+  if (cause) {
+    if (core_.transaction.on_standby()) return move_to_primary(*cause);
     core_.attempt.require_primary(*cause);
   }
   return target;
@@ -297,15 +330,14 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
 
 lb::Target Router::target_of(const Batch& batch, std::span<const lb::RouteItem> items,
                              bool all_known) const {
-  if (all_known && !items.empty())
-    return lb::route(items, session_facts(may_read_aside(batch)), client_.policy());
+  if (all_known && !items.empty()) return lb::route(items, facts_for(batch), client_.policy());
   if (core_.transaction.on_standby() && !items.empty())
-    return make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NothingKnown);
+    return move_to_primary(lb::Reason::NothingKnown);
   // Sync and Close go where the session is. The primary answers for unknown names.
   const bool stays =
       core_.transaction.node() >= 0 || (all_known && core_.connections.active() != nullptr);
   const lb::Reason reason = batch.extended() ? lb::Reason::NothingKnown : lb::Reason::FunctionCall;
-  lb::Target target = make_target(stays ? lb::Scope::SameNode : lb::Scope::Primary, reason, reason);
+  lb::Target target = make_target(stays ? lb::Scope::SameNode : lb::Scope::Primary, reason);
   target.read_only = stays && is_read_only();
   return target;
 }
@@ -338,8 +370,11 @@ std::optional<lb::Reason> Router::protocol_objection(const Batch& batch, const R
 // Only under READ COMMITTED, where each statement has its own snapshot anyway.
 bool Router::may_read_aside(const Batch& batch) const {
   using enum parser::TransactionModes::Isolation;
-  if (!writes_.allows_reads_aside() || !core_.transaction.on_primary() ||
-      core_.transaction.status() != 'T')
+  if (!core_.transaction.on_primary() || core_.transaction.status() != 'T' ||
+      client_.transaction_routing() == config::TransactionRouting::Primary)
+    return false;
+  if (!writes_.allows_reads_aside() &&
+      (!split_.allows_reads_aside() || effects_.ran_excused_code()))
     return false;
   if (!batch.complete() || core_.attempt.primary_only() || !core_.exchange.at_sync_point())
     return false;
@@ -380,7 +415,9 @@ Router::Choice Router::choose_node() {
   if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {{current_node()}};
   if (core_.attempt.tied() && target.aside) return {{target.node}};
   const int primary = client_.nodes().primary;
-  Choice choice{{primary}};
+  // While the primary is drained, or another member runs a switchover.
+  Choice choice{
+      {primary >= 0 ? primary : core_.transaction.split().young_anchor_node(client_.now())}};
   if (!client_.servers->replicates()) return choice;
   if (target.scope == lb::Scope::AnyReadable && !core_.attempt.primary_only()) {
     choice = balancer_.choose(target.prefer_standby);
@@ -393,8 +430,24 @@ Router::Choice Router::choose_node() {
 }
 
 bool Router::may_defer(const parser::Statement& begin) const {
-  return core_.transaction.idle() && client_.pool_mode != PoolMode::Statement &&
-         lb::may_hold(begin, session_facts(false), client_.policy()) && balancer_.has_standby();
+  if (!core_.transaction.idle() || client_.pool_mode == PoolMode::Statement) return false;
+  // The first statement then chooses the standby. One that refuses the modes must say so at once.
+  if (client_.standby_only)
+    return !begin.opaque_effects && begin.transaction.read_only != parser::Tristate::No &&
+           begin.transaction.isolation != parser::TransactionModes::Isolation::Serializable;
+  return lb::may_hold(begin, session_facts(false), client_.policy()) && balancer_.has_standby();
+}
+
+std::vector<int> Router::standby_route_nodes() const {
+  if (!core_.connections.empty()) return {core_.connections.all().front()->node()};
+  std::vector<int> nodes;
+  const lb::NodeSet usable = balancer_.usable_standbys();
+  const bool falls_back = usable.none() && client_.route().client.standby_fallback;
+  for (int id = 0; id < client_.nodes().count; ++id) {
+    if (falls_back ? id == client_.nodes().primary : usable[static_cast<std::size_t>(id)])
+      nodes.push_back(id);
+  }
+  return nodes;
 }
 
 RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
@@ -402,32 +455,32 @@ RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
   Resolver& resolver = client_.services.resolver;
   resolver.refresh();
   RoutePlan::Entry entry{&core_.parsing.resolve(core_.parsing.parse(text))};
-  const lb::RouteItem item = route_item(entry, client_.policy().matches_primary_pattern(text));
-  const lb::SessionRouting session = session_facts(may_read_aside(batch));
+  const lb::RouteItem item = route_item(entry, client_.keeps_on_primary(text));
+  const lb::SessionRouting session = facts_for(batch);
   const parser::Statement* only = only_statement(entry.text->facts);
 
   RouteAnswer answer;
   answer.target = only != nullptr && may_defer(*only)
-                      ? make_target(lb::Scope::Local, lb::Reason::BlockHeld, lb::Reason::BlockHeld)
+                      ? make_target(lb::Scope::Local, lb::Reason::BlockHeld)
                       : lb::route({&item, 1}, session, client_.policy());
   if (is_predictable(answer.target) &&
       starts_on_primary(add_to_opening(core_.parsing.id(), entry.text->facts.get())))
-    answer.target =
-        make_target(lb::Scope::Primary, lb::Reason::LikelyWrite, lb::Reason::LikelyWrite);
+    answer.target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite);
   const lb::NodeSet lagging = balancer_.placer().out_of_reach(
       answer.target.repeatable ? causal_.wanted_by_snapshot() : wanted_by(entry));
   if (core_.transaction.on_standby() && core_.transaction.ties().has_snapshot())
-    answer.target =
-        make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby, lb::Reason::BlockOnStandby);
+    answer.target = make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby);
   else if (must_move(answer.target, lagging))
-    answer.target =
-        make_target(lb::Scope::Primary, lb::Reason::BlockMoves, lb::Reason::NotReplayed);
+    answer.target = move_to_primary(lb::Reason::NotReplayed);
   answer.nodes = balancer_.candidates(answer.target, current_node(), lagging);
   const auto is_primary = [this](int node) { return node == client_.nodes().primary; };
   if (std::ranges::all_of(answer.nodes, is_primary) &&
       answer.nodes != balancer_.candidates(answer.target, current_node(), {}))
-    answer.target =
-        make_target(lb::Scope::Primary, lb::Reason::NotReplayed, lb::Reason::NotReplayed);
+    answer.target = make_target(lb::Scope::Primary, lb::Reason::NotReplayed);
+  if (client_.standby_only) {
+    answer.target = lb::standby_route_target();
+    answer.nodes = standby_route_nodes();
+  }
   answer.statements = only != nullptr && only->kind == parser::StatementKind::Empty
                           ? 0
                           : item.facts->statements.size();

@@ -8,6 +8,7 @@
 #include "child/session/prepared/client_statements.h"
 #include "child/session/routing/causal_reads.h"
 #include "child/session/routing/read_balancer.h"
+#include "child/session/routing/split_rules.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/write_tracker.h"
@@ -18,9 +19,9 @@ class Router {
 public:
   Router(SessionCore& core, const ListenState& listen, const SideEffectTracker& effects,
          const WriteTracker& writes, const CausalReads& causal, const ClientStatements& statements,
-         ReadBalancer& balancer)
+         ReadBalancer& balancer, SplitRules& split)
       : core_(core), client_(core.client), listen_(listen), effects_(effects), writes_(writes),
-        causal_(causal), statements_(statements), balancer_(balancer) {}
+        causal_(causal), statements_(statements), balancer_(balancer), split_(split) {}
 
   // What the transaction's standby and its ties there require before the attempt's target applies.
   struct TieVerdict {
@@ -29,6 +30,8 @@ public:
     lb::Placement catch_up{}; // if it waits, the transaction's standby is worth that
     std::optional<Error> error{};
   };
+  // A hint or pattern on a BEGIN of the batch applies to its transaction.
+  void note_begin(const Batch& batch);
   // Fills the empty plan and sets the attempt's target.
   TieVerdict plan(const Batch& batch, RoutePlan& plan);
   // The next statement sees all that has been committed before it. False too if the transaction has
@@ -44,6 +47,7 @@ public:
 
 private:
   lb::SessionRouting session_facts(bool reads_aside) const;
+  lb::SessionRouting facts_for(const Batch& batch) const;
   lb::RouteItem route_item(RoutePlan::Entry& entry, bool primary_pattern) const;
   lb::Target decide(const Batch& batch, const RoutePlan& plan, std::span<const lb::RouteItem> items,
                     bool all_known);
@@ -57,6 +61,7 @@ private:
   bool may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const;
   bool affects_route(const Batch& batch, const BatchItem& item) const;
   bool is_unfinished(const Batch& batch, const RoutePlan& plan) const;
+  std::vector<int> standby_route_nodes() const;
   // In router_ties.cc.
   TieVerdict follow_ties(const Batch& batch, const RoutePlan& plan,
                          std::span<const lb::RouteItem> items);
@@ -72,9 +77,6 @@ private:
   lb::Placement avoid_stale_standbys(const RoutePlan& plan);
   void apply_dry_run();
   lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
-  lb::NodeSet behind(const RoutePlan::Entry& entry) const {
-    return causal_.behind_or_unchecked(wanted_by(entry));
-  }
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
 
   SessionCore& core_;
@@ -85,6 +87,7 @@ private:
   const CausalReads& causal_;
   const ClientStatements& statements_;
   ReadBalancer& balancer_;
+  SplitRules& split_;
 };
 
 } // namespace weir::child

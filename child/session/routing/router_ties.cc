@@ -1,5 +1,6 @@
 // The part of Router for a transaction that is tied to a standby. See child/state/standby_ties.h.
 #include "child/routing/tie_use.h"
+#include "child/session/core/server_loss.h"
 #include "child/session/routing/router.h"
 #include "common/base/sqlstate.h"
 
@@ -63,9 +64,11 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
                                                 const CursorUse& cursors) {
   const StandbyTies& ties = core_.transaction.ties();
   const Backend* standby = core_.connections.at(ties.node());
-  if (standby == nullptr || client_.is_writable(*standby)) return {.error = lost_standby()};
+  if (standby == nullptr || client_.is_writable(*standby))
+    return {.error = as_server_loss(client_, lost_standby())};
   if (standby->status != 'T')
-    return cursors.tied ? TieVerdict{.error = lost_standby()} : TieVerdict{};
+    return cursors.tied ? TieVerdict{.error = as_server_loss(client_, lost_standby())}
+                        : TieVerdict{};
 
   std::optional<Reason> cause = core_.attempt.target().cause;
   if (core_.transaction.on_primary())
@@ -87,8 +90,10 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
 // No other node has the snapshot, so the standby gets every statement and refuses what it cannot
 // do.
 Router::TieVerdict Router::follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays) {
-  if (!core_.transaction.on_standby()) return {.error = lost_standby()};
-  core_.attempt.set_target(on_tied_standby());
+  if (!core_.transaction.on_standby()) return {.error = as_server_loss(client_, lost_standby())};
+  lb::Target target = on_tied_standby();
+  target.stands_in = stays && core_.attempt.target().stands_in;
+  core_.attempt.set_target(target);
   core_.attempt.set_tied(true);
   if (stays) return {};
   return {.waits = awaits_lookup(plan), .error = objection_of_snapshot(batch, plan)};
@@ -112,8 +117,10 @@ Router::objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
   if (const lb::Target target = lb::route(items, session, client_.policy());
       target.scope != lb::Scope::SameNode)
     return target.cause;
-  const bool stale = plan.any(
-      [&](auto& entry) { return behind(entry).test(static_cast<std::size_t>(ties.node())); });
+  const bool stale = plan.any([&](auto& entry) {
+    return causal_.behind_or_unchecked(wanted_by(entry))
+        .test(static_cast<std::size_t>(ties.node()));
+  });
   return stale ? std::optional(Reason::NotReplayed) : std::nullopt;
 }
 

@@ -1,61 +1,73 @@
 // Routing: which nodes may run a batch, and which of them does.
 #pragma once
 
-#include "child/protocol/statement_identity.h"
+#include "child/session/prepared/prepared_part.h"
 #include "child/session/routing/limit_guard.h"
-#include "child/session/routing/load_meter.h"
 #include "child/session/routing/replay_check.h"
+#include "child/session/routing/replay_wait.h"
 #include "child/session/routing/router.h"
-#include "child/session/tracking/tracking_part.h"
+#include "child/session/routing/standby_route.h"
 
 namespace weir::child {
 
-class RoutingPart {
-public:
-  RoutingPart(SessionCore& core, const TrackingPart& tracking, const ClientStatements& statements)
+struct RoutingComponents {
+  RoutingComponents(SessionCore& core, const TrackingComponents& tracking,
+                    const ClientStatements& statements, WaitingRead& session)
       : causal(core, tracking.writes), balancer(core, causal),
         replay_check(core.client, causal, core.attempt, balancer.placer()),
-        load(core.client, core.attempt), router(core, tracking.listen, tracking.effects,
-                                                tracking.writes, causal, statements, balancer),
-        limits(core), core_(core) {}
-
-  // A batch is about to be routed.
-  void on_batch() {
-    if (!core_.exchange.idle()) return;
-    on_answered(); // an exchange without a Sync is not finished yet
-    if (causal.mode() == config::CausalMode::Strict) core_.attempt.note_arrival();
-  }
-  void on_admitted(const Router::Choice& choice) {
-    core_.attempt.use(choice.node,
-                      core_.attempt.target().aside && choice.node != core_.transaction.node());
-    if (choice.drawn >= 0) balancer.placer().on_placed(choice.drawn, choice.node);
-    load.start();
-  }
-  // Call once for each request for a connection.
-  PoolStatement pool_statement() {
-    if (!core_.client.shares_connections()) return {};
-    const FactsPtr& facts = main_facts(core_.reader.batch());
-    const bool may_move = core_.connections.empty() && core_.client.has_other_nodes();
-    return {digest_of(facts).fingerprint, does_work(facts),
-            may_move && core_.attempt.may_route_again()};
-  }
-  void on_sent(const Backend& backend, Monotonic sent_at) {
-    if (core_.attempt.take_replay_wait())
-      core_.client.traffic.waited_for_replay(monotonic_microseconds(sent_at) -
-                                             core_.attempt.arrived_at_us());
-    if (core_.attempt.reads_tables()) causal.on_read_sent(backend);
-  }
-  void on_answered() { causal.on_answered(balancer.kept_node()); }
+        load(core.client, core.attempt), replay_wait(core, causal, load, session),
+        split(core, tracking.writes), router(core, tracking.listen, tracking.effects,
+                                             tracking.writes, causal, statements, balancer, split),
+        standby(core, tracking, balancer), limits(core) {}
 
   CausalReads causal;
   ReadBalancer balancer;
   ReplayCheck replay_check;
   LoadMeter load;
+  ReplayWait replay_wait;
+  SplitRules split;
   Router router;
+  StandbyRoute standby;
   LimitGuard limits;
+};
+
+class RoutingPart : RoutingComponents {
+public:
+  RoutingPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared,
+              WaitingRead& session)
+      : RoutingComponents(core, tracking.components(), prepared.components().statements, session),
+        core_(core), client_(core.client), tracking_(tracking) {}
+  RoutingComponents& components() { return *this; }
+
+  // A batch is about to be routed.
+  void on_batch() {
+    if (!core_.exchange.idle()) return;
+    causal.on_answered(balancer.kept_node()); // an exchange without a Sync is not finished yet
+    if (causal.mode() == config::CausalMode::Strict) core_.attempt.note_arrival();
+  }
+  // Fills the empty plan and sets the attempt's target.
+  Step route(const Batch& batch, RoutePlan& plan);
+  void on_sent(const Backend& backend, Monotonic sent_at) {
+    if (core_.attempt.take_replay_wait())
+      client_.traffic.waited_for_replay(monotonic_microseconds(sent_at) -
+                                        core_.attempt.arrived_at_us());
+    if (core_.attempt.reads_tables()) causal.on_read_sent(backend);
+  }
+  void on_reply(const Backend& backend) { balancer.on_reply(backend.node()); }
+  void on_answered(Outcome outcome);
+  void on_config_changed() { balancer.on_config_changed(); }
+  void on_end() { limits.release(); }
+
+  void save(SessionSnapshot& snapshot) const;
+  void restore(const SessionSnapshot& snapshot, Monotonic active_at);
 
 private:
+  Step end_in_conflict(Error error);
+  Step follow_ties(Router::TieVerdict& verdict);
+
   SessionCore& core_;
+  const ClientContext& client_;
+  TrackingPart& tracking_;
 };
 
 } // namespace weir::child

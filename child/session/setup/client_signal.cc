@@ -25,25 +25,17 @@ void ClientSignal::on_located(const std::optional<LocatedClient>& target) {
   enter(Stage::Unchecked);
 }
 
-// A Query message would destroy the client's unnamed statement and portal.
 SetupQueryPtr ClientSignal::check_on(Backend& backend) {
   constexpr std::string_view kName = "pgweir_signal";
   guard_.cancel(); // a check outside the pool is no longer needed
   std::string messages;
   wire::encode_close(messages, 'S', kName); // an error may have left it
-  wire::encode_parse(messages, kName, signal_permission_sql(request_.signal, target_.role));
-  wire::encode_bind(messages, kName, kName, {});
-  wire::encode_execute(messages, kName, 0);
-  wire::encode_close(messages, 'P', kName);
-  wire::encode_close(messages, 'S', kName);
-  wire::encode_sync(messages);
-  auto query = setup_messages(backend, std::move(messages), [this](InternalResult& result) {
+  encode_named_run(messages, kName, signal_permission_sql(request_.signal, target_.role));
+  return setup_named(backend, std::move(messages), [this](InternalResult& result) {
     if (result.error) return SetupOutcome::Refuse;
     on_checked(result.rows);
     return SetupOutcome::Continue;
   });
-  query->keeps_unnamed = true;
-  return query;
 }
 
 void ClientSignal::check_outside_pool(const SessionState& state) {

@@ -16,15 +16,10 @@ SetupQueryPtr discard_sequences(Backend& backend) {
   });
 }
 
-// A Query message would destroy the client's unnamed statement and portal.
-void encode_named_run(std::string& messages, std::string_view sql) {
+void add_setup_statement(std::string& messages, std::string_view sql) {
   constexpr std::string_view kName = "pgweir_discard";
   wire::encode_close(messages, 'S', kName); // an error may have left it
-  wire::encode_parse(messages, kName, sql);
-  wire::encode_bind(messages, kName, kName, {});
-  wire::encode_execute(messages, kName, 0);
-  wire::encode_close(messages, 'P', kName);
-  wire::encode_close(messages, 'S', kName);
+  encode_named_run(messages, kName, sql);
 }
 
 // Each of two servers sees only a part of the transaction's activity. pgweir enforces the limit.
@@ -46,6 +41,11 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
+  // This comes first, because the other steps would take a snapshot in the anchor or abort it.
+  if (&backend == core_.anchor()) {
+    if (!core_.transaction.idle()) return move_transaction(backend, batch);
+    core_.transaction.split().clear(); // the batch has its own BEGIN
+  }
   // A transaction that has its snapshot cannot move, so a check could change nothing.
   if (!core_.transaction.ties().has_snapshot()) {
     if (auto query = definitions_.next_query(backend, batch, plan);
@@ -65,8 +65,12 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (backend.node() == core_.transaction.node() || core_.attempt.aside() ||
       opens_with_batch(batch))
     return nullptr;
+  return move_transaction(backend, batch);
+}
+
+SetupQueryPtr ConnectionSetup::move_transaction(Backend& backend, const Batch& batch) {
   if (core_.transaction.node() < 0 || core_.transaction.can_move())
-    return open_transaction(backend);
+    return open_transaction(backend, batch);
   core_.attempt.use(core_.transaction.node()); // the standby will refuse what it cannot do
   return nullptr;
 }
@@ -94,33 +98,27 @@ bool ConnectionSetup::must_discard_plans(const Backend& backend, const RoutePlan
   // object. On a reused connection they would keep using the table that a temporary one hides.
   if (effects_.may_hide_relation(plan)) return true;
   // A plan, also one inside a function, may contain another client's setting.
-  const auto may_fold = [this](const Resolution* text) {
-    if (text == nullptr) return false;
-    return text->resolved.code.has(parser::Effect::FoldsSetting) ||
-           (!text->resolved.missing.empty() && client_.services.resolver.has_seen_folding());
+  const auto may_fold = [this](const Resolution& text) {
+    return text.resolved.code.has(parser::Effect::FoldsSetting) ||
+           (!text.resolved.missing.empty() && client_.services.resolver.has_seen_folding());
   };
-  return client_.shares_connections() &&
-         plan.any([&](auto& one) { return may_fold(one.text) || may_fold(one.executed); });
+  return client_.shares_connections() && plan.any_text(may_fold);
 }
 
 SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
   std::string messages;
-  encode_named_run(messages, "DISCARD PLANS");
-  wire::encode_sync(messages);
-  auto query =
-      setup_messages(backend, std::move(messages), [this, &backend](InternalResult& result) {
-        if (result.error) return SetupOutcome::Refuse;
-        plans_discarded_on_ = backend.serial;
-        return SetupOutcome::Continue;
-      });
-  query->keeps_unnamed = true;
-  return query;
+  add_setup_statement(messages, "DISCARD PLANS");
+  return setup_named(backend, std::move(messages), [this, &backend](InternalResult& result) {
+    if (result.error) return SetupOutcome::Refuse;
+    plans_discarded_on_ = backend.serial;
+    return SetupOutcome::Continue;
+  });
 }
 
 // The health checks call the node the primary, but it last reported being a standby. Any reply
 // carries its current role.
 SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
-  if (core_.attempt.is_read() || client_.is_writable(backend) ||
+  if (core_.attempt.is_read() || client_.is_home(backend) ||
       !client_.services.cluster.knows_roles() || client_.node(backend.node()).always_primary)
     return nullptr;
   if (client_.is_primary(backend)) {
@@ -163,37 +161,54 @@ bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
              [](auto& statement) { return is_one_of(statement.kind, Unknown, CopyOther); });
 }
 
-SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend) {
+SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend, const Batch& batch) {
   // A failed transaction must fail there too, so that ROLLBACK TO and AND CHAIN keep their meaning.
   const bool failed = core_.transaction.status() == 'E';
+  const bool takes_snapshot = client_.is_writable(backend) && visibility_.is_due(batch);
   std::string messages;
-  for (const std::string& sql : core_.state.block()) wire::encode_query(messages, sql);
-  const bool lifts_timeout = lifts_idle_timeout();
-  if (lifts_timeout) wire::encode_query(messages, kLiftIdleTimeout);
-  if (failed) wire::encode_query(messages, "ROLLBACK TO SAVEPOINT \"this one does not exist\"");
-  const auto opened = [this, &backend, failed](InternalResult& result) {
+  int count = 0;
+  const auto add = [&](std::string_view sql) {
+    wire::encode_query(messages, sql);
+    ++count;
+  };
+  std::ranges::for_each(&backend == core_.anchor() ? anchor_.continuation() : core_.state.block(),
+                        add);
+  if (lifts_idle_timeout()) add(kLiftIdleTimeout);
+  if (failed) add("ROLLBACK TO SAVEPOINT \"this one does not exist\"");
+  if (takes_snapshot) std::ranges::for_each(VisibilityWait::snapshot_statements(), add);
+  if (count == 0) add("");
+  const auto opened = [this, &backend, failed, takes_snapshot](InternalResult& result) {
     // A lost transaction is opened only to be rolled back, so any error will do.
-    if (result.error && !(failed && (core_.transaction.lost() ||
-                                     result.error->sqlstate == sqlstate::kInvalidSavepoint))) {
-      if (client_.is_primary(backend)) return SetupOutcome::Disconnect;
+    const bool is_open = !result.error || (takes_snapshot && result.status == 'T') ||
+                         (failed && (core_.transaction.lost() ||
+                                     result.error->sqlstate == sqlstate::kInvalidSavepoint));
+    if (!is_open) {
+      if (client_.is_last_resort(backend)) return SetupOutcome::Disconnect;
       client_.write_log(log::Level::Info,
                         "could not start the transaction on node {}; trying another node: {}",
                         backend.node(), result.error->one_line());
       return SetupOutcome::SkipNode;
     }
-    backend.applied = core_.state.version();
-    // Its copy of the transaction stays open, and will be rolled back.
-    if (Backend* tied = core_.connections.at(core_.transaction.ties().node())) {
-      tied->applied = core_.state.block_version();
-      tied_settings_ = settings_of_block(core_.state.block());
-    }
-    core_.transaction.open_on(backend.node(), client_.is_writable(backend));
-    core_.parameters.report_all(backend);
-    return SetupOutcome::Moved;
+    on_opened(backend);
+    if (takes_snapshot) visibility_.on_snapshot(result);
+    // VisibilityWait rolls the standby back with its own query.
+    return takes_snapshot && !core_.transaction.ties().any() ? SetupOutcome::Continue
+                                                             : SetupOutcome::Moved;
   };
-  return setup_messages(backend, std::move(messages), opened,
-                        static_cast<int>(core_.state.block().size()) + (failed ? 1 : 0) +
-                            (lifts_timeout ? 1 : 0));
+  return setup_messages(backend, std::move(messages), opened, count);
+}
+
+void ConnectionSetup::on_opened(Backend& backend) {
+  backend.applied = core_.state.version();
+  // Its copy of the transaction stays open, and will be rolled back.
+  if (Backend* tied = core_.connections.at(core_.transaction.ties().node())) {
+    tied->applied = core_.state.block_version();
+    tied_settings_ = settings_of_block(core_.state.block());
+  }
+  if (&backend == core_.anchor())
+    core_.transaction.split().set_anchor(SplitState::Anchor::Complete);
+  core_.transaction.open_on(backend.node(), client_.is_home(backend));
+  core_.parameters.report_all(backend);
 }
 
 bool ConnectionSetup::lifts_idle_timeout() const {
@@ -206,11 +221,8 @@ SetupQueryPtr ConnectionSetup::keep_tied_standby() const {
       lifts_idle_timeout() ? core_.connections.at(core_.transaction.ties().node()) : nullptr;
   if (tied == nullptr || tied->status != 'T' || core_.connections.is_busy(*tied)) return nullptr;
   std::string messages;
-  encode_named_run(messages, kLiftIdleTimeout);
-  wire::encode_sync(messages);
-  auto query = setup_messages(*tied, std::move(messages), {});
-  query->keeps_unnamed = true;
-  return query;
+  add_setup_statement(messages, kLiftIdleTimeout);
+  return setup_named(*tied, std::move(messages));
 }
 
 // A fetch formats its rows with the current settings, such as client_encoding.
@@ -218,21 +230,19 @@ SetupQueryPtr ConnectionSetup::update_tied_standby(Backend& standby) {
   const std::vector<std::string> settings = settings_of_block(core_.state.block());
   const auto first_new = std::ranges::mismatch(settings, tied_settings_).in1;
   std::string messages;
-  for (auto sql = first_new; sql != settings.end(); ++sql) encode_named_run(messages, *sql);
+  for (auto sql = first_new; sql != settings.end(); ++sql) add_setup_statement(messages, *sql);
   tied_settings_ = settings;
   if (messages.empty()) return nullptr;
-  wire::encode_sync(messages);
-  auto query = setup_messages(standby, std::move(messages), [](InternalResult& result) {
+  return setup_named(standby, std::move(messages), [](InternalResult& result) {
     return result.error ? SetupOutcome::Refuse : SetupOutcome::Continue;
   });
-  query->keeps_unnamed = true;
-  return query;
 }
 
 Backend* ConnectionSetup::abandoned() const {
   return core_.connections.find([this](Backend& one) {
     return one.status != 'I' && one.node() != core_.transaction.node() &&
-           one.node() != core_.transaction.ties().node() && !core_.connections.is_busy(one);
+           one.node() != core_.transaction.ties().node() &&
+           !core_.transaction.split().is_anchor(one.serial) && !core_.connections.is_busy(one);
   });
 }
 
@@ -241,7 +251,13 @@ SetupQueryPtr ConnectionSetup::roll_back_abandoned() const {
   if (backend == nullptr) return nullptr;
   // A tied standby is rolled back late, when a chained transaction may have begun.
   backend->applied = std::min(backend->applied, core_.state.block_version());
-  return setup_sql(*backend, "ROLLBACK");
+  if (!client_.is_writable(*backend)) return setup_sql(*backend, "ROLLBACK");
+  // The next batch waits, or a busy client would never give up its connection to the primary.
+  auto query = setup_sql(*backend, "ROLLBACK", [](InternalResult& result) {
+    return result.error && !result.lost ? SetupOutcome::Reconnect : SetupOutcome::Release;
+  });
+  query->handles_loss = true;
+  return query;
 }
 
 bool ConnectionSetup::can_pipeline(const Backend& backend, const Batch& batch,

@@ -5,6 +5,8 @@
 #include "child/session/core/session_core.h"
 #include "child/session/prepared/statement_setup.h"
 #include "child/session/setup/definition_check.h"
+#include "child/session/setup/primary_anchor.h"
+#include "child/session/setup/visibility_wait.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/side_effect_tracker.h"
 #include "child/session/tracking/state_sync.h"
@@ -14,9 +16,10 @@ namespace weir::child {
 class ConnectionSetup {
 public:
   ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
-                  StateSync& sync, StatementSetup& preparer)
+                  StateSync& sync, StatementSetup& preparer, const PrimaryAnchor& anchor,
+                  VisibilityWait& visibility)
       : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
-        preparer_(preparer), definitions_(core) {}
+        preparer_(preparer), anchor_(anchor), visibility_(visibility), definitions_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -31,7 +34,8 @@ public:
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
     return definitions_.may_be_due(backend, facts);
   }
-  // Rolls back, in the background, a transaction that the session has left on a connection.
+  // Rolls back a transaction that the session has left on a connection: on a standby, in the
+  // background.
   SetupQueryPtr roll_back_abandoned() const;
   // After a move: keeps the server from ending the transaction that stays open on the standby.
   SetupQueryPtr keep_tied_standby() const;
@@ -41,6 +45,7 @@ public:
     plans_discarded_on_ = 0;
     definitions_.next_batch();
     sync_.next_batch();
+    visibility_.next_batch();
     preparer_.next_batch();
   }
 
@@ -55,7 +60,9 @@ private:
   Backend* abandoned() const;
   bool lifts_idle_timeout() const;
   SetupQueryPtr update_tied_standby(Backend& standby);
-  SetupQueryPtr open_transaction(Backend& backend);
+  SetupQueryPtr move_transaction(Backend& backend, const Batch& batch);
+  SetupQueryPtr open_transaction(Backend& backend, const Batch& batch);
+  void on_opened(Backend& backend);
 
   SessionCore& core_;
   const ClientContext& client_;
@@ -63,6 +70,8 @@ private:
   ListenState& listen_;
   StateSync& sync_;
   StatementSetup& preparer_;
+  const PrimaryAnchor& anchor_;
+  VisibilityWait& visibility_;
   DefinitionCheck definitions_;
   std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run
   std::uint64_t plans_discarded_on_ = 0;   // the connection's serial, for the current batch

@@ -6,18 +6,14 @@
 #include <string_view>
 #include <utility>
 
+#include "analysis/catalog/object_version.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/unknown_code.h"
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
-#include "lb/catalog/object_version.h"
 
 namespace weir::child {
-namespace {
-
-constexpr std::string_view kNoPrivilege = "42501";
-
-} // namespace
 
 SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
@@ -29,7 +25,8 @@ SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
   }
   const bool is_strict_read =
       server == Server::Standby && client_.causal_mode() == config::CausalMode::Strict;
-  return is_strict_read ? strict_check(backend, batch, plan) : nullptr;
+  // The check could only move the read to the primary.
+  return is_strict_read && !client_.standby_only ? strict_check(backend, batch, plan) : nullptr;
 }
 
 // The checks of plain tables are limited in rate, and other reads use up that rate.
@@ -62,9 +59,7 @@ SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Se
   CatalogWatch::Check check = client_.services.catalog_lookup.watch().take_due(
       client_.services.resolver.watched(core_.parsing.id()), server, client_.now(), period);
   if (check.empty()) return nullptr;
-  if (!is_denied()) return run(backend, std::move(check));
-  fall_back(backend, check);
-  return nullptr;
+  return run(backend, std::move(check));
 }
 
 SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch,
@@ -91,12 +86,15 @@ SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch
     add(core_.parsing.resolve(item->text_facts()));
   if (check.empty() || (only_tables && !watch.admits_table_check(client_.now()))) return nullptr;
   verified_on_ = backend.serial;
-  if (!is_denied()) return run(backend, std::move(check));
-  fall_back(backend, check);
-  return nullptr;
+  return run(backend, std::move(check));
 }
 
 SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) {
+  // The role recently lacked the privilege to read the catalog.
+  if (client_.services.unknown_code.lookups_fail(login_key(), client_.now())) {
+    fall_back(backend, check);
+    return nullptr;
+  }
   const std::string query = check.query();
   auto answered = [this, &backend, check = std::move(check)](InternalResult& result) {
     using enum CatalogWatch::Outcome;
@@ -107,6 +105,7 @@ SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) 
     // The pool resets its other connections, but this one is already taken.
     const bool may_have_leak =
         backend.applied == Backend::kAsImage && backend.predates_outside_ddl();
+    if (may_have_leak) backend.taint(CloseCause::OutsideDdl);
     return may_have_leak ? SetupOutcome::Reconnect : SetupOutcome::Continue;
   };
   return setup_check(backend, {lb::version_settings(), query}, std::move(answered));
@@ -117,7 +116,8 @@ void DefinitionCheck::on_failure(const Backend& backend, const CatalogWatch::Che
   UnknownCode& failures = client_.services.unknown_code;
   const std::string sqlstate = result.error ? result.error->sqlstate : "";
   ++client_.services.runtime.context().mapping->status().lookup_failures;
-  if (sqlstate == kNoPrivilege) failures.on_lookup_failed(login_key(), client_.now());
+  if (sqlstate == sqlstate::kInsufficientPrivilege)
+    failures.on_lookup_failed(login_key(), client_.now());
   const bool first = failures.first_warning(fmt::format("{}\ncheck\n{}", login_key(), sqlstate));
   client_.write_log(first ? log::Level::Warning : log::Level::Debug1,
                     "cannot check for DDL on this client's server connection, so a service "
@@ -132,11 +132,6 @@ void DefinitionCheck::fall_back(const Backend& backend, const CatalogWatch::Chec
   // An open transaction moves to the primary if its statement has an unknown name.
   if (backend.status != 'I') return client_.services.catalog_lookup.watch().discard(check);
   core_.attempt.require_primary(lb::Reason::CatalogPending);
-}
-
-// The role recently lacked the privilege to read the catalog.
-bool DefinitionCheck::is_denied() const {
-  return client_.services.unknown_code.lookups_fail(login_key(), client_.now());
 }
 
 std::string DefinitionCheck::login_key() const {

@@ -34,7 +34,6 @@ private:
   void on_failure(const Backend& backend, const CatalogWatch::Check& check,
                   const InternalResult& result);
   void fall_back(const Backend& backend, const CatalogWatch::Check& check);
-  bool is_denied() const;
   std::string login_key() const;
 
   SessionCore& core_;

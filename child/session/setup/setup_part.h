@@ -1,20 +1,62 @@
 // Setup: pgweir's own queries on a connection, before a batch and before its release.
 #pragma once
 
-#include "child/session/prepared/prepared_part.h"
+#include "child/session/routing/routing_part.h"
+#include "child/session/setup/client_signal.h"
 #include "child/session/setup/connection_setup.h"
 #include "child/session/setup/state_probe.h"
-#include "child/session/tracking/tracking_part.h"
 
 namespace weir::child {
 
-struct SetupPart {
-  SetupPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared)
-      : connection(core, tracking.effects, tracking.listen, tracking.sync, prepared.setup),
+struct SetupComponents {
+  SetupComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared)
+      : anchor(core, tracking.sync), visibility(core),
+        connection(core, tracking.effects, tracking.listen, tracking.sync, prepared.setup, anchor,
+                   visibility),
         probe(core, tracking.effects, prepared.statements) {}
 
+  PrimaryAnchor anchor;
+  VisibilityWait visibility;
   ConnectionSetup connection;
   StateProbe probe;
+  std::unique_ptr<ClientSignal> signal; // of the current batch
+};
+
+class SetupPart : SetupComponents {
+public:
+  SetupPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing)
+      : SetupComponents(core, tracking.components(), prepared.components()), core_(core),
+        client_(core.client), tracking_(tracking.components()), routing_(routing.components()) {}
+  SetupComponents& components() { return *this; }
+
+  // If the batch signals another client, waits until that one is found. See ClientSignal.
+  Step locate_signalled(const Batch& batch);
+  // Whether this connection may take the batch now. `is_plain`: ReadPath has routed the batch.
+  Step check(Backend& backend, bool is_plain);
+  // What the connection needs before a batch that has a plan.
+  Step prepare(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // Forwards the notifications that came with the result.
+  void on_result(const Backend& backend, const InternalResult& result);
+  // See ConnectionSetup.
+  SetupQueryPtr roll_back_abandoned() const { return connection.roll_back_abandoned(); }
+  SetupQueryPtr keep_tied_standby() const { return connection.keep_tied_standby(); }
+  // Next if the connections can be released, a Query that must run first, or Wait.
+  Step before_release(Waiter& session);
+  void on_lost() { signal.reset(); }
+  void next_batch() {
+    signal.reset();
+    connection.next_batch();
+  }
+
+private:
+  Step check_replay(Backend& backend);
+  Step deliver_signal(Backend& backend);
+  Step await_visibility(Backend& primary);
+
+  SessionCore& core_;
+  const ClientContext& client_;
+  TrackingComponents& tracking_;
+  RoutingComponents& routing_;
 };
 
 } // namespace weir::child

@@ -1,12 +1,12 @@
 #include "child/session/setup/state_probe.h"
 
+#include "analysis/catalog/object_version.h"
 #include "child/pool/leases.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/unknown_code.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
-#include "lb/catalog/object_version.h"
 
 namespace weir::child {
 
@@ -88,7 +88,7 @@ SetupQueryPtr StateProbe::read_setting_names(Backend& backend) {
 // One round of the lookup that a service connection would otherwise do.
 SetupQueryPtr StateProbe::look_up(Backend& backend, std::span<const lb::Missing> names) {
   if (lookup_ == nullptr) {
-    lookup_ = std::make_unique<Lookup>(Lookup{{}, client_.catalog_epoch()});
+    lookup_ = std::make_unique<Lookup>(Lookup{{}, client_.services.resolver.catalog().epoch()});
     for (const lb::Missing& name : names) lookup_->graph.want(name);
     lookup_->graph.take_facts();
   }

@@ -2,10 +2,10 @@
 // (rule 4). Replayable settings are recorded, and anything else pins the connection.
 #pragma once
 
+#include "analysis/catalog/catalog_graph.h"
 #include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "lb/catalog/catalog_graph.h"
 
 namespace weir::child {
 

@@ -29,9 +29,10 @@ std::int64_t microseconds_since(Monotonic start) {
 void SessionReport::publish(int slot) const {
   const ClientIdentity& identity = core_.client.identity;
   shmem::SessionRow row;
-  row.in_use = phase_ != ClientState::Closing;
+  row.slot = slot;
+  row.in_use = core_.phase != ClientState::Closing;
   row.status = core_.transaction.status();
-  row.state = static_cast<std::uint8_t>(shared_phase(phase_));
+  row.state = static_cast<std::uint8_t>(shared_phase(core_.phase));
   row.peer_port = identity.peer_port;
   row.connected_at = core_.client.connected_epoch;
   row.database.assign(identity.database);
@@ -42,11 +43,11 @@ void SessionReport::publish(int slot) const {
 
 void SessionReport::publish_phase(int slot) const {
   core_.client.services.rows.publish_phase(slot, core_.transaction.status(),
-                                           static_cast<std::uint8_t>(shared_phase(phase_)));
+                                           static_cast<std::uint8_t>(shared_phase(core_.phase)));
 }
 
 std::int64_t SessionReport::waited_us() const {
-  if (phase_ < ClientState::AwaitBackend) return 0;
+  if (!core_.waits()) return 0;
   // Each look at the standbys' positions starts the wait again.
   if (core_.attempt.awaits_replay())
     return monotonic_microseconds(monotonic_now()) - core_.attempt.arrived_at_us();
@@ -55,8 +56,8 @@ std::int64_t SessionReport::waited_us() const {
 
 std::string_view SessionReport::held_for() const {
   if (core_.connections.empty()) return {};
-  if (phase_ == ClientState::InExchange ||
-      (phase_ == ClientState::Preparing && !effects_.needs_probe()))
+  if (core_.phase == ClientState::InExchange ||
+      (core_.phase == ClientState::Preparing && !effects_.needs_probe()))
     return "a query is running";
   if (core_.client.identity.is_replication()) return "a replication connection";
   if (!core_.transaction.idle()) return admin::pin_text(Pin::Transaction);
@@ -75,8 +76,8 @@ admin::SocketFacts SessionReport::facts() const {
   if (identity.is_replication())
     facts.replication = identity.key.replication == "database" ? "logical" : "physical";
   facts.state = core_.connections.empty() ? admin::SocketState::Idle : admin::SocketState::Active;
-  if (phase_ == ClientState::Sharing) facts.state = admin::SocketState::Active;
-  if (phase_ >= ClientState::AwaitBackend) facts.state = admin::SocketState::Waiting;
+  if (core_.phase == ClientState::Sharing) facts.state = admin::SocketState::Active;
+  if (core_.waits()) facts.state = admin::SocketState::Waiting;
   facts.connected_at = core_.client.connected_epoch;
   facts.requested_at = epoch_seconds(
       wall_now() - std::chrono::microseconds(microseconds_since(core_.timers.active_at())));
@@ -92,13 +93,13 @@ admin::SocketFacts SessionReport::facts() const {
 }
 
 bool SessionReport::has_unsent_batch() const {
-  return core_.exchange.idle() && core_.reader.has_batch() && phase_ > ClientState::InExchange;
+  return core_.exchange.idle() && core_.reader.has_batch() && core_.phase > ClientState::InExchange;
 }
 
 // Null between statements.
 const parser::Digest* SessionReport::current_digest() const {
   static const parser::Digest lost_commit = parser::describe_as("COMMIT");
-  if (phase_ == ClientState::AwaitCommit) return &lost_commit;
+  if (core_.phase == ClientState::AwaitCommit) return &lost_commit;
   if (has_unsent_batch()) return &digest_of(main_facts(core_.reader.batch()));
   const parser::Digest* first = nullptr;
   const parser::Digest* working = nullptr;
@@ -124,7 +125,7 @@ bool SessionReport::has_statement(std::uint64_t fingerprint) const {
 }
 
 std::string_view SessionReport::wait_reason(std::uint64_t fingerprint) const {
-  switch (phase_) {
+  switch (core_.phase) {
   case ClientState::AwaitBackend: break;
   case ClientState::AwaitPrimary: return "primary";
   case ClientState::AwaitListener: return "listener";
@@ -163,6 +164,12 @@ admin::Activity SessionReport::activity() const {
   }
   if (const Backend* backend = core_.connections.at(now.node)) now.server_pid = backend->pid;
   return now;
+}
+
+const Backend* SessionReport::linked() const {
+  return core_.connections.active() != nullptr || core_.connections.empty()
+             ? core_.connections.active()
+             : core_.connections.all().front().get();
 }
 
 } // namespace weir::child

@@ -1,21 +1,25 @@
 // Describes a session for shared memory and for SHOW CLIENTS and SHOW ACTIVITY.
 #pragma once
 
+#include "child/admin/census.h"
 #include "child/session/statistics/statement_meter.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "common/admin/census.h"
 
 namespace weir::child {
 
 class SessionReport {
 public:
-  SessionReport(const SessionCore& core, const ClientState& phase, const SideEffectTracker& effects,
+  SessionReport(const SessionCore& core, const SideEffectTracker& effects,
                 const StatementMeter& meter)
-      : core_(core), phase_(phase), effects_(effects), meter_(meter) {}
+      : core_(core), effects_(effects), meter_(meter) {}
 
   void publish(int slot) const;
   void publish_phase(int slot) const;
   std::int64_t waited_us() const;
+  bool answered() const { return core_.exchange.idle(); }
+  bool cancelling() const { return core_.cancel.in_progress(); }
+  // The connection that SHOW CLIENTS names, or null.
+  const Backend* linked() const;
   // Without the size of its state.
   admin::SocketFacts facts() const;
   admin::Activity activity() const;
@@ -29,7 +33,6 @@ private:
   std::string_view wait_reason(std::uint64_t fingerprint) const;
 
   const SessionCore& core_;
-  const ClientState& phase_;
   const SideEffectTracker& effects_;
   const StatementMeter& meter_;
 };

@@ -40,51 +40,6 @@ std::pair<std::string_view, std::string_view> logged_text(const Batch& batch,
           item.statement != nullptr ? item.statement->text() : "(unknown portal)"};
 }
 
-} // namespace
-
-lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node) {
-  const lb::Target& target = attempt.target();
-  if (attempt.rejected_lagging() && attempt.is_read() && node == client.nodes().primary)
-    return attempt.overriding_reason().value_or(lb::Reason::NotReplayed);
-  const bool fallback = target.scope == lb::Scope::AnyReadable && node == client.nodes().primary &&
-                        (target.prefer_standby || client.node(node).weight <= 0);
-  return attempt.overriding_reason().value_or(fallback ? lb::Reason::NoReader : target.reason);
-}
-
-void count_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
-                      int node) {
-  SharedRows& rows = client.services.rows;
-  rows.use_node(node);
-  shmem::NodeCounts& counts = rows.counts(node);
-  for (const BatchItem& item : batch.items) {
-    if (!item.executes() && item.what != Sent::FunctionCall) continue;
-    if (item.text_facts() == nullptr) {
-      counts.count(shmem::StatementClass::Other);
-      continue;
-    }
-    for (const parser::Statement& statement : item.text_facts()->facts.statements) {
-      if (statement.kind != parser::StatementKind::Empty) counts.count(class_of(statement.kind));
-    }
-  }
-  const auto reason = static_cast<std::size_t>(actual_reason(client, attempt, node));
-  counts.count_decision(reason);
-  if (node == client.nodes().primary) counts.count_as_primary(reason);
-  if (const auto decided = attempt.dry_run_node())
-    rows.counts(*decided >= 0 ? *decided : node)
-        .count_dry_run(static_cast<std::size_t>(attempt.target().reason));
-}
-
-void log_cached_read(const ClientContext& client, const Batch& batch) {
-  const auto item = std::ranges::find_if(batch.items, &BatchItem::executes);
-  const auto [prefix, text] = logged_text(batch, *item);
-  const std::string safe = redact_passwords(text);
-  if (client.config().log_statement)
-    client.write_log(log::Level::Log, "statement: {}{}", prefix, safe);
-  if (client.config().log_per_node_statement)
-    client.write_log(log::Level::Log, "query result fetched from cache. statement: {}{}", prefix,
-                     safe);
-}
-
 void log_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
                     const Backend& backend, ClientWriter& output) {
   const config::Config& config = client.config();
@@ -107,6 +62,53 @@ void log_statements(const ClientContext& client, const Batch& batch, const Attem
     notice.severity = Severity::Notice;
     output.notice(notice);
   }
+}
+
+} // namespace
+
+lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node) {
+  const lb::Target& target = attempt.target();
+  if (attempt.rejected_lagging() && attempt.is_read() && node == client.nodes().primary)
+    return attempt.overriding_reason().value_or(lb::Reason::NotReplayed);
+  const bool fallback = target.scope == lb::Scope::AnyReadable && node == client.nodes().primary &&
+                        (target.prefer_standby || client.node(node).weight <= 0);
+  return attempt.overriding_reason().value_or(fallback ? lb::Reason::NoReader : target.reason);
+}
+
+void report_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
+                       const Backend& backend, ClientWriter& output) {
+  const int node = backend.node();
+  SharedRows& rows = client.services.rows;
+  rows.use_node(node);
+  shmem::NodeCounts& counts = rows.counts(node);
+  for (const BatchItem& item : batch.items) {
+    if (!item.executes() && item.what != Sent::FunctionCall) continue;
+    if (item.text_facts() == nullptr) {
+      counts.count(shmem::StatementClass::Other);
+      continue;
+    }
+    for (const parser::Statement& statement : item.text_facts()->facts.statements) {
+      if (statement.kind != parser::StatementKind::Empty) counts.count(class_of(statement.kind));
+    }
+  }
+  const auto reason = static_cast<std::size_t>(actual_reason(client, attempt, node));
+  counts.count_decision(reason);
+  if (node == client.nodes().primary) counts.count_as_primary(reason);
+  if (const auto decided = attempt.dry_run_node())
+    rows.counts(*decided >= 0 ? *decided : node)
+        .count_dry_run(static_cast<std::size_t>(attempt.target().reason));
+  if (client.may_log_traffic()) log_statements(client, batch, attempt, backend, output);
+}
+
+void log_cached_read(const ClientContext& client, const Batch& batch) {
+  const auto item = std::ranges::find_if(batch.items, &BatchItem::executes);
+  const auto [prefix, text] = logged_text(batch, *item);
+  const std::string safe = redact_passwords(text);
+  if (client.config().log_statement)
+    client.write_log(log::Level::Log, "statement: {}{}", prefix, safe);
+  if (client.config().log_per_node_statement)
+    client.write_log(log::Level::Log, "query result fetched from cache. statement: {}{}", prefix,
+                     safe);
 }
 
 } // namespace weir::child

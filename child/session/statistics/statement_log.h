@@ -10,11 +10,9 @@ namespace weir::child {
 
 // Why the batch runs on `node`.
 lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, int node);
-void count_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
-                      int node);
-// For log_statement, log_per_node_statement and notice_per_node_statement.
-void log_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
-                    const Backend& backend, ClientWriter& output);
+// Counts them, and applies log_statement, log_per_node_statement and notice_per_node_statement.
+void report_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
+                       const Backend& backend, ClientWriter& output);
 // log_statement and log_per_node_statement, for a read that the query cache has answered.
 void log_cached_read(const ClientContext& client, const Batch& batch);
 

@@ -17,30 +17,27 @@ std::uint64_t microseconds_between(Monotonic from, Monotonic to) {
   return time > 0 ? static_cast<std::uint64_t>(time) : 0;
 }
 
+lb::Reason first_reason(const Attempt& attempt, lb::Reason reported) {
+  const lb::Reason cause = attempt.move_cause().value_or(reported);
+  return reported == lb::Reason::InTransaction && cause != lb::Reason::BlockMoves ? cause
+                                                                                  : reported;
+}
+
 } // namespace
-
-StatementMeter::Call& StatementMeter::add_call(const FactsPtr& facts) {
-  Call& call = calls_.emplace_back();
-  call.facts = facts;
-  call.sent_at = client_.now();
-  call.wait = microseconds_between(arrived_at_, call.sent_at);
-  return call;
-}
-
-void StatementMeter::set_server(const Backend& backend) {
-  node_ = backend.node();
-  server_ = client_.is_primary(backend) ? MeteredServer::Primary : MeteredServer::Standby;
-}
 
 void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
   if (client_.identity.is_replication()) return; // START_REPLICATION runs for days
-  set_server(backend);
+  node_ = backend.node();
+  server_ = client_.is_primary(backend) ? MeteredServer::Primary : MeteredServer::Standby;
   const lb::Reason reported = actual_reason(client_, core_.attempt, node_);
   const std::size_t first = calls_.size();
   std::size_t working = 0;
   for (const BatchItem& item : batch.items) {
     if (!is_call(item)) continue;
-    Call& call = add_call(metered_facts(item));
+    Call& call = calls_.emplace_back();
+    call.facts = metered_facts(item);
+    call.sent_at = client_.now();
+    call.wait = microseconds_between(arrived_at_, call.sent_at);
     call.is_query = item.what != Sent::Execute;
     call.does_work = does_work(call.facts);
     call.reason = reported;
@@ -59,7 +56,7 @@ void StatementMeter::on_sent(const Backend& backend, const Batch& batch) {
   const config::Config& config = client_.config();
   const bool is_shown = config.track_statements || config.log_min_duration_statement >= 0;
   if (server_ != MeteredServer::Primary || !is_shown) return;
-  reasons_.on_batch(core_.attempt.target(), reported, working > 1);
+  reasons_.on_batch(core_.attempt.target(), first_reason(core_.attempt, reported), working > 1);
   auto call = calls_.begin() + static_cast<std::ptrdiff_t>(first);
   for (const BatchItem& item : batch.items) {
     if (is_call(item)) explain_primary(*call++, item.text_facts());

@@ -69,8 +69,6 @@ private:
     bool pipelined = false;
   };
 
-  Call& add_call(const FactsPtr& facts);
-  void set_server(const Backend& backend);
   void explain_primary(Call& call, const FactsPtr& facts);
   void complete_reason(Call& call) const;
   void take_reply(Call& call, std::uint64_t rows, State state);

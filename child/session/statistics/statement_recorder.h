@@ -9,7 +9,7 @@
 #include "child/session/core/client_context.h"
 #include "child/session/core/parse_context.h"
 #include "common/admin/pins.h"
-#include "common/shmem/statement_table.h"
+#include "common/shmem/counters/statement_table.h"
 
 namespace weir::child {
 

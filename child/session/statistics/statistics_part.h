@@ -3,18 +3,37 @@
 
 #include "child/session/statistics/session_report.h"
 #include "child/session/statistics/statement_meter.h"
+#include "child/session/tracking/tracking_part.h"
 
 namespace weir::child {
 
-struct StatisticsPart {
-  StatisticsPart(const SessionCore& core, const ClientState& phase,
-                 const SideEffectTracker& effects)
-      : recorder(core.client, core.parsing), meter(core, recorder),
-        report(core, phase, effects, meter) {}
+struct StatisticsComponents {
+  StatisticsComponents(const SessionCore& core, const SideEffectTracker& effects)
+      : recorder(core.client, core.parsing), meter(core, recorder), report(core, effects, meter) {}
 
   StatementRecorder recorder;
   StatementMeter meter;
   SessionReport report;
+};
+
+class StatisticsPart : StatisticsComponents {
+public:
+  StatisticsPart(const SessionCore& core, TrackingPart& tracking)
+      : StatisticsComponents(core, tracking.components().effects), core_(core) {}
+  StatisticsComponents& components() { return *this; }
+
+  void on_answered(Outcome outcome) {
+    outcome == Outcome::Retry ? meter.on_retry() : meter.on_answered();
+  }
+  void on_refused() { meter.on_refused(core_.reader.batch()); }
+  void on_end() {
+    meter.on_lost();
+    if (core_.waits() && core_.reader.has_batch()) on_refused();
+  }
+  const SessionReport& describe() const { return report; }
+
+private:
+  const SessionCore& core_;
 };
 
 } // namespace weir::child

@@ -28,15 +28,20 @@ void CatalogChanges::publish(bool unknown_code) {
     services.access.invalidate_soon();
   }
   if (!std::exchange(changed_, false)) return;
-  invalidate_facts();
+  invalidate_facts(change);
   objects_ = {};
   changed_anything_ = false;
 }
 
-void CatalogChanges::invalidate_facts() const {
+void CatalogChanges::invalidate_facts(LoginChange change) const {
   Resolver& resolver = client_.services.resolver;
-  if (changed_anything_) return resolver.catalog_changed();
-  resolver.objects_changed(client_.catalog(), objects_);
+  if (change != LoginChange::None) resolver.catalog().facts().note_shared_change();
+  if (changed_anything_) return resolver.catalog().facts().invalidate_all(client_.catalog());
+  resolver.catalog().facts().invalidate(client_.catalog(), objects_);
+}
+
+void CatalogChanges::on_database_changed(std::string_view name) const {
+  client_.services.resolver.catalog().facts().invalidate_all(name);
 }
 
 void CatalogChanges::recheck_catalog() const {

@@ -25,6 +25,8 @@ public:
   // User-defined code that may run DDL in the current transaction.
   void add_suspect_code() { suspected_ = true; }
   void on_command_tag(std::string_view tag);
+  // That database may have been dropped or renamed, so its name can get another catalog.
+  void on_database_changed(std::string_view name) const;
 
   // Call before the client sees the end of a transaction. `unknown_code`: it called a function that
   // is still being looked up.
@@ -32,7 +34,7 @@ public:
   // A transaction has committed, but the next has begun or may begin in the same request. The list
   // includes the later DDL of that request, so it stays.
   void on_early_commit() const {
-    if (changed_) invalidate_facts();
+    if (changed_) invalidate_facts(login_change_);
   }
   void on_transaction_end() {
     if (std::exchange(suspected_, false)) recheck_catalog();
@@ -41,7 +43,7 @@ public:
   void recheck_catalog() const;
 
 private:
-  void invalidate_facts() const;
+  void invalidate_facts(LoginChange change) const;
 
   const ClientContext& client_;
   std::vector<std::string> objects_;

@@ -34,8 +34,7 @@ std::string with_sender(std::string message, std::uint32_t pid) {
 }
 
 bool calls(const parser::Statement& statement, std::string_view function) {
-  return std::any_of(statement.functions.begin(), statement.functions.end(),
-                     [&](const parser::Name& name) { return name.name == function; });
+  return std::ranges::count(statement.functions, function, &parser::Name::name) > 0;
 }
 
 bool lists_channels(const parser::Statement& statement) {

@@ -24,7 +24,8 @@ public:
 
   bool active() const { return state_ != nullptr; }
   bool applies() const {
-    return active() || (client_.shares_connections() && client_.config().shared_listen);
+    return active() || (client_.shares_connections() && client_.config().shared_listen &&
+                        !client_.standby_only);
   }
   bool listens() const { return active() && state_->channels.listens(); }
   // A reload has moved the database away from the server on which its channels are.

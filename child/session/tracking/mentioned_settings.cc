@@ -8,7 +8,7 @@
 #include "common/base/byte_reader.h"
 #include "common/wire/frontend.h"
 #include "parser/lexical.h"
-#include "parser/setting_names.h"
+#include "parser/settings/setting_names.h"
 
 namespace weir::child {
 namespace {
@@ -96,15 +96,12 @@ void MentionedSettings::add_sql(std::string_view text) {
 }
 
 void MentionedSettings::add_value(std::string_view value) {
-  has_false_ |=
-      is_same_word(value, "false") || is_one_of(value, "f", "0", "off", std::string_view("\0", 1));
   value = value.substr(0, value.find_first_of(" =")); // code may put SET before it
   if (parser::is_custom_setting_name(value)) values_.add(lower(value));
 }
 
 void MentionedSettings::add_strings(std::string_view text) {
   using parser::TokenKind;
-  has_false_ |= lower(text).find("false") != std::string::npos;
   parser::Lexer lexer(text);
   for (parser::Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next()) {
     if (token.kind != TokenKind::String) continue;
@@ -117,13 +114,11 @@ void MentionedSettings::add_strings(std::string_view text) {
 void MentionedSettings::add_bound_values(Bytes bind, bool whole_values) {
   const auto message = wire::parse_bind(bind);
   if (!message) return;
-  ByteReader reader(message->values);
-  for (std::size_t i = 0; i < message->value_count; ++i) {
-    const std::string_view value =
-        as_text(reader.take(static_cast<std::size_t>(std::max(reader.i32(), 0))));
+  wire::any_value(*message, [&](std::string_view value) {
     add_sql(value);
     if (whole_values) add_value(value);
-  }
+    return false;
+  });
 }
 
 void MentionedSettings::append_to(std::vector<std::string>& names) const {

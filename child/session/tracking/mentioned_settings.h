@@ -18,8 +18,6 @@ public:
   // The functions whose first argument is neither a constant nor a bound value.
   const std::vector<parser::Name>& computed_calls() const { return computed_calls_; }
   void remove_calls_if(auto predicate) { std::erase_if(computed_calls_, predicate); }
-  // The code may have been given false for the is_local of set_config().
-  bool has_false() const { return has_false_; }
   // False if a name is missing. `whole_values`: also one that was a string by itself.
   bool is_complete(bool whole_values) const {
     return in_sql_.is_complete && (!whole_values || values_.is_complete);
@@ -41,7 +39,6 @@ private:
   void add_bound_values(Bytes bind, bool whole_values);
 
   std::vector<parser::Name> computed_calls_;
-  bool has_false_ = false;
   Names in_sql_;
   Names values_; // apart, because file and host names look the same
 };

@@ -1,22 +1,20 @@
 #include "child/session/tracking/side_effect_tracker.h"
 
-#include "child/routing/unknown_code.h"
+#include "analysis/builtin.h"
+#include "parser/names.h"
 
 namespace weir::child {
 namespace {
 
+// It has not been looked up, and is not known as one of PostgreSQL's own.
+bool is_new_function(const lb::Missing& one) {
+  return one.kind == shmem::FactKind::Function && !parser::is_now_like(one.name) &&
+         lb::builtin_function(one.name) == lb::BuiltinFunction::NeedsPrimary;
+}
+
 using parser::CodeEffects;
 using parser::Effect;
 using parser::StatementKind;
-
-bool is_uncertain(const CodeEffects& code) {
-  return code.has(Effect::UnknownParameters, Effect::OutlivesReset);
-}
-
-std::string describe_use(lb::NameUse use, const parser::Name& name) {
-  const std::string_view kind = use == lb::NameUse::Function ? "function" : "code attached to";
-  return fmt::format("{} \"{}{}{}\"", kind, name.schema, name.schema.empty() ? "" : ".", name.name);
-}
 
 bool makes_lasting_temp(const parser::Statement& statement) {
   return statement.kind == StatementKind::Ddl && statement.creates_temp &&
@@ -24,17 +22,16 @@ bool makes_lasting_temp(const parser::Statement& statement) {
 }
 
 // The end of a transaction or savepoint undoes SET LOCAL, and may undo SET.
-bool may_change_path(const Resolution* text, bool in_transaction) {
+bool may_change_path(const Resolution& text, bool in_transaction) {
   using enum StatementKind;
   const auto sets_path = [](const parser::SetChange& change) {
     return change.parameter.empty() || change.parameter == "search_path" ||
            is_identity(change.parameter);
   };
-  return text != nullptr &&
-         std::ranges::any_of(text->facts->facts.statements, [&](const auto& one) {
-           return one.kind == Discard || std::ranges::any_of(one.sets, sets_path) ||
-                  (in_transaction && is_one_of(one.kind, Commit, Rollback, RollbackTo, TwoPhase));
-         });
+  return std::ranges::any_of(text.facts->facts.statements, [&](const auto& one) {
+    return one.kind == Discard || std::ranges::any_of(one.sets, sets_path) ||
+           (in_transaction && is_one_of(one.kind, Commit, Rollback, RollbackTo, TwoPhase));
+  });
 }
 
 // Parse, unlike PREPARE, accepts any statement.
@@ -46,6 +43,12 @@ bool is_preparable(const parser::Statement& statement) {
 } // namespace
 
 Pin SideEffectTracker::pin(bool unrepeatable_statements) const {
+  // Code is examined only when its lookups have answered.
+  const bool is_unexamined = has_lookups() && hold_.state() == Hold::None;
+  // Of a statement that the parser has rejected, even the temporary objects are only a suspicion.
+  const bool suspects_temp =
+      pins_.lasting() == Pin::Temporary && pins_.has(Pin::Code) && !pins_.knows_temp_names();
+  if (is_unexamined && (pins_.lasting() == Pin::Code || suspects_temp)) return Pin::LookUp;
   if (!pins_.survives_reconnect()) return pins_.lasting();
   if (unrepeatable_statements || pins_.has(Pin::Prepared)) return Pin::Prepared;
   if (pins_.has(Pin::Cursor)) return Pin::Cursor;
@@ -73,9 +76,36 @@ bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
     return effect.change == lb::NamedChange::CreateTemp &&
            client_.services.resolver.may_have_relation(effect.name, core_.parsing.id());
   };
-  return plan.any([&](auto& one) {
-    return one.text->effects.unnamed_temp || std::ranges::any_of(one.text->effects.named, hides);
+  return plan.any_text([&](const Resolution& text) {
+    const bool is_by_code = text.effects.code.has(Effect::CreatesTemp) ||
+                            std::ranges::any_of(text.resolved.missing, is_new_function);
+    return is_by_code || text.effects.unnamed_temp ||
+           std::ranges::any_of(text.effects.named, hides);
   });
+}
+
+void SideEffectTracker::on_planned(const RoutePlan& plan) {
+  CustomSettingUse& use = core_.connections.custom_settings();
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    use.add(entry.text->resolved.code.custom());
+    if (entry.executed != nullptr) use.add(entry.executed->resolved.code.custom());
+  }
+  const auto may_read = [](const lb::Missing& one) {
+    return one.kind == shmem::FactKind::Relation || is_new_function(one);
+  };
+  use.on_batch(plan.any(
+      [&](auto& one) { return std::ranges::any_of(one.text->resolved.missing, may_read); }));
+}
+
+void SideEffectTracker::save(SessionSnapshot& snapshot) const {
+  sequences_.save(snapshot);
+  snapshot.settings_read = core_.connections.custom_settings().so_far().read;
+  snapshot.settings_set = core_.connections.custom_settings().so_far().set;
+}
+
+void SideEffectTracker::restore(const SessionSnapshot& snapshot) {
+  sequences_.restore(snapshot);
+  core_.connections.custom_settings().add({snapshot.settings_read, snapshot.settings_set});
 }
 
 bool SideEffectTracker::allows_plain_reads() const {
@@ -93,41 +123,28 @@ void SideEffectTracker::add_code(const CodeEffects& code) {
   pins_.add(Pin::Code);
   code_.add(code);
   if (code.has(Effect::RunsDdl)) changes_.add_suspect_code();
-  needs_probe_ |= hold_ == Hold::Justified && code.has(Effect::ChangesSession);
-}
-
-void SideEffectTracker::note_cause(const Resolution& text) {
-  if (!cause_.empty() || !is_uncertain(text.effects.code)) return;
-  for (const parser::Statement& statement : text.facts->facts.statements) {
-    for (const auto& [use, names] : {std::pair(lb::NameUse::Function, &statement.functions),
-                                     {lb::NameUse::Written, &statement.written_relations},
-                                     {lb::NameUse::Read, &statement.relations}}) {
-      for (const parser::Name& name : *names) {
-        if (!is_uncertain(client_.services.resolver.verify({use, name}, core_.parsing.id()).code))
-          continue;
-        cause_ = describe_use(use, name);
-        return;
-      }
-    }
-  }
+  if (hold_.state() == Hold::Justified && code.has(Effect::ChangesSession)) request_probe();
 }
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
                                 const Attempt& attempt, bool scanned) {
   if (core_.exchange.at_sync_point()) sequences_.on_exchange_start(backend);
   if (scanned) before_scan_ = checkpoint();
-  if (!attempt.resent()) {
+  if (!attempt.has_recorded_effects()) {
     if (core_.exchange.at_sync_point()) before_ = checkpoint();
     if (core_.exchange.at_sync_point() && backend.status == 'I' && !attempt.aside()) on_commit();
-    add_batch(batch, plan);
+    const bool is_proved =
+        !client_.is_home(backend) && attempt.target().stands_in && !attempt.primary_only();
+    is_proved ? add_standby_batch(plan) : add_batch(batch, plan);
   }
-  path_may_change_ |= plan.any([open = !core_.transaction.idle()](const RoutePlan::Entry& one) {
-    return may_change_path(one.text, open) || may_change_path(one.executed, open);
-  });
+  path_may_change_ |= plan.any_text(
+      [this](const Resolution& text) { return may_change_path(text, !core_.transaction.idle()); });
   // pgweir itself may have answered a ROLLBACK TO.
   path_may_change_ |= core_.transaction.deferred() && core_.state.has_savepoints();
-  backend.tainted |= plan.any([](auto& one) { return one.text->resolved.outlives_reset; });
-  sequences_.on_sent(backend, batch, plan, has_lookups());
+  if (plan.any([](auto& one) { return one.text->resolved.outlives_reset; }))
+    backend.taint(CloseCause::UnknownState);
+  if (!client_.standby_only || client_.is_writable(backend))
+    sequences_.on_sent(backend, batch, plan, has_lookups());
 }
 
 void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
@@ -135,29 +152,34 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
   if (batch.calls_unknown()) add_code(CodeEffects::unknown_sql());
   for (const RoutePlan::Entry& entry : plan.entries) {
     add(entry.text->effects);
-    note_cause(*entry.text);
+    hold_.note_cause(*entry.text);
     if (entry.executed == nullptr) continue;
     add(entry.executed->effects, false);
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
       add_code(CodeEffects::unknown_sql());
   }
-  if (has_lookups() || is_uncertain(code_)) follow_batch(batch, plan);
+  if (has_lookups() || is_uncertain(code_)) hold_.on_batch(batch, plan);
   lookup_in_transaction_ |= names_.has_running() && !core_.transaction.idle();
   if (names_.has_running()) verify_names();
 }
 
-void SideEffectTracker::follow_batch(const Batch& batch, const RoutePlan& plan) {
-  if (!client_.shares_connections()) return;
-  const bool runs_code = settings_.add(batch, plan);
-  const bool suits_standby = plan.any(
-      [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
-  if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
-  if (runs_code) diverted_reads_ = 0;
+// Routing has proved that it leaves nothing to pin for, whatever its functions do on the primary.
+void SideEffectTracker::add_standby_batch(const RoutePlan& plan) {
+  const auto add_settings = [this](const Resolution* text) {
+    if (text == nullptr) return;
+    ran_excused_code_ |= text->effects.code.has(Effect::Excused);
+    isolation_.unusual |= text->effects.unusual_isolation;
+    isolation_.serializable |= text->effects.serializable_default;
+  };
+  for (const RoutePlan::Entry& entry : plan.entries) {
+    add_settings(entry.text);
+    add_settings(entry.executed);
+  }
 }
 
 std::vector<std::string> SideEffectTracker::parameters() const {
   std::vector<std::string> names = code_.parameters();
-  settings_.append_known(names);
+  hold_.settings().append_known(names);
   return names;
 }
 
@@ -165,6 +187,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   ran_excused_code_ |= effects.code.has(Effect::Excused);
   if (effects.none()) return;
   if (effects.may_have_temp) pins_.add_temporary();
+  if (effects.lasting_temp) pins_.add_lasting_temp();
   if (effects.temp_view) pins_.add_temp_view();
   if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
   // A table without a schema is temporary if the search path starts with pg_temp.
@@ -176,15 +199,15 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
     pins_.lose_temp_names();
   }
   if (effects.opaque_state) add_code(effects.code);
-  migrates_ |= effects.defines_objects;
-  if (effects.session_locks) pins_.add(Pin::Locks);
+  if (effects.defines_objects) hold_.on_ddl();
+  if (effects.session_locks && !effects.only_unlocks) pins_.add(Pin::Locks);
   isolation_.unusual |= effects.unusual_isolation;
   isolation_.serializable |= effects.serializable_default;
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
       !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
     changes_.add(effects.changed_objects);
-  needs_probe_ |= effects.may_have_temp || effects.session_locks || effects.changes_catalog;
+  if (effects.may_have_temp || effects.session_locks || effects.changes_catalog) request_probe();
   if (!names_.add_running(effects.unverified)) on_too_many_names();
   if (!with_names) return;
   for (const lb::NamedEffect& effect : effects.named) add_named(effect);
@@ -192,7 +215,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
 
 void SideEffectTracker::add_named(const lb::NamedEffect& effect) {
   using enum lb::NamedChange;
-  needs_probe_ = true;
+  request_probe();
   sql_prepared_ |= effect.change == Prepare;
   if (effect.change == OpenCursor) pins_.add(Pin::Cursor);
   if (effect.change == OpenHoldCursor) pins_.add(Pin::Cursor, Pin::HoldCursor);
@@ -217,8 +240,8 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
 void SideEffectTracker::verify_names() {
   names_.remove_if(
       [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
-  settings_.drop_harmless_calls();
-  lost_unverified_ &= awaits_catalog();
+  hold_.on_lookups();
+  if (loss_ == Loss::Unverified && !awaits_catalog()) loss_ = Loss::None;
   if (!has_lookups()) sequences_.on_lookups_done(core_.connections.primary());
 }
 
@@ -235,6 +258,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
       !names_.look_up_again(use))
     verdict = {.effect = Opaque, .absent = true, .code = absent_code(use)};
   if (verdict.effect == Unknown) return false;
+  core_.connections.custom_settings().add(verdict.code.custom());
   if (verdict.code.has(Effect::CallsNextval)) sequences_.set_confirmed(true);
   ran_excused_code_ |= verdict.code.has(Effect::Excused);
   found_write_ |= verdict.writes || verdict.effect == Opaque;
@@ -249,8 +273,8 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
     verdict.code.remove(Effect::RunsDdl);
   }
   add_code(verdict.code);
-  if (cause_.empty() && is_uncertain(verdict.code)) cause_ = describe_use(use.use, use.name);
-  lost_state_ |= lost_unverified_ && verdict.code.has(Effect::ChangesSession);
+  hold_.note_cause(use, verdict.code);
+  if (loss_ == Loss::Unverified && verdict.code.has(Effect::ChangesSession)) loss_ = Loss::State;
   // It stays even if the current exchange turns out to have run nothing.
   for (Checkpoint* saved : {finished ? &before_ : &before_scan_, &before_scan_}) {
     saved->pins.add(Pin::Code);
@@ -265,19 +289,23 @@ void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Com
   if (done.statement != nullptr && lb::tag_may_change_catalog(tag)) changes_.add(std::nullopt);
   if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;
   pins_.add(Pin::Prepared);
-  sql_prepared_ = needs_probe_ = true;
+  sql_prepared_ = true;
+  request_probe();
 }
 
 // The effects of later statements are already recorded, so only the last one can remove a pin.
 void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completion& done) {
   using enum StatementKind;
   const parser::Statement& statement = *done.statement;
-  if (statement.kind != Commit) made_temp_ = makes_lasting_temp(statement);
+  if (statement.kind != Commit) on_statement_end(makes_lasting_temp(statement));
   if (statement.kind == Discard) on_discard(backend, done);
   if (statement.kind == Commit) on_commit();
   if (statement.kind == Commit && (statement.transaction.chain || !done.is_last()))
     changes_.on_early_commit();
-  if (statement.needs_unused_database) client_.services.cluster.end_recall(statement.identifier);
+  if (statement.needs_unused_database) {
+    changes_.on_database_changed(statement.identifier);
+    client_.services.cluster.end_recall(statement.identifier);
+  }
   if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
   if (!statement.all) return;
   if (statement.kind == Unlisten) pins_.remove(Pin::Listen);
@@ -301,7 +329,8 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
   if (!statement.all) return;
   forget_code();
   pins_ = {};
-  sql_prepared_ = lost_unverified_ = false;
+  sql_prepared_ = false;
+  if (loss_ == Loss::Unverified) loss_ = Loss::None;
   names_.clear();
   isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
   for (const Exchange::Running& later : done.running.subspan(1)) {
@@ -312,7 +341,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
 void SideEffectTracker::on_execution_error() {
   if (!pins_.added_since(before_.pins, Pin::Code) || !code_.has(Effect::ChangesSession)) return;
   pins_.add(Pin::Prepared);
-  needs_probe_ = true;
+  request_probe();
 }
 
 void SideEffectTracker::publish() {
@@ -323,7 +352,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   const bool last = core_.exchange.replies().exchanges() == 0;
   const bool nothing_ran =
       core_.exchange.idle() && core_.exchange.failed() && !core_.exchange.completed_any();
-  if (core_.exchange.failed()) made_temp_ = false;
+  if (core_.exchange.failed()) on_statement_end(false);
   if (nothing_ran) {
     roll_back(before_);
     names_.drop_running();
@@ -370,7 +399,7 @@ void SideEffectTracker::on_primary_lost(bool rolled_back) {
   verify_names();
   if (names_.has_unknown_function()) add_code(CodeEffects::probed());
   if (!code_.has(Effect::ChangesSession)) pins_.remove(Pin::Code);
-  lost_unverified_ = awaits_catalog();
+  if (loss_ == Loss::None && awaits_catalog()) loss_ = Loss::Unverified;
 }
 
 void SideEffectTracker::on_exchange_lost() {
@@ -384,7 +413,11 @@ void SideEffectTracker::on_exchange_lost() {
 void SideEffectTracker::taint() {
   Backend* primary = core_.connections.primary();
   if (primary == nullptr) return;
-  primary->tainted |= code_.has(Effect::OutlivesReset) || names_.has_unknown_function();
+  if (code_.has(Effect::OutlivesReset)) {
+    primary->taint(CloseCause::UnknownState);
+  } else if (names_.has_unknown_function()) {
+    primary->taint(CloseCause::Interrupted);
+  }
   primary->needs_reset |=
       client_.shares_connections() && code_.has(Effect::NeedsReset, Effect::UnknownParameters);
 }
@@ -395,12 +428,9 @@ void SideEffectTracker::forget_code() {
     if (names_.has_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
     code_ = {};
   }
-  needs_probe_ = made_temp_ = migrates_ = false;
-  settings_.clear();
-  diverted_reads_ = 0;
+  probe_ = ProbeNeed::None;
   names_.reset_lookups();
-  hold_ = Hold::None;
-  cause_.clear();
+  hold_.clear();
   pins_.set_code_reason(Pin::Code);
 }
 
@@ -411,7 +441,7 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   UnverifiedNames::Unanswered unanswered = names_.take_unanswered();
   for (const auto& [use, code] : unanswered.given_up) {
     add_code(code);
-    if (cause_.empty() && is_uncertain(code)) cause_ = describe_use(use.use, use.name);
+    hold_.note_cause(use, code);
   }
   if (!unanswered.given_up.empty()) {
     sequences_.set_confirmed(true);
@@ -420,27 +450,34 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
   return std::move(unanswered.to_look_up);
 }
 
+std::vector<lb::Missing> SideEffectTracker::own_lookups(bool has_connection) {
+  if (client_.shares_connections()) {
+    if (!has_connection) on_lookup_failed();
+    return unanswered_lookups();
+  }
+  // No other client waits for a dedicated connection.
+  if (!has_connection || !names_.needs_own_lookup()) return {};
+  verify_names();
+  return names_.missing();
+}
+
 // In session pooling the connection stays in any case. But without pins, reads may use standbys and
 // the session survives the loss of its connection.
 SideEffectTracker::Probe SideEffectTracker::next_probe() {
   const Backend* primary = core_.connections.primary();
   const bool usable = primary != nullptr && primary->alive() && primary->status == 'I' &&
                       !client_.identity.is_replication();
-  // No other client waits for a dedicated connection.
-  if (awaits_catalog() && client_.shares_connections()) {
-    if (!usable) on_lookup_failed();
-    if (auto names = unanswered_lookups(); !names.empty())
-      return {Probe::Kind::Catalog, std::move(names)};
-  } else if (awaits_catalog() && usable && names_.needs_own_lookup()) {
-    verify_names();
-    if (auto names = names_.missing(); !names.empty())
+  if (awaits_catalog()) {
+    // All sessions share the result, and a standby's catalog may be outdated.
+    if (auto names = own_lookups(usable && client_.is_writable(*primary)); !names.empty())
       return {Probe::Kind::Catalog, std::move(names)};
   }
   if (has_lookups()) return {};
   sequences_.between_transactions(primary);
+  if (pins_.temp_ends_with_transaction()) pins_.remove(Pin::Temporary);
   const bool pinned =
       pins_.has(Pin::Temporary, Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
-  if (!pins_.has(Pin::Code) && !(needs_probe_ && pinned)) {
+  if (!pins_.has(Pin::Code) && !(probe_ != ProbeNeed::None && pinned)) {
     forget_code();
     return {};
   }
@@ -448,41 +485,30 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
   if (pins_.has(Pin::Code)) return probe_code(pinned);
   const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
   if (other_pins || sql_prepared_) return {Probe::Kind::Pins};
-  if (!made_temp_) return {Probe::Kind::TempObjects};
+  if (probe_ != ProbeNeed::MadeTemp) return {Probe::Kind::TempObjects};
   forget_code();
   return {};
 }
 
-void SideEffectTracker::update_hold() {
-  if (code_.has(Effect::SetsHiddenState)) hold_ = Hold::Hidden;
-  if (hold_ != Hold::Hidden && has_unknown_setting())
-    stay_pinned("sets a parameter whose name pgweir cannot determine");
-  // Unknown code in a transaction that changes the schema generates DDL, not session state. The
-  // connection is tainted, so nothing can leak.
-  if (std::exchange(migrates_, false) && hold_ == Hold::None && code_.has(Effect::OutlivesReset))
+SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
+  taint();
+  if (!hold_.update(probe_ != ProbeNeed::None))
     code_.remove(Effect::UnknownParameters, Effect::OutlivesReset);
-  if (hold_ == Hold::Justified && needs_probe_) hold_ = Hold::None;
-  if (hold_ == Hold::None && is_uncertain(code_)) hold_ = Hold::Uncertain;
-  if (is_uncertain(code_) && is_one_of(hold_, Hold::Uncertain, Hold::Hidden)) {
+  if (is_uncertain(code_) && is_one_of(hold_.state(), Hold::Uncertain, Hold::Hidden)) {
     const bool names = !code_.has(Effect::SetsHiddenState) && code_.has(Effect::UnknownParameters);
     pins_.set_code_reason(names ? Pin::UnclearNames : Pin::Unseen);
   }
-}
-
-SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
-  taint();
-  update_hold();
-  if (hold_ == Hold::GivingWay) return {Probe::Kind::Everything};
-  if (hold_ != Hold::None) return {};
+  if (hold_.state() == Hold::GivingWay) return {Probe::Kind::Everything};
+  if (hold_.state() != Hold::None) return {};
   if (code_.has(Effect::ChangesSession)) {
-    needs_probe_ = true;
+    request_probe();
     // After a migration's unknown code, the connection is about to be closed.
-    return {core_.connections.primary()->tainted ? Probe::Kind::Everything
-                                                 : Probe::Kind::PinsAndSettings};
+    return {core_.connections.primary()->tainted() ? Probe::Kind::Everything
+                                                   : Probe::Kind::PinsAndSettings};
   }
   pins_.remove(Pin::Code);
-  if (pinned && (needs_probe_ || code_.has(Effect::MayUnpin))) {
-    needs_probe_ = true;
+  if (pinned && (probe_ != ProbeNeed::None || code_.has(Effect::MayUnpin))) {
+    request_probe();
     return {Probe::Kind::Pins};
   }
   forget_code();
@@ -494,86 +520,36 @@ bool SideEffectTracker::has_uncertain_pin() const {
   if (!client_.shares_connections() || core_.connections.empty() || has_lookups() ||
       sequences_.awaits_read())
     return false;
-  return hold_ == Hold::Uncertain || pin(false) == Pin::Sequences;
-}
-
-bool SideEffectTracker::has_unknown_setting() const {
-  if (!client_.shares_connections() || !is_uncertain(code_)) return false;
-  if (!client_.config().pin_computed_settings) return false;
-  // A lookup that is under way has time until the session gives up its connection.
-  return settings_.may_exist(code_, hold_ == Hold::GivingWay || migrates_);
-}
-
-void SideEffectTracker::stay_pinned(std::string_view why) {
-  hold_ = Hold::Hidden;
-  const std::string cause = fmt::format("{} {}", cause_.empty() ? "a statement" : cause_, why);
-  if (client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause))
-    client_.write_log(
-        log::Level::Warning,
-        "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL, or see pin_computed_settings",
-        cause);
-}
-
-bool SideEffectTracker::should_return_to_standbys() const {
-  if (hold_ != Hold::Uncertain || diverted_reads_ < read_patience_) return false;
-  return !code_.has(Effect::OtherLanguage) && client_.has_other_nodes() &&
-         client_.config().uncertain_pin_timeout != 0;
-}
-
-void SideEffectTracker::give_way() {
-  constexpr std::uint16_t kMaxPatience = 1024;
-  if (should_return_to_standbys() && read_patience_ < kMaxPatience) read_patience_ *= 2;
-  if (hold_ == Hold::Uncertain) hold_ = Hold::GivingWay;
-  sequences_.give_way();
-}
-
-void SideEffectTracker::log_giving_way() const {
-  const std::string cause = cause_.empty() ? "a statement or DO block" : cause_;
-  if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
-  client_.write_log(
-      log::Level::Warning,
-      "cannot determine how {} changes session state; the session keeps the parameters that its statements or the database name, and its connection is reset (see session_safe_function_list and uncertain_pin_timeout)",
-      cause);
+  return hold_.state() == Hold::Uncertain || pin(false) == Pin::Sequences;
 }
 
 void SideEffectTracker::on_findings(const Findings& findings) {
-  needs_probe_ = false;
+  probe_ = ProbeNeed::None;
   if (pins_.has(Pin::Code) || !findings.temp_objects) pins_.lose_temp_names();
   pins_.remove(Pin::Code, Pin::Prepared);
   pins_.set(Pin::Temporary, findings.temp_objects);
+  if (findings.temp_objects) pins_.add_lasting_temp();
   pins_.set(Pin::Listen, findings.listens);
   pins_.set(Pin::Cursor, findings.hold_cursors);
   pins_.set(Pin::HoldCursor, findings.hold_cursors);
   pins_.set(Pin::Locks, findings.session_locks);
   sql_prepared_ |= !findings.prepared.empty(); // later probes must ask for them too
-  if (hold_ == Hold::GivingWay && !pins_.empty()) {
-    // The connection stays in any case, and so does its hidden state.
-    pins_.add(Pin::Code);
-    hold_ = Hold::Justified;
-    return;
-  }
-  if (hold_ == Hold::GivingWay) log_giving_way();
+  if (!hold_.ends_with_findings(!pins_.empty())) return pins_.add(Pin::Code);
   forget_code();
   on_settings_changed();
 }
 
 void SideEffectTracker::on_privileged_setting() {
-  needs_probe_ = false;
-  hold_ = Hold::Justified;
+  probe_ = ProbeNeed::None;
+  hold_.justify();
 }
 
 // The pins that the statements themselves show stay.
 void SideEffectTracker::on_probe_failed() {
-  needs_probe_ = false;
+  probe_ = ProbeNeed::None;
   if (!pins_.has(Pin::Code)) return;
   code_.add(Effect::NeedsReset);
-  if (hold_ != Hold::GivingWay) {
-    hold_ = Hold::Uncertain;
-    return;
-  }
-  if (code_.has(Effect::SetsParameter) && client_.config().pin_computed_settings)
-    return stay_pinned("sets a parameter whose value pgweir cannot read");
-  log_giving_way();
+  if (!hold_.ends_without_findings()) return;
   pins_.remove(Pin::Code, Pin::Prepared);
   forget_code();
   on_settings_changed();

@@ -6,9 +6,9 @@
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
 #include "child/session/tracking/catalog_changes.h"
+#include "child/session/tracking/code_hold.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/sequence_tracker.h"
-#include "child/session/tracking/unknown_settings.h"
 #include "child/session/tracking/unverified_names.h"
 #include "child/state/isolation_defaults.h"
 #include "child/state/session_findings.h"
@@ -43,16 +43,16 @@ public:
   const SequenceTracker& sequences() const { return sequences_; }
   // Adds the pins, the isolation defaults and the outstanding lookups.
   void describe(lb::SessionRouting& session) const;
-  // The batch creates a temporary relation that may have the name of a permanent one.
+  // The batch may create a temporary relation with the name of a permanent one.
   bool may_hide_relation(const RoutePlan& plan) const;
   // Finished statements used objects that are still being looked up.
   bool awaits_catalog() const { return names_.has_finished(); }
   bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
   bool has_unusual_isolation() const { return isolation_.unusual; }
   bool used_sql_prepare() const { return sql_prepared_; }
-  bool needs_probe() const { return needs_probe_ || pins_.has(Pin::Code); }
+  bool needs_probe() const { return probe_ != ProbeNeed::None || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.
-  bool lost_state() const { return lost_state_; }
+  bool lost_state() const { return loss_ == Loss::State; }
   // A lookup has shown that an earlier statement may have written.
   bool found_write() const { return found_write_; }
   bool found_write_in_transaction() const { return found_write_ && lookup_in_transaction_; }
@@ -61,6 +61,8 @@ public:
   // The transaction has called a listed function, which may have used SET LOCAL.
   bool ran_excused_code() const { return ran_excused_code_; }
 
+  // Call before a connection is acquired for the batch.
+  void on_planned(const RoutePlan& plan);
   // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
   void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
                bool scanned);
@@ -106,26 +108,32 @@ public:
   // Between transactions: the pin is only a precaution, and ends when other clients need the
   // connection (rule 36).
   bool has_uncertain_pin() const;
-  // That pin only keeps reads off the standbys, and the probe can show that it is needless.
-  bool should_return_to_standbys() const;
+  bool should_return_to_standbys() const { return hold_.should_return_to_standbys(); }
   // Ends that pin. A probe may follow, which records the visible state.
-  void give_way();
+  void give_way() {
+    hold_.give_way();
+    sequences_.give_way();
+  }
   // The session was expected to call lastval(), and has not.
   void stop_awaiting_read() { sequences_.end_hold(); }
   // The pin can end without another statement.
   bool has_timed_pin() const { return has_uncertain_pin() || sequences_.awaits_read(); }
 
-  void save(SessionSnapshot& snapshot) const { sequences_.save(snapshot); }
-  void restore(const SessionSnapshot& snapshot) { sequences_.restore(snapshot); }
+  void save(SessionSnapshot& snapshot) const;
+  void restore(const SessionSnapshot& snapshot);
 
 private:
-  // Why Pin::Code outlasts its transaction.
-  enum class Hold : std::uint8_t {
-    None,      // it does not; the next probe ends it
-    Uncertain, // there may be state that no probe shows
-    GivingWay, // the same, but the connection is wanted; the next probe ends it
-    Justified, // a probe found state that pins; the next change of the session is probed again
-    Hidden,    // there is state that no probe shows; only DISCARD ALL ends it
+  using Hold = CodeHold::State;
+  enum class ProbeNeed : std::uint8_t {
+    None,
+    Pins,     // a pin may have been added or removed since the last probe
+    MadeTemp, // the same, but the last change made a temporary relation, which must exist
+  };
+  // What the session has lost with its primary connection. State is final.
+  enum class Loss : std::uint8_t {
+    None,
+    Unverified, // the lookups of the finished names will tell
+    State,
   };
   struct Checkpoint {
     parser::CodeEffects::Bits code = 0;
@@ -137,6 +145,7 @@ private:
   bool has_lookups() const { return !names_.empty(); }
   void add_code(const parser::CodeEffects& code);
   void add_batch(const Batch& batch, const RoutePlan& plan);
+  void add_standby_batch(const RoutePlan& plan);
   void add(const lb::Effects& effects, bool with_names = true);
   void add_named(const lb::NamedEffect& effect);
   void on_too_many_names();
@@ -144,16 +153,15 @@ private:
   void verify_names();
   bool is_verified(const lb::Unverified& use, bool finished);
   std::vector<lb::Missing> unanswered_lookups();
+  std::vector<lb::Missing> own_lookups(bool has_connection);
   void on_commit();
   void update_isolation();
-  void update_hold();
   Probe probe_code(bool pinned);
   void taint();
-  void note_cause(const Resolution& text);
-  void follow_batch(const Batch& batch, const RoutePlan& plan);
-  bool has_unknown_setting() const;
-  void stay_pinned(std::string_view why);
-  void log_giving_way() const;
+  void request_probe() { probe_ = std::max(probe_, ProbeNeed::Pins); }
+  void on_statement_end(bool made_temp) {
+    if (probe_ != ProbeNeed::None) probe_ = made_temp ? ProbeNeed::MadeTemp : ProbeNeed::Pins;
+  }
 
   SessionCore& core_;
   const ClientContext& client_;
@@ -162,24 +170,17 @@ private:
   SequenceTracker sequences_{client_, core_.transaction};
   parser::CodeEffects code_;     // behind Pin::Code
   bool path_may_change_ = false; // by a statement of an unfinished exchange
-  UnknownSettings settings_{client_, core_.parsing};
-  std::uint16_t diverted_reads_ = 0; // since the last uncertain code
-  std::uint16_t read_patience_ = 2;  // doubles with each return, because that costs the connection
+  CodeHold hold_{client_, core_.parsing, code_};
   CatalogChanges changes_{client_};
   UnverifiedNames names_{client_, core_.parsing};
   Checkpoint before_;      // the exchanges in progress
   Checkpoint before_scan_; // the oversize message
   IsolationDefaults isolation_;
-  std::string cause_; // the first unexamined code behind Pin::Code, for the log
-  Hold hold_ = Hold::None;
-  bool migrates_ = false;    // the client has sent DDL since its pins were last examined
-  bool needs_probe_ = false; // a pin may have been added or removed since the last probe
-  bool made_temp_ = false;   // the last change made a temporary relation, which must exist
+  ProbeNeed probe_ = ProbeNeed::None;
+  Loss loss_ = Loss::None;
   bool sql_prepared_ = false;
   bool ran_excused_code_ = false;
   bool committed_unknown_ = false; // a finished transaction may have left session state
-  bool lost_unverified_ = false;   // the connection that used the finished names is gone
-  bool lost_state_ = false;
   bool found_write_ = false;
   bool lookup_in_transaction_ = false;
 };

@@ -67,7 +67,7 @@ Replay StateSync::missing(const Backend& backend) {
 
 Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
   const bool dispensable =
-      backend.applied == Backend::kAsImage || backend.applied == 0 || !client_.is_writable(backend);
+      backend.applied == Backend::kAsImage || backend.applied == 0 || !client_.is_home(backend);
   if (!dispensable || fallback_ != Fallback::None || client_.identity.is_replication() ||
       !core_.parameters.knows_defaults(backend) || prelude_refused_ == core_.state.version())
     return {};
@@ -117,7 +117,7 @@ SetupQueryPtr StateSync::replay_missing(Backend& backend, const Batch& batch) {
 
 SetupOutcome StateSync::on_refused(const Backend& backend, const Batch& batch, Error& error) {
   const bool unopened = core_.transaction.node() < 0;
-  if (!client_.is_primary(backend) && (unopened || core_.attempt.aside())) {
+  if (!client_.is_last_resort(backend) && (unopened || core_.attempt.aside())) {
     client_.write_log(log::Level::Info,
                       "could not restore the session state on node {}; trying another node: {}",
                       backend.node(), error.one_line());

@@ -22,7 +22,6 @@ void UnknownSettings::append_known(std::vector<std::string>& names) const {
 bool UnknownSettings::may_exist(const parser::CodeEffects& code, bool must_decide) const {
   if (code.has(parser::Effect::SetsUnknownName)) return true;
   if (mentioned_ == nullptr) return false;
-  if (code.has(parser::Effect::MaySetUnknownName) && mentioned_->has_false()) return true;
   const bool has_passed = code.has(parser::Effect::SetsPassedName);
   const auto counts = [&](const parser::Name& function) {
     return sets_its_argument(function).value_or(must_decide);

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "analysis/builtin.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/unknown_code.h"
-#include "lb/builtin.h"
 
 namespace weir::child {
 namespace {
@@ -113,7 +113,7 @@ UnverifiedNames::Unanswered UnverifiedNames::take_unanswered() {
 }
 
 bool UnverifiedNames::needs_own_lookup() const {
-  return client_.reads_depend_on_facts() &&
+  return (client_.reads_depend_on_facts() || has_unknown_function()) &&
          !client_.services.catalog_lookup.has_service_login(client_.catalog()) && may_look_up();
 }
 

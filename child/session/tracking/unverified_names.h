@@ -52,8 +52,9 @@ public:
   bool look_up_again(const lb::Unverified& use) const;
   // The finished names that no service connection will look up. Removes those that are given up.
   Unanswered take_unanswered();
-  // In session pooling, a name that nothing looks up keeps reads off the standbys and the cache.
-  // True if that is a reason to look up missing() on the session's own connection.
+  // In session pooling, a name that nothing looks up keeps reads off the standbys and the cache,
+  // and a function closes the connection when its client leaves. True if that is a reason to look
+  // up missing() on the session's own connection.
   bool needs_own_lookup() const;
   std::vector<lb::Missing> missing() const;
 

@@ -1,11 +1,11 @@
 #include "child/session/tracking/write_tracker.h"
 
+#include "analysis/commit_points.h"
+#include "analysis/table_name.h"
 #include "child/backend/client_sampler.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/write_predictor.h"
-#include "lb/commit_points.h"
 #include "lb/scheduler.h"
-#include "lb/table_name.h"
 
 namespace weir::child {
 namespace {
@@ -47,7 +47,7 @@ bool may_write_temp(const Resolution& text, const PinSet& pins) {
 
 void WriteTracker::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
                                const Attempt& attempt) {
-  if (!client_.servers->replicates() && backend.parameters.standby() == true)
+  if (client_.is_home(backend) && backend.parameters.standby() == true)
     return; // nothing can be written
   if (plan.opening != 0) opening_ = plan.opening;
   if (batch.extended() && !batch.has_execute()) return;
@@ -57,6 +57,7 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
     add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr,
         &batch);
   }
+  note_locks(plan);
   // A read that a standby has refused may write after all.
   const bool refused = attempt.resent() && attempt.primary_only() && attempt.is_read();
   const bool runs_unknown = batch.any(&executes_unknown_portal);
@@ -71,6 +72,20 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
     pending_.describe(*plan.entries.front().text, core_.parsing.id());
 }
 
+// With each batch, because others get the table before this client gets the reply to its COMMIT.
+void WriteTracker::note_locks(const RoutePlan& plan) {
+  constexpr std::size_t kMaxLocks = 1024; // further ones are noted only when they are requested
+  const RecentTables& recent = client_.services.recent_tables;
+  if (!locked_.empty()) recent.note_locks(locked_);
+  plan.any_statement([&](const parser::Statement& statement) {
+    if (!statement.locks_exclusively) return false;
+    const TableKeys keys = lock_keys(client_.catalog(), statement);
+    recent.note_locks({keys.data(), keys.size()});
+    if (locked_.size() < kMaxLocks) locked_.insert(locked_.end(), keys.begin(), keys.end());
+    return false;
+  });
+}
+
 void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt) {
   if (opening_ == 0 || !keys_.empty() || attempt.read_key() == 0) return;
   const lb::UsualTimes& times = client_.services.cluster.load().usual_times();
@@ -79,6 +94,7 @@ void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt)
 }
 
 void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {
+  if (client_.standby_only && !client_.is_writable(backend)) return;
   add(text, false);
   if (std::ranges::any_of(text.facts->facts.statements, lb::may_end_transaction))
     pending_.allow_commit();
@@ -94,7 +110,7 @@ void WriteTracker::expect_lock_wait(const FactsPtr& facts) {
 void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
   constexpr std::size_t kMaxKeys = 256;
   has_known_write_ |= !keys.empty();
-  if (keys_.empty()) keys_epoch_ = client_.services.resolver.epoch();
+  if (keys_.empty()) keys_epoch_ = client_.resolved_epoch();
   if (keys_.size() >= kMaxKeys) {
     keys_.clear();
     add_unknown();
@@ -114,7 +130,7 @@ void WriteTracker::add_tables(const Resolution& text) {
 }
 
 void WriteTracker::add_unknown() {
-  written_.add_everything();
+  written_.add_all();
   pending_.expect(shmem::Cue::Explicit);
   add_keys(unknown_write_keys(client_.catalog()));
 }
@@ -166,12 +182,12 @@ void WriteTracker::add(const Resolution& text, bool executed, const Batch* batch
 void WriteTracker::apply_mode(const Resolution& text, bool executed, const Batch* batch) {
   const parser::StatementFacts& facts = text.facts->facts;
   // No read may run aside under a lock: a standby may lack what its last holder wrote.
-  if (text.resolved.transaction_locks) written_.add_everything();
+  if (text.resolved.transaction_locks) written_.add_all();
   switch (mode()) {
   case WriteKeeps::Transaction:
   case WriteKeeps::RecentTables: return;
   case WriteKeeps::Nothing:
-    if (text.effects.changes_catalog) written_.add_everything(); // no standby sees uncommitted DDL
+    if (text.effects.changes_catalog) written_.add_all(); // no standby sees uncommitted DDL
     return;
   case WriteKeeps::Tables:
     return lb::note_written(facts, text.resolved, executed, client_.policy().relations(), written_);
@@ -207,10 +223,11 @@ void WriteTracker::on_transaction_end() {
   if (opening_ != 0)
     client_.services.write_predictor.record(std::exchange(opening_, 0), !keys_.empty(),
                                             std::exchange(read_work_, 0));
+  if (!locked_.empty()) client_.services.recent_tables.note_locks(std::exchange(locked_, {}));
   if (idle()) return;
   if (!keys_.empty()) publish();
   if (core_.exchange.replies().exchanges() > 0 || core_.exchange.replies().unsynced()) return;
-  written_.clear();
+  written_ = {};
   keys_.clear();
   has_known_write_ = cluster_wide_ = false;
 }
@@ -242,7 +259,7 @@ std::optional<lb::Reason> WriteTracker::objection(const Resolution& text) const 
 }
 
 bool WriteTracker::allows_reads_aside() const {
-  return mode() == WriteKeeps::Tables || (mode() == WriteKeeps::Nothing && !written_.everything());
+  return mode() == WriteKeeps::Tables || (mode() == WriteKeeps::Nothing && !written_.all());
 }
 
 } // namespace weir::child

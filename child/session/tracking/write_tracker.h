@@ -1,11 +1,11 @@
 // What a session has written, for causal reads, disable_load_balance_on_write and predict_writes.
 #pragma once
 
+#include "analysis/written_tables.h"
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
 #include "child/session/tracking/pending_write.h"
 #include "child/session/tracking/side_effect_tracker.h"
-#include "lb/written_tables.h"
 
 namespace weir::child {
 
@@ -56,7 +56,7 @@ public:
     return keeps_transactions_ ||
            (mode() == lb::WriteKeeps::Transactions && effects_.found_write_in_transaction());
   }
-  bool idle() const { return written_.none() && keys_.empty(); }
+  bool idle() const { return written_.empty() && keys_.empty(); }
   // The current transaction has neither written nor requested a lock.
   bool has_only_read() const { return idle() && !pending_.expects_cue(); }
 
@@ -76,6 +76,7 @@ private:
   void add_tables(const Resolution& text);
   void add_read_work(const Backend& backend, const Attempt& attempt);
   void add_unknown();
+  void note_locks(const RoutePlan& plan);
   void add_suspects(const Resolution& text);
   void verify_suspects();
   void apply_mode(const Resolution& text, bool executed, const Batch* batch);
@@ -85,12 +86,13 @@ private:
   const ClientContext& client_;
   const SideEffectTracker& effects_;
   PendingWrite pending_{client_};
-  // These five are of the current transaction.
+  // These six are of the current transaction.
   std::uint64_t opening_ = 0;  // see RoutePlan
   std::int64_t read_work_ = 0; // see WritePredictor
-  lb::WrittenTables written_;  // for reads aside
+  lb::TableSet written_;       // for reads aside
   std::vector<std::uint64_t> keys_;
-  std::uint64_t keys_epoch_ = 0; // of the catalog from which the first of keys_ was taken
+  std::vector<std::uint64_t> locked_; // see shmem::TableLocks
+  std::uint64_t keys_epoch_ = 0;      // of the catalog from which the first of keys_ was taken
   std::int64_t last_write_ = 0;
   std::vector<std::pair<lb::Unverified, ContextId>> suspects_;
   std::int64_t suspected_write_ = 0; // as last_write_, if one of suspects_ writes

@@ -8,7 +8,7 @@
 
 namespace weir::child {
 
-struct ComponentFixture : SessionFixture, StreamHandler {
+struct ComponentFixture : SessionFixture, StreamHandler, WaitingRead, ReadHost {
   explicit ComponentFixture(const std::string& settings = {})
       : process(configure(settings + "\n[databases]\n* = dbname=app\n")) {
     view->count = 2;
@@ -28,11 +28,16 @@ struct ComponentFixture : SessionFixture, StreamHandler {
     client.login->defaults_known = true;
     client.login->unusual_isolation = client.login->serializable_default = false;
     client.login->parameters = {{"client_encoding", "UTF8"}, {"TimeZone", "UTC"}};
+    core.phase = ClientState::Idle;
     effects.on_settings_changed();
     primary.take_over(std::move(to_primary.near));
   }
   void on_readable() override {}
   void on_drained() override {}
+  void resume_read() override {}
+  void on_read_done(Monotonic) override {}
+  void serve_again_soon() override {}
+  void on_channel_offered() override {}
 
   void publish_nodes() {
     process.mapping->node_table().publish(*view);
@@ -91,16 +96,22 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   Stream stream{client.loop(), std::move(to_client.near), *this};
   SessionCore core{client, stream};
   TrackingPart tracking{core, [] {}};
-  PreparedPart prepared_part{core, tracking.effects};
-  RoutingPart routing{core, tracking, prepared_part.statements};
-  SetupPart setup_part{core, tracking, prepared_part};
-  StatementRecorder recorder{client, core.parsing};
-  StatementMeter meter{core, recorder};
-  RecoveryPart recovery_part{core, tracking};
-  RelayPart relay_part{core, tracking, prepared_part, recovery_part, meter};
-  ReadVerdict read_verdict{core, tracking, prepared_part.statements, routing};
-  CacheAccess cache{core, read_verdict, tracking.sync};
-  LocalPart local_part{core, tracking, prepared_part.statements, routing, cache, client.overrides};
+  PreparedPart prepared_part{core, tracking};
+  RoutingPart routing{core, tracking, prepared_part, *this};
+  SetupPart setup_part{core, tracking, prepared_part, routing};
+  StatisticsPart statistics{core, tracking};
+  AdmissionPart admission{core, prepared_part, routing, setup_part, statistics};
+  PoolingPart pooling{core, client, tracking, routing, setup_part, statistics};
+  RecoveryPart recovery_part{core, tracking, routing, statistics, pooling};
+  RelayPart relay_part{core,       tracking,   prepared_part, routing,
+                       setup_part, statistics, recovery_part};
+  ReadPath read_path{core,       tracking,   prepared_part, routing,
+                     setup_part, statistics, relay_part,    *this};
+  InputScheduler scheduler{client.loop(), [] {}};
+  LocalPart local_part{core,      tracking,         prepared_part, routing,
+                       read_path, client.overrides, scheduler};
+  ReadVerdict read_verdict{core, tracking.components(), prepared_part.components().statements,
+                           routing.components()};
 
   BatchReader& reader = core.reader;
   ClientWriter& output = core.output;
@@ -115,24 +126,25 @@ struct ComponentFixture : SessionFixture, StreamHandler {
   SessionTimers& timers = core.timers;
   SetupRunner& runner = core.runner;
   QueryCancel& cancel = core.cancel;
-  ListenState& listen = tracking.listen;
-  SideEffectTracker& effects = tracking.effects;
-  WriteTracker& writes = tracking.writes;
-  StateSync& sync = tracking.sync;
-  CausalReads& causal = routing.causal;
-  ClientStatements& statements = prepared_part.statements;
-  ReadBalancer& balancer = routing.balancer;
-  Router& router = routing.router;
-  StatementSetup& preparer = prepared_part.setup;
-  ConnectionSetup& setup = setup_part.connection;
-  LocalExecutor& commands = local_part.commands;
-  LocalTransaction& local_transaction = local_part.transaction;
-  StatementMapper& mapper = prepared_part.mapper;
-  CommitResolver& commit = recovery_part.commit;
-  BatchSender& sender = relay_part.sender;
-  Recovery& recovery = recovery_part.failures;
-  ReplyRelay& relay = relay_part.replies;
-  StateProbe& probe = setup_part.probe;
+  ListenState& listen = tracking.components().listen;
+  SideEffectTracker& effects = tracking.components().effects;
+  WriteTracker& writes = tracking.components().writes;
+  StateSync& sync = tracking.components().sync;
+  CausalReads& causal = routing.components().causal;
+  ClientStatements& statements = prepared_part.components().statements;
+  ReadBalancer& balancer = routing.components().balancer;
+  Router& router = routing.components().router;
+  StatementSetup& preparer = prepared_part.components().setup;
+  ConnectionSetup& setup = setup_part.components().connection;
+  LocalExecutor& commands = local_part.components().commands;
+  LocalTransaction& local_transaction = local_part.components().transaction;
+  StatementMapper& mapper = prepared_part.components().mapper;
+  CommitResolver& commit = recovery_part.components().commit;
+  BatchSender& sender = relay_part.components().sender;
+  Recovery& recovery = recovery_part.components().failures;
+  ReplyRelay& relay = relay_part.components().replies;
+  StatementMeter& meter = statistics.components().meter;
+  StateProbe& probe = setup_part.components().probe;
 
   Backend& primary = connections.add(std::make_unique<Backend>(client.services, 0, BackendKey{}));
   Backend& standby = connections.add(std::make_unique<Backend>(client.services, 1, BackendKey{}));

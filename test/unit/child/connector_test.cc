@@ -217,7 +217,7 @@ TEST_F(ConnectorTest, TheCacheChecksAnIdleConnectionOfASaturatedServer) {
   EXPECT_EQ(cache.waiting(), 1U);
   play({ready()});
   EXPECT_EQ(cache.waiting(), 0U);
-  cache.discard(std::move(job.backend));
+  cache.discard(std::move(job.backend), CloseCause::Evicted);
   EXPECT_EQ(pool.total, 0);
   runtime.loop().turn();
 }

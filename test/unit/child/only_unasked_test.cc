@@ -21,23 +21,23 @@ TEST(only_unasked, table) {
   struct Row {
     const char* name;
     std::string bytes;
-    bool expected;
+    std::optional<CloseCause> expected;
   };
   const Row rows[] = {
-      {"nothing", "", true},
-      {"one of each", status + notice + notify, true},
-      {"half of one", status + notice.substr(0, 7), true},
-      {"its first byte", status + "N", true},
-      {"a second ReadyForQuery", ready, false},
-      {"its first byte", "Z", false},
-      {"one behind a notice", notice + ready, false},
-      {"a row", message('D', std::string("\0\0", 2)), false},
-      {"an error", message('E', std::string("\0", 1)), false},
-      {"an impossible length", std::string("N\0\0\0\3", 5), false},
-      {"no message", std::string("\0", 1), false},
+      {"nothing", "", {}},
+      {"one of each", status + notice + notify, {}},
+      {"half of one", status + notice.substr(0, 7), {}},
+      {"its first byte", status + "N", {}},
+      {"a second ReadyForQuery", ready, CloseCause::UnexpectedData},
+      {"its first byte", "Z", CloseCause::UnexpectedData},
+      {"one behind a notice", notice + ready, CloseCause::UnexpectedData},
+      {"a row", message('D', std::string("\0\0", 2)), CloseCause::UnexpectedData},
+      {"an error", message('E', std::string("\0", 1)), CloseCause::ServerClosed},
+      {"an impossible length", std::string("N\0\0\0\3", 5), CloseCause::UnexpectedData},
+      {"no message", std::string("\0", 1), CloseCause::UnexpectedData},
   };
   for (const Row& row : rows)
-    EXPECT_EQ(only_unasked(as_bytes(row.bytes)), row.expected) << row.name;
+    EXPECT_EQ(fault_after_reply(as_bytes(row.bytes)), row.expected) << row.name;
 }
 
 } // namespace

@@ -117,7 +117,7 @@ TEST_F(CommitResolverTest, AnswersALostCommit) {
   commit.on_xid_row(as_bytes(std::string("\0\1\0\0\0\2", 6) + "42"));
   ASSERT_EQ(recovery.on_lost(primary, true, kLost).action, ResolveCommit);
   EXPECT_TRUE(has(commit.query(standby, {})->messages, "txid_status(42)"));
-  commit.answer("committed");
+  EXPECT_FALSE(commit.answer("committed"));
   EXPECT_EQ(drain(to_client), msg::done("COMMIT"));
   EXPECT_TRUE(transaction.idle());
 }

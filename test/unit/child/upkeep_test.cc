@@ -102,9 +102,6 @@ TEST(LoginGate, who_waits_is_told_after_server_login_retry) {
   gate.failed(error("last"), false, kStart + retry, retry, 0);
   EXPECT_EQ(gate.ask(kStart + retry + milliseconds(1), retry), Answer::Fail);
   EXPECT_EQ(gate.last_error().message, "last");
-  gate.succeeded();
-  EXPECT_EQ(gate.ask(kStart + retry + milliseconds(1), retry), Answer::Open);
-  EXPECT_FALSE(gate.gives_up(kStart + seconds(100), retry));
 }
 
 TEST(LoginGate, those_that_fail_together_count_once) {

@@ -1,0 +1,42 @@
+// Admission: gives a routed batch its node, or holds the batch until a node may take it.
+#pragma once
+
+#include "child/session/setup/setup_part.h"
+#include "child/session/statistics/statistics_part.h"
+
+namespace weir::child {
+
+class AdmissionPart {
+public:
+  AdmissionPart(SessionCore& core, PreparedPart& prepared, RoutingPart& routing, SetupPart& setup,
+                StatisticsPart& statistics)
+      : core_(core), client_(core.client), prepared_(prepared.components()),
+        routing_(routing.components()), setup_(setup.components()),
+        meter_(statistics.components().meter) {}
+
+  // After Next, the attempt has its node. `is_plain`: ReadPath has routed the batch.
+  Step admit(const Batch& batch, const RoutePlan& plan, bool is_plain);
+  Step await_primary();
+  // If these two return true, a queued batch should leave its pool's queue and be served again.
+  bool on_limits_changed(bool is_queued);
+  bool review_lag_fallback();
+
+private:
+  Step apply_limits(const Batch& batch);
+  Step admit_pipelined(const Batch& batch, const RoutePlan& plan);
+  Step admit_lagging(const Router::Choice& choice, const RoutePlan& plan);
+  Step admit_on_standby(const Batch& batch, const RoutePlan& plan);
+  Step open_anchor(const Batch& batch, const RoutePlan& plan, int drawn);
+  Step await_admission(const RoutePlan& plan);
+  Step await_standby(const Router::Choice& choice);
+  void on_admitted(const Router::Choice& choice);
+
+  SessionCore& core_;
+  const ClientContext& client_;
+  const PreparedComponents& prepared_;
+  RoutingComponents& routing_;
+  SetupComponents& setup_;
+  const StatementMeter& meter_;
+};
+
+} // namespace weir::child

@@ -1,0 +1,90 @@
+#include "child/session/core/session_core.h"
+
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+Error canceled_by_user() {
+  return make_error(sqlstate::kQueryCanceled, "canceling statement due to user request");
+}
+
+Step SessionCore::await_replies() {
+  if (exchange.take_flush()) connections.active()->send(std::string_view("H\0\0\0\4", 5));
+  return Step::Wait;
+}
+
+Step SessionCore::add_sync() {
+  exchange.drop_replies();
+  if (exchange.completed_any()) exchange.finish();
+  return Step::run(setup_sync(*connections.active()));
+}
+
+Step SessionCore::reject(Error error) const {
+  if (!transaction.on_primary()) return Step::refuse(std::move(error));
+  return Step::run(setup_sql(*connections.at(transaction.node()),
+                             "ROLLBACK TO SAVEPOINT \"pgweir: the statement is invalid\"",
+                             [error = std::move(error)](InternalResult& result) {
+                               result.error = error;
+                               return SetupOutcome::Refuse;
+                             }));
+}
+
+void SessionCore::on_login(LoginResult& login, std::string& out) {
+  for (const auto& parameter : login.startup)
+    connections.custom_settings().add({.set = parser::setting_bit(parameter.first)});
+  state.set_startup_parameters(std::move(login.startup));
+  parameters.on_login(std::move(login.reported), out);
+  timers.schedule();
+}
+
+void SessionCore::on_answered(Outcome outcome) {
+  if (outcome != Outcome::Retry) return timers.on_ready(client.now());
+  attempt.resend(exchange.rerun() == Rerun::Reprepare);
+  names.drop_pending();
+  names.rollback();
+}
+
+void SessionCore::next_batch() {
+  reader.consume(!exchange.at_sync_point());
+  exchange.retain(Retention::None);
+  names.commit();
+  attempt = {};
+}
+
+void SessionCore::on_finished(Outcome outcome) {
+  if (outcome != Outcome::Local) exchange.finish();
+  if (outcome == Outcome::Lost) {
+    reader.restart();
+    attempt = {};
+    parameters.invalidate();
+  }
+  if (exchange.at_sync_point()) output.drop_held();
+}
+
+std::pair<std::optional<Error>, Monotonic> SessionCore::check_timers(Monotonic now) {
+  using enum TimeState::Phase;
+  const TimeState::Phase busy = waits() ? Waiting : Running;
+  const auto [over, next] = timers.check(phase == ClientState::Idle ? Idle : busy, now);
+  if (over == TimeOver::Nothing) return {std::nullopt, next};
+  Error error = time_error(over, timers.limits(), client.identity.user);
+  if (over != TimeOver::NotifyWaiting) return {std::move(error), next};
+  if (attempt.behind().any() && phase != ClientState::AwaitBackend)
+    error.message = "waiting for the primary, or for a standby to catch up (causal_reads)";
+  output.notice(error);
+  return {std::nullopt, next};
+}
+
+bool SessionCore::save(SessionSnapshot& snapshot) const {
+  auto saved = state.saved();
+  if (!saved) return false;
+  snapshot.state = std::move(*saved);
+  parameters.save(snapshot);
+  return true;
+}
+
+void SessionCore::restore(SessionSnapshot& snapshot) {
+  state.restore_saved(std::move(snapshot.state));
+  parameters.restore(snapshot);
+}
+
+} // namespace weir::child

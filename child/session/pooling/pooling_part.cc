@@ -1,0 +1,171 @@
+#include "child/session/pooling/pooling_part.h"
+
+#include "child/pool/leases.h"
+#include "child/protocol/statement_identity.h"
+#include "common/base/invariant.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+std::optional<Error> PoolingPart::choose_route(int fd) {
+  client_.on_standby_port =
+      client_.config().standby_port != 0 && is_on_port(fd, client_.config().standby_port);
+  client_.standby_only = client_.wants_standby();
+  if (!client_.standby_only) return std::nullopt;
+  core_.connections.release_all(); // the login has used the primary
+  return routing_.standby.login_refusal();
+}
+
+void PoolingPart::change_route() {
+  if (!core_.transaction.idle() || client_.identity.is_replication() ||
+      !routing_.standby.can_change_server())
+    return;
+  core_.connections.release_all();
+  client_.standby_only = !client_.standby_only;
+  core_.attempt.choose_again();
+  core_.parameters.on_route_changed();
+}
+
+bool PoolingPart::follow_route() {
+  if (!client_.is_rerouted() || !core_.connections.empty() || core_.connections.acquiring() ||
+      core_.transaction.node() >= 0)
+    return false;
+  client_.servers = client_.login->servers;
+  core_.parsing.refresh();
+  core_.attempt.choose_again();
+  return true;
+}
+
+// From now on the session uses connections that have its startup parameters in their own startup
+// packet, so that RESET finds them.
+Step PoolingPart::use_startup_packet(const Batch& batch) {
+  const bool is_unopened =
+      core_.transaction.idle() || (core_.transaction.deferred() && !core_.transaction.ties().any());
+  const bool can_reconnect = is_unopened && core_.exchange.at_sync_point() &&
+                             tracking_.effects.pins().survives_reconnect() &&
+                             !tracking_.effects.used_sql_prepare();
+  if (!can_reconnect) {
+    const std::string_view lost = tracking_.sync.startup_lost_midway(batch);
+    if (lost.empty()) return Step::Next;
+    if (!core_.exchange.idle()) return core_.await_replies();
+    Error error = make_error(
+        sqlstate::kFeatureNotSupported,
+        fmt::format("cannot reset startup parameter \"{}\" in the middle of a request", lost));
+    error.hint = "Send the RESET separately from the statements that follow it.";
+    if (core_.exchange.at_sync_point()) return core_.reject(std::move(error));
+    error.severity = Severity::Fatal; // a Sync would commit the earlier part of the request
+    return Step::disconnect(std::move(error));
+  }
+  core_.state.startup_is_in_packets();
+  auto& fixed = client_.identity.key.fixed;
+  fixed.insert(fixed.end(), core_.state.startup_parameters().begin(),
+               core_.state.startup_parameters().end());
+  std::sort(fixed.begin(), fixed.end());
+  core_.connections.release_all();
+  return Step::Next;
+}
+
+// Call once for each request for a connection.
+PoolStatement PoolingPart::pool_statement() {
+  const FactsPtr& facts = main_facts(core_.reader.batch());
+  const bool may_move = core_.connections.empty() && client_.has_other_nodes();
+  return {digest_of(facts).fingerprint, does_work(facts),
+          may_move && core_.attempt.may_route_again()};
+}
+
+BackendCache::Acquired PoolingPart::request(int node, bool is_own, BackendWaiter& waiter) {
+  const bool shares = client_.shares_connections();
+  const PoolStatement statement = shares && !is_own ? pool_statement() : PoolStatement{};
+  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
+                                                         shares ? tracking_.sync.image() : nullptr,
+                                                         core_.attempt, statement, waiter);
+  if (got.queued && core_.attempt.is_balanced() && shares)
+    client_.services.cluster.on_read_queued();
+  if (got.backend == nullptr && got.full) { // a read tries another node instead of waiting
+    core_.connections.request_failed();
+    client_.services.rows.counts(node).count(shmem::Diversion::NoConnection);
+    core_.attempt.exclude(node);
+  }
+  return got;
+}
+
+void PoolingPart::on_unserved(bool is_queued) {
+  if (is_queued && core_.attempt.is_lag_fallback()) routing_.replay_wait.watch_standbys();
+  if (core_.connections.acquiring() && core_.connections.empty() && setup_.signal != nullptr &&
+      setup_.signal->stage() == ClientSignal::Stage::Unchecked)
+    setup_.signal->check_outside_pool(core_.state);
+}
+
+bool PoolingPart::hold(std::unique_ptr<Backend> backend, BackendUser& user) {
+  client_.traffic.holds(client_.now(), core_.connections.empty());
+  // A reload has come while it waited.
+  if (client_.is_rerouted() && core_.connections.empty() &&
+      backend->servers() == client_.login->servers) {
+    client_.servers = backend->servers();
+    core_.parsing.refresh();
+  }
+  const bool is_sound = WEIR_INVARIANT(core_.connections.at(backend->node()) == nullptr) &&
+                        WEIR_INVARIANT(backend->status == 'I' && backend->input_adds_up());
+  Backend& held = core_.connections.add(std::move(backend));
+  if (!is_sound) return false;
+  if (held.home->route->use_once) held.taint(CloseCause::Lifetime);
+  held.set_user(&user);
+  held.resume_reading();
+  held.poke(); // earlier messages must not pass for replies to the next batch
+  return true;
+}
+
+Step PoolingPart::reuse(Backend& backend) {
+  if (core_.connections.is_busy(backend)) return Step::Wait;
+  if (core_.connections.has_foreign_setting(backend)) [[unlikely]] {
+    if (is_replaceable(backend)) {
+      close(backend, CloseCause::CustomSetting);
+      return Step::Restart;
+    }
+    core_.connections.report_foreign_setting(backend);
+  }
+  return Step::Next;
+}
+
+// The session would lose nothing with this connection.
+bool PoolingPart::is_replaceable(const Backend& backend) const {
+  if (backend.status != 'I' || !core_.exchange.at_sync_point()) return false;
+  const bool has_currval = backend.drawn_by != 0;
+  return !client_.is_home(backend) || (!has_currval && pin() == Pin::None);
+}
+
+bool PoolingPart::is_evicted(const Backend& backend) {
+  if (!core_.transaction.idle() || !client_.shares_connections() || !core_.exchange.at_sync_point())
+    return false;
+  client_.services.backends.notice_limits();
+  return client_.services.backends.leases().is_evicted(backend);
+}
+
+void PoolingPart::close(Backend& backend, CloseCause cause) {
+  const bool active = &backend == core_.connections.active();
+  if (active) {
+    tracking_.sync.drop_prelude();
+    core_.exchange.drop_replies();
+    core_.names.drop_pending();
+  }
+  routing_.balancer.forget(backend.node());
+  core_.connections.close(backend, cause);
+  if (active) tracking_.writes.on_closed();
+}
+
+// Another client must get neither a reply nor any state of this one.
+bool PoolingPart::may_release(Pin pin) const {
+  return WEIR_INVARIANT(core_.exchange.at_sync_point() && !core_.output.mid_message()) &&
+         WEIR_INVARIANT(core_.transaction.node() < 0) &&
+         WEIR_INVARIANT(pin != Pin::None || tracking_.effects.idle());
+}
+
+bool PoolingPart::release_unpinned(Pin pin) {
+  if (!core_.connections.empty() && !may_release(pin)) return false;
+  if (core_.connections.release_unpinned(pin, core_.state.version(), tracking_.sync.image()))
+    recorder_.on_pinned(pin);
+  if (core_.connections.empty()) recorder_.on_released();
+  return true;
+}
+
+} // namespace weir::child

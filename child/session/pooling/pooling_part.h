@@ -1,0 +1,58 @@
+// Pooling: acquires, closes and releases a session's server connections. It also decides from which
+// pool they come: after the login, only this part changes the client's servers, route and pool key.
+#pragma once
+
+#include "child/session/setup/setup_part.h"
+#include "child/session/statistics/statistics_part.h"
+
+namespace weir::child {
+
+class PoolingPart {
+public:
+  PoolingPart(SessionCore& core, ClientContext& client, TrackingPart& tracking,
+              RoutingPart& routing, SetupPart& setup, StatisticsPart& statistics)
+      : core_(core), client_(client), tracking_(tracking.components()),
+        routing_(routing.components()), setup_(setup.components()),
+        recorder_(statistics.components().recorder) {}
+
+  // At the login. Returns why the client cannot have its route.
+  std::optional<Error> choose_route(int fd);
+  // A reload has given the session the standby route, or taken it away.
+  void change_route();
+  // A reload has moved the database to another server. True if the session has followed now.
+  bool follow_route();
+  // For a batch that resets a startup parameter before further statements.
+  Step check_startup(const Batch& batch) {
+    return tracking_.sync.resets_startup_midway(batch) ? use_startup_packet(batch) : Step::Next;
+  }
+
+  // As ConnectionSet::request(). If the pool is full, the attempt has excluded the node.
+  // `is_own`: pgweir needs the connection for a query of its own.
+  BackendCache::Acquired request(int node, bool is_own, BackendWaiter& waiter);
+  // The request has returned no connection.
+  void on_unserved(bool is_queued);
+  // Whether the batch can use a connection that the session holds already.
+  Step reuse(Backend& backend);
+  // No transaction starts on a connection above a lowered limit, unless it is pinned.
+  bool is_evicted(const Backend& backend);
+  void close(Backend& backend, CloseCause cause);
+  // These two return false if an invariant is violated.
+  [[nodiscard]] bool hold(std::unique_ptr<Backend> backend, BackendUser& user);
+  [[nodiscard]] bool release_unpinned(Pin pin);
+  Pin pin() const { return tracking_.effects.pin(core_.names.has_unrepeatable()); }
+
+private:
+  Step use_startup_packet(const Batch& batch);
+  PoolStatement pool_statement();
+  bool is_replaceable(const Backend& backend) const;
+  bool may_release(Pin pin) const;
+
+  SessionCore& core_;
+  ClientContext& client_;
+  TrackingComponents& tracking_;
+  RoutingComponents& routing_;
+  SetupComponents& setup_;
+  StatementRecorder& recorder_;
+};
+
+} // namespace weir::child

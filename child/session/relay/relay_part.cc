@@ -1,0 +1,149 @@
+#include "child/session/relay/relay_part.h"
+
+#include "child/protocol/statement_identity.h"
+#include "child/session/routing/standby_plan.h"
+#include "child/session/statistics/message_log.h"
+#include "common/base/invariant.h"
+
+namespace weir::child {
+
+bool RelayPart::on_input() {
+  if (core_.exchange.retention() != Retention::UnlessPipelined || core_.exchange.discarding() ||
+      in_prelude())
+    return false;
+  replies.begin_reply();
+  return true;
+}
+
+bool RelayPart::blocks_input() const {
+  if (core_.phase > ClientState::InExchange || core_.exchange.retains() ||
+      tracking_.listen.owes_ready() || core_.server_is_full())
+    return true;
+  if (is_withholding()) return true;
+  // While a server replies, a client that does not read slows down that server instead.
+  return core_.exchange.idle() && (core_.output.full() || core_.cancel.in_progress());
+}
+
+Step RelayPart::read() {
+  using Event = BatchReader::Event;
+  switch (const Event event = core_.reader.next()) {
+  case Event::NeedMore: return core_.reader.has_open_batch() ? await_sync() : Step::Wait;
+  case Event::NewBatch:
+    if (client_.may_log_traffic()) log_client_messages(client_, core_.reader.batch().bytes);
+    core_.cancel.on_new_batch();
+    meter_.on_new_batch();
+    prepared_.statements.parse(core_.reader.batch());
+    [[fallthrough]];
+  case Event::SameBatch: return Step::Next;
+  case Event::CopyEnd:
+  case Event::CopyData:
+    if (client_.may_log_traffic()) log_client_messages(client_, core_.reader.chunk());
+    if (event == Event::CopyEnd) core_.exchange.sent_copy_end();
+    if (core_.exchange.idle()) { // left over from a failed COPY; a server would ignore it too
+      core_.reader.restart();
+      break;
+    }
+    [[fallthrough]];
+  case Event::Passthrough:
+    if (Backend* backend = core_.connections.active())
+      sender.pass_through(*backend, core_.reader.chunk(), !core_.reader.mid_message());
+    break;
+  case Event::Skipped:
+  case Event::SkippedSync:
+    if (const auto error = core_.reader.take_error()) core_.output.error(*error);
+    if (event == Event::SkippedSync) core_.output.ready(core_.transaction.status());
+    break;
+  case Event::Terminate: return Step::Terminate;
+  case Event::Violation: return Step::disconnect(*core_.reader.take_error());
+  }
+  return Step::Restart;
+}
+
+// A server runs messages as they come and reports an error at once. So the client may be waiting
+// for that, and a batch without Sync or Flush is sent after a pause.
+Step RelayPart::await_sync() {
+  constexpr Milliseconds kPause{50};
+  if (client_.now() - core_.timers.active_at() >= kPause) {
+    core_.reader.cut_batch();
+    return Step::Restart;
+  }
+  client_.services.waiters.wake_within(kPause);
+  return Step::park(core_.phase);
+}
+
+bool RelayPart::owes_replies() const {
+  if (core_.exchange.replies().copy_in() || core_.reader.mid_message())
+    return false; // the rest will not come
+  return core_.exchange.client_waits() || tracking_.listen.owes_ready() ||
+         core_.reader.has_batch() || core_.phase > ClientState::InExchange;
+}
+
+bool RelayPart::activate(Backend& backend, const BackendUser& user) {
+  // All replies of an exchange come from one connection, and to this session.
+  if (!WEIR_INVARIANT(backend.user() == &user) ||
+      !WEIR_INVARIANT(core_.exchange.idle() || core_.connections.active() == &backend))
+    return false;
+  core_.connections.activate(backend);
+  backend.sent_at = client_.now();
+  backend.hold.set_holder(Pin::None);
+  return true;
+}
+
+void RelayPart::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  failures_.restart_rule().on_send(backend, batch, plan);
+  if (client_.standby_only) note_progress(core_.transaction, batch);
+}
+
+void RelayPart::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  routing_.balancer.on_sent(core_.attempt.is_read() && core_.exchange.idle());
+  if (!core_.transaction.idle()) backend.running = digest_of(main_facts(batch)).fingerprint;
+  if (core_.attempt.resent()) failures_.on_resent(backend);
+  if (setup_.signal != nullptr && setup_.signal->stage() == ClientSignal::Stage::Delivered)
+    replies.confirm_signal(setup_.signal->request().login_id);
+  routing_.split.on_sent(backend, batch, plan);
+  sender.send(backend, batch, plan);
+}
+
+void RelayPart::on_prelude_refused(Backend& backend, PoolingPart& pooling) {
+  const bool was_canceled = tracking_.sync.prelude_cancelled();
+  core_.cancel.set_postponed(was_canceled);
+  pooling.close(backend, was_canceled ? CloseCause::Canceled : CloseCause::SetupFailed);
+  client_.services.runtime.count_retry(RetryCause::SetupFailed);
+  core_.transaction.detach();
+  core_.attempt.choose_again();
+}
+
+bool RelayPart::on_prelude_done() {
+  replies.on_prelude_done();
+  const bool pipelined = core_.reader.unread().size() > core_.reader.batch().length;
+  return core_.exchange.retention() == Retention::ForPrelude ||
+         (pipelined && core_.exchange.retention() == Retention::UnlessPipelined);
+}
+
+SetupQueryPtr RelayPart::restore_startup(Backend& backend, std::function<void()> done) {
+  return tracking_.sync.restore_startup(backend, [this, &backend, done = std::move(done)] {
+    core_.output.ready(backend.status);
+    done();
+  });
+}
+
+Outcome RelayPart::on_ready(Backend& backend) {
+  backend.running = 0;
+  const bool awaits_client = backend.status != 'I' && core_.exchange.idle();
+  backend.hold.set_holder(awaits_client ? Pin::Transaction : Pin::None);
+  if (core_.exchange.discarding()) {
+    failures_.retry_after_error(backend.node());
+    return Outcome::Retry;
+  }
+  if (core_.attempt.aside()) return Outcome::Relayed;
+  if (replies.on_ready(backend) && !core_.state.is_pristine()) core_.timers.schedule();
+  return Outcome::Relayed;
+}
+
+void RelayPart::on_fed(Backend& backend, const BackendUser& user) {
+  if (core_.output.full() && backend.user() == &user) backend.pause_reading();
+  if (core_.exchange.replies().unsynced()) core_.timers.on_activity(client_.now());
+  if (core_.exchange.idle()) meter_.on_answered(); // the client may have sent Flush, and no Sync
+}
+
+} // namespace weir::child

@@ -1,0 +1,60 @@
+#include "child/session/routing/routing_part.h"
+
+namespace weir::child {
+
+Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
+  core_.attempt.set_read_key(LoadMeter::read_key(client_, batch));
+  Router::TieVerdict verdict = router.plan(batch, plan);
+  tracking_.components().effects.on_planned(plan);
+  if (auto error = split.conflict(batch, plan)) return end_in_conflict(std::move(*error));
+  const bool has_verdict = verdict.catch_up.waits() || core_.transaction.ties().any();
+  if (Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next) return step;
+  if (auto error = causal.check_settings(plan);
+      error && core_.transaction.status() != 'E' && !core_.exchange.replies().unsynced())
+    return core_.exchange.idle() ? core_.reject(std::move(*error)) : core_.await_replies();
+  return tracking_.check(batch, plan);
+}
+
+// The transaction is rolled back on all servers, and the batch is answered as after a lost one.
+Step RoutingPart::end_in_conflict(Error error) {
+  if (!core_.exchange.at_sync_point()) return core_.reach_sync_point();
+  if (error.severity == Severity::Fatal) return Step::refuse(std::move(error));
+  client_.write_log(log::Level::Log, "a transaction was aborted: {}", error.one_line());
+  core_.transaction.on_lost(std::move(error));
+  core_.attempt.choose_again();
+  tracking_.on_lost();
+  return Step::Restart;
+}
+
+Step RoutingPart::follow_ties(Router::TieVerdict& verdict) {
+  constexpr Milliseconds kLeastPatience{1000};
+  if (verdict.unties && core_.exchange.idle()) core_.transaction.ties().clear();
+  const Milliseconds patience =
+      std::max(kLeastPatience, Milliseconds(client_.config().causal_reads_timeout));
+  const bool waits = verdict.catch_up.waits() ||
+                     (verdict.waits && core_.attempt.node() < 0 && !core_.has_waited(patience));
+  const bool interrupts = waits || verdict.error || core_.attempt.target().aside;
+  // Inside a transaction a Sync has no effect.
+  if (interrupts && !core_.exchange.at_sync_point()) return core_.reach_sync_point();
+  if (waits) return replay_wait.await(verdict.catch_up);
+  return verdict.error ? core_.reject(std::move(*verdict.error)) : Step::Next;
+}
+
+void RoutingPart::on_answered(Outcome outcome) {
+  if (core_.exchange.idle() || outcome != Outcome::Relayed)
+    causal.on_answered(balancer.kept_node());
+  outcome == Outcome::Relayed && !core_.exchange.failed() ? load.on_answered() : load.stop();
+  if (outcome != Outcome::Retry) limits.on_answered();
+}
+
+void RoutingPart::save(SessionSnapshot& snapshot) const {
+  balancer.save(snapshot);
+  causal.save(snapshot);
+}
+
+void RoutingPart::restore(const SessionSnapshot& snapshot, Monotonic active_at) {
+  balancer.restore(snapshot, active_at);
+  causal.restore(snapshot);
+}
+
+} // namespace weir::child

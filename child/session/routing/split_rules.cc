@@ -1,0 +1,183 @@
+#include "child/session/routing/split_rules.h"
+
+#include "child/routing/tie_use.h"
+#include "child/session/core/server_loss.h"
+#include "child/session/routing/admission.h"
+#include "child/state/server_timeouts.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+namespace {
+
+using Anchor = SplitState::Anchor;
+using parser::StatementKind;
+
+// An application that locks a table regularly then gets no further conflicts, and a read waits for
+// a running ALTER TABLE as on one server.
+constexpr Milliseconds kRecentLock{60'000};
+
+std::span<const std::uint64_t> read_keys_of(const RoutePlan::Entry& entry) {
+  const TableKeys& keys = (entry.executed != nullptr ? entry.executed : entry.text)->reads;
+  return {keys.data(), keys.size()};
+}
+
+bool may_write(const Batch& batch, const RoutePlan& plan) {
+  return batch.kind == Batch::Kind::Function || plan.any([](const RoutePlan::Entry& one) {
+    return one.executed != nullptr
+               ? lb::execution_counts_as_write(one.executed->facts->facts, one.executed->resolved)
+               : lb::counts_as_write(one.text->facts->facts, one.text->resolved);
+  });
+}
+
+// Later statements of the transaction cannot tell whether it has run.
+bool leaves_no_trace(const RoutePlan::Entry& entry) {
+  using enum StatementKind;
+  const std::optional<lb::Target>& plain = entry.text->plain;
+  return (plain && plain->scope != lb::Scope::Primary) ||
+         std::ranges::all_of(entry.text->facts->facts.statements, [](const parser::Statement& one) {
+           return one.sets.empty() &&
+                  is_one_of(one.kind, Show, Begin, SetTransaction, Savepoint, Release, Empty);
+         });
+}
+
+// The second transaction could get no anchor.
+bool reads_in_next_transaction(const Batch& batch) {
+  bool has_ended = false;
+  bool is_open = true;
+  return batch.any_executed([&](const parser::Statement& one) {
+    if (is_one_of(one.kind, StatementKind::Commit, StatementKind::Rollback)) {
+      has_ended = true;
+      is_open = one.transaction.chain;
+    }
+    is_open |= is_begin(one);
+    return has_ended && is_open && is_query(one);
+  });
+}
+
+Error began_without_primary() {
+  return make_error(
+      sqlstate::kSerializationFailure, "the transaction cannot continue on the primary",
+      "It has read on a standby, and the primary was lost, replaced or unavailable in that time.",
+      "Nothing was committed. Retry the transaction.");
+}
+
+Error table_was_locked() {
+  return make_error(
+      sqlstate::kSerializationFailure, "could not serialize access due to a concurrent table lock",
+      "Another client has altered or locked a table that this transaction has read on a standby.",
+      "Nothing was committed. Retry the transaction.");
+}
+
+} // namespace
+
+bool SplitRules::applies(const Batch& batch, const lb::Target& target) const {
+  const Transaction& transaction = core_.transaction;
+  if (transaction.idle() && !batch.leaves_block_open()) return false;
+  if (transaction.on_primary()) return split_.reads_aside();
+  const bool is_read_only =
+      target.read_only ||
+      (!transaction.idle() && core_.state.block_modes().read_only == parser::Tristate::Yes);
+  return !is_read_only && is_on();
+}
+
+bool SplitRules::expects_primary() const {
+  const shmem::NodeView& nodes = client_.nodes();
+  if (nodes.held) return true;
+  if (!client_.services.cluster.node_accepts(nodes.primary) || client_.servers->is_out_of_touch() ||
+      awaits_new_primary(client_))
+    return false;
+  const Backend* held = core_.connections.at(nodes.primary);
+  return held == nullptr || client_.is_writable(*held); // else all nodes are standbys
+}
+
+bool SplitRules::needs_anchor(const Batch& batch) const {
+  if (!applies(batch, core_.attempt.target()) || core_.transaction.status() == 'E') return false;
+  if (split_.has_read()) return false; // it is too late
+  if (core_.transaction.on_primary())
+    return core_.attempt.target().aside && split_.anchor() != Anchor::Complete;
+  const bool only_ends =
+      batch.any(&BatchItem::executes) && !batch.any_executed([](const parser::Statement& one) {
+        return !is_one_of(one.kind, StatementKind::Commit, StatementKind::Rollback);
+      });
+  return !only_ends && core_.anchor() == nullptr && expects_primary();
+}
+
+bool SplitRules::is_unopened() const {
+  return (core_.transaction.deferred() || core_.transaction.on_standby()) && is_on() &&
+         core_.state.block_modes().read_only != parser::Tristate::Yes && core_.anchor() == nullptr;
+}
+
+std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RoutePlan& plan,
+                                                const lb::Target& target) const {
+  const bool may_use_standby = is_one_of(target.scope, lb::Scope::AnyReadable, lb::Scope::Node) ||
+                               target.reason == lb::Reason::BlockOnStandby;
+  if (!may_use_standby) return std::nullopt;
+  if (core_.transaction.on_standby() && is_on() && !target.read_only &&
+      reads_in_next_transaction(batch))
+    return lb::Reason::TransactionControl;
+  if (!applies(batch, target)) return std::nullopt;
+  if (split_.anchor() == Anchor::Refused) return lb::Reason::BeginReadWrite;
+  const std::int64_t since =
+      std::max<std::int64_t>(monotonic_milliseconds(client_.now()) - kRecentLock.count(), 0);
+  const bool is_locked = plan.any([&](const RoutePlan::Entry& one) {
+    return client_.services.recent_tables.last_lock(read_keys_of(one)) > since;
+  });
+  return is_locked && expects_primary() ? std::optional(lb::Reason::RecentlyLocked) : std::nullopt;
+}
+
+bool SplitRules::allows_reads_aside() const {
+  if (!split_.reads_aside() || !writes_.has_only_read() || writes_.keeps_transactions())
+    return false;
+  // Without causal reads, a standby could show an older state than the primary has shown. And the
+  // server would end a transaction that is idle during a long read elsewhere.
+  return client_.effective_causal_mode() != config::CausalMode::Off &&
+         server_timeouts(core_.state, client_.login->timeouts).idle_in_transaction.count() == 0;
+}
+
+std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& plan) const {
+  if (!split_.has_read() || core_.transaction.lost() || core_.transaction.status() == 'E' ||
+      (batch.extended() && !batch.has_execute()))
+    return std::nullopt;
+  // What follows the end of the transaction is no part of it.
+  const bool ends_first = begins_with_end(batch);
+  const bool writes = !ends_first && may_write(batch, plan);
+  const bool lacks_anchor = split_.anchor() == Anchor::Missing ||
+                            (split_.anchor() == Anchor::Open && core_.anchor() == nullptr);
+  const bool is_read_only = core_.state.block_modes().read_only == parser::Tristate::Yes;
+  if (lacks_anchor && !is_read_only && !ends_first &&
+      (writes || uses_transaction_time(batch, plan)))
+    return as_server_loss(client_, began_without_primary());
+  const bool commits_write = writes_.has_known_write() && batch.any_executed([](auto& one) {
+    return one.kind == StatementKind::Commit;
+  });
+  if (!(writes || commits_write) ||
+      client_.services.recent_tables.last_lock(split_.read_keys()) < split_.first_read_ms())
+    return std::nullopt;
+  return table_was_locked();
+}
+
+void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
+  using enum lb::Reason;
+  if (!is_one_of(target.cause, NowInBlock, NodeSetting, BeginReadWrite) ||
+      core_.transaction.on_primary() || !is_on())
+    return;
+  if (!core_.transaction.idle() || batch.leaves_block_open()) split_.allow_reads_aside();
+}
+
+void SplitRules::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (!client_.is_writable(backend)) {
+    if (!core_.attempt.reads_tables() || !applies(batch, core_.attempt.target())) return;
+    for (const RoutePlan::Entry& entry : plan.entries)
+      split_.add_read(backend.node(), read_keys_of(entry), monotonic_milliseconds(client_.now()));
+    return;
+  }
+  if (core_.transaction.idle() && !batch.leaves_block_open()) return;
+  // From here on the transaction has locks of its own, which would count as another client's.
+  if (plan.any_statement([](auto& one) { return one.locks_exclusively; }))
+    split_.forget_read_keys();
+  const bool is_known =
+      batch.kind != Batch::Kind::Function && batch.complete() && !batch.leaves_portal();
+  if (!is_known || plan.any(std::not_fn(leaves_no_trace))) split_.end_reads();
+}
+
+} // namespace weir::child

@@ -1,0 +1,121 @@
+#include "child/session/setup/setup_part.h"
+
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+Step SetupPart::locate_signalled(const Batch& batch) {
+  if (signal == nullptr) {
+    const auto request = find_signal_request(batch);
+    if (!request) return Step::Next;
+    if (!core_.exchange.idle()) return core_.await_replies();
+    if (core_.transaction.status() == 'E') return Step::Next;
+    if (!core_.exchange.at_sync_point()) {
+      // The permission check ends with a Sync, which must not commit anything or close a portal.
+      const bool binds = batch.any([](const BatchItem& item) { return item.what == Sent::Bind; });
+      if (core_.exchange.completed_any() || (batch.extended() && !binds)) return Step::Next;
+      core_.exchange.drop_replies();
+      return Step::run(setup_sync(*core_.connections.active()));
+    }
+    signal = std::make_unique<ClientSignal>(client_, *request);
+  }
+  return signal->waits() ? Step::park(ClientState::AwaitSignal) : Step::Next;
+}
+
+Step SetupPart::check(Backend& backend, bool is_plain) {
+  if (core_.exchange.at_sync_point() && routing_.replay_check.is_needed(backend, core_.transaction))
+    return check_replay(backend);
+  Step step = signal != nullptr ? deliver_signal(backend) : Step::Next;
+  if (step != Step::Next || is_plain || !tracking_.listen.active()) return step;
+  return tracking_.listen.claim(backend) ? Step::Next : Step::park(ClientState::AwaitListener);
+}
+
+Step SetupPart::check_replay(Backend& backend) {
+  routing_.load.stop();
+  ReplayCheck::Next next = routing_.replay_check.next(backend);
+  if (next.query != nullptr) return Step::run(std::move(next.query));
+  if (next.retry_at_us == 0) return Step::Restart;
+  core_.attempt.on_awaits_replay(core_.attempt.drawn());
+  return routing_.replay_wait.sleep(next.retry_at_us);
+}
+
+Step SetupPart::deliver_signal(Backend& backend) {
+  using Stage = ClientSignal::Stage;
+  // An empty batch gets no prelude and no deferred BEGIN, so the connection has the session's role
+  // and transaction before the check runs.
+  static const Batch no_batch;
+  switch (signal->stage()) {
+  case Stage::Unchecked:
+    if (auto query = connection.next_query(backend, no_batch, {}))
+      return Step::run(std::move(query));
+    return core_.attempt.node() == backend.node() ? Step::run(signal->check_on(backend))
+                                                  : Step::Restart;
+  case Stage::Locating:
+  case Stage::Delivering: return Step::park(ClientState::AwaitSignal);
+  case Stage::Denied: return core_.reject(signal->denial());
+  case Stage::ToSelf:
+    if (signal->request().signal == parser::Signal::Cancel) return core_.reject(canceled_by_user());
+    return Step::ShutDown;
+  case Stage::Delivered:
+  case Stage::Ignored: break;
+  }
+  return Step::Next;
+}
+
+Step SetupPart::prepare(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (core_.attempt.aside() && client_.is_writable(backend)) {
+    core_.attempt.exclude(backend.node()); // it was promoted
+  } else if (core_.exchange.at_sync_point()) {
+    if (auto query = connection.next_query(backend, batch, plan))
+      return Step::run(std::move(query));
+  }
+  if (core_.attempt.node() != backend.node()) return Step::Restart;
+  const bool is_on_primary =
+      backend.node() == core_.transaction.node() && core_.transaction.on_primary();
+  return is_on_primary && visibility.is_due(batch) ? await_visibility(backend) : Step::Next;
+}
+
+Step SetupPart::await_visibility(Backend& primary) {
+  using enum VisibilityWait::Next::Kind;
+  VisibilityWait::Next next = visibility.next(primary);
+  switch (next.kind) {
+  case Done: return Step::Next;
+  case Query: return Step::run(std::move(next.query));
+  case Busy: return Step::Wait;
+  case Pause: break;
+  }
+  if (client_.now() >= core_.wait_deadline())
+    return core_.reject(make_error(
+        sqlstate::kSerializationFailure,
+        "query_wait_timeout: the primary does not show a commit that the transaction may have read",
+        "That commit is probably waiting for a synchronous standby.", "Retry the transaction."));
+  const auto pause =
+      std::clamp<Monotonic::duration>((client_.now() - core_.timers.query_since()) / 4,
+                                      std::chrono::microseconds(300), Milliseconds(50));
+  return routing_.replay_wait.sleep(monotonic_microseconds(client_.now() + pause));
+}
+
+void SetupPart::on_result(const Backend& backend, const InternalResult& result) {
+  for (const std::string& message : result.notifications) {
+    if (!core_.output.mid_message() && !tracking_.listen.is_duplicate(as_bytes(message)))
+      core_.output.write(tracking_.listen.for_client(backend, as_bytes(message)));
+  }
+}
+
+Step SetupPart::before_release(Waiter& session) {
+  const bool is_busy = core_.connections.acquiring() || core_.cancel.in_progress() ||
+                       core_.reader.mid_message() || core_.anchor() != nullptr;
+  if (!core_.between_transactions() || core_.connections.empty() || is_busy) return Step::Wait;
+  if (tracking_.listen.active() && !tracking_.listen.allows_release()) return Step::Wait;
+  if (auto query = tracking_.listen.active() ? tracking_.listen.unlisten() : nullptr)
+    return Step::run(std::move(query));
+  const Backend* primary = core_.connections.primary();
+  if (primary != nullptr && core_.connections.is_busy(*primary)) return Step::Wait;
+  tracking_.writes.verify();
+  // A lookup that has begun is finished, or clients that leave after one read would never get one.
+  if (core_.half_close.active() && !probe.looks_up()) return Step::Next;
+  SetupQueryPtr query = probe.before_release(session);
+  return query != nullptr ? Step::run(std::move(query)) : Step::Next;
+}
+
+} // namespace weir::child

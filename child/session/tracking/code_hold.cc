@@ -1,0 +1,116 @@
+#include "child/session/tracking/code_hold.h"
+
+#include "child/routing/unknown_code.h"
+
+namespace weir::child {
+
+using parser::Effect;
+
+void CodeHold::note_cause(const lb::Unverified& use, const parser::CodeEffects& code) {
+  if (!cause_.empty() || !is_uncertain(code)) return;
+  const std::string_view kind = use.use == lb::NameUse::Function ? "function" : "code attached to";
+  cause_ = fmt::format("{} \"{}{}{}\"", kind, use.name.schema, use.name.schema.empty() ? "" : ".",
+                       use.name.name);
+}
+
+void CodeHold::note_cause(const Resolution& text) {
+  if (!cause_.empty() || !is_uncertain(text.effects.code)) return;
+  for (const parser::Statement& statement : text.facts->facts.statements) {
+    for (const auto& [use, names] : {std::pair(lb::NameUse::Function, &statement.functions),
+                                     {lb::NameUse::Written, &statement.written_relations},
+                                     {lb::NameUse::Read, &statement.relations}}) {
+      for (const parser::Name& name : *names) {
+        note_cause({use, name}, client_.services.resolver.verify({use, name}, parsing_.id()).code);
+        if (!cause_.empty()) return;
+      }
+    }
+  }
+}
+
+void CodeHold::on_batch(const Batch& batch, const RoutePlan& plan) {
+  if (!client_.shares_connections()) return;
+  const bool runs_code = settings_.add(batch, plan);
+  const bool suits_standby = plan.any(
+      [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
+  if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
+  if (runs_code) diverted_reads_ = 0;
+}
+
+bool CodeHold::update(bool needs_probe) {
+  if (code_.has(Effect::SetsHiddenState)) state_ = State::Hidden;
+  if (state_ != State::Hidden && has_unknown_setting())
+    stay_pinned("sets a parameter whose name pgweir cannot determine");
+  // Unknown code in a transaction that changes the schema generates DDL, not session state. The
+  // connection is tainted, so nothing can leak.
+  if (std::exchange(migrates_, false) && state_ == State::None && code_.has(Effect::OutlivesReset))
+    return false;
+  if (state_ == State::Justified && needs_probe) state_ = State::None;
+  if (state_ == State::None && is_uncertain(code_)) state_ = State::Uncertain;
+  return true;
+}
+
+bool CodeHold::has_unknown_setting() const {
+  if (!client_.shares_connections() || !is_uncertain(code_)) return false;
+  if (!client_.config().pin_computed_settings) return false;
+  // A lookup that is under way has time until the session gives up its connection.
+  return settings_.may_exist(code_, state_ == State::GivingWay || migrates_);
+}
+
+void CodeHold::stay_pinned(std::string_view why) {
+  state_ = State::Hidden;
+  const std::string cause = fmt::format("{} {}", cause_.empty() ? "a statement" : cause_, why);
+  if (client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause))
+    client_.write_log(
+        log::Level::Warning,
+        "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL, or see pin_computed_settings",
+        cause);
+}
+
+bool CodeHold::should_return_to_standbys() const {
+  if (state_ != State::Uncertain || diverted_reads_ < read_patience_) return false;
+  return !code_.has(Effect::OtherLanguage) && client_.has_other_nodes() &&
+         client_.config().uncertain_pin_timeout != 0;
+}
+
+void CodeHold::give_way() {
+  constexpr std::uint16_t kMaxPatience = 1024;
+  if (should_return_to_standbys() && read_patience_ < kMaxPatience) read_patience_ *= 2;
+  if (state_ == State::Uncertain) state_ = State::GivingWay;
+}
+
+void CodeHold::log_giving_way() const {
+  const std::string cause = cause_.empty() ? "a statement or DO block" : cause_;
+  if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
+  client_.write_log(
+      log::Level::Warning,
+      "cannot determine how {} changes session state; the session keeps the parameters that its statements or the database name, and its connection is reset (see session_safe_function_list and uncertain_pin_timeout)",
+      cause);
+}
+
+bool CodeHold::ends_with_findings(bool has_other_pins) {
+  if (state_ != State::GivingWay) return true;
+  // With another pin the connection stays in any case, and so does its hidden state.
+  has_other_pins ? justify() : log_giving_way();
+  return state_ == State::GivingWay;
+}
+
+bool CodeHold::ends_without_findings() {
+  if (state_ != State::GivingWay) {
+    state_ = State::Uncertain;
+  } else if (code_.has(Effect::SetsParameter) && client_.config().pin_computed_settings) {
+    stay_pinned("sets a parameter whose value pgweir cannot read");
+  } else {
+    log_giving_way();
+  }
+  return state_ == State::GivingWay;
+}
+
+void CodeHold::clear() {
+  state_ = State::None;
+  migrates_ = false;
+  diverted_reads_ = 0;
+  cause_.clear();
+  settings_.clear();
+}
+
+} // namespace weir::child

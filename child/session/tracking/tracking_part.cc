@@ -1,0 +1,76 @@
+#include "child/session/tracking/tracking_part.h"
+
+#include "child/state/overruled_state.h"
+#include "common/base/sqlstate.h"
+
+namespace weir::child {
+
+bool TrackingPart::verify() {
+  effects.verify();
+  writes.verify();
+  return !effects.lost_state();
+}
+
+Step TrackingPart::await_lookups() const {
+  constexpr std::chrono::seconds kPatience{1};
+  const bool waits = effects.awaits_catalog() && !core_.has_waited(kPatience);
+  return waits ? Step::park(ClientState::AwaitCatalog) : Step::Next;
+}
+
+Step TrackingPart::check(const Batch& batch, const RoutePlan& plan) {
+  const auto gate =
+      listen.applies() ? listen.before_send(batch, plan, core_.attempt) : ListenState::Gate::Open;
+  if (gate == ListenState::Gate::AwaitReplies) return core_.await_replies();
+  if (gate == ListenState::Gate::AwaitListener) return Step::park(ClientState::AwaitListener);
+  if (core_.state.leaves_out() && core_.exchange.idle() && !core_.transaction.idle() &&
+      goes_on_behind_end(statements_of(batch)))
+    return Step::refuse(make_error(
+        sqlstate::kFeatureNotSupported,
+        "cannot restore the settings that the session had before this transaction",
+        "The server rejects those settings. Send COMMIT or ROLLBACK as a separate request, without AND CHAIN."));
+  return Step::Next;
+}
+
+void TrackingPart::on_lost() {
+  effects.on_exchange_lost();
+  writes.on_transaction_end();
+}
+
+void TrackingPart::on_end() {
+  listen.stop();
+  effects.publish();
+  effects.forget_code();
+}
+
+bool TrackingPart::deliver_notifications() {
+  if (listen.active() && core_.between_transactions()) listen.deliver();
+  return listen.active() && listen.take_release();
+}
+
+std::optional<Error> TrackingPart::fatal_error() const {
+  if (effects.lost_state())
+    return make_fatal(
+        sqlstate::kAdminShutdown, "the connection to the server was lost",
+        "A trigger or view may have changed the session state on that connection, so the session cannot continue.");
+  if (listen.active() && listen.overflowed())
+    return make_fatal(
+        sqlstate::kProgramLimitExceeded, "too many notifications are queued for this client",
+        "The queue exceeded shared_listen_buffer while the client was not reading or was in a transaction.");
+  if (listen.is_stranded() && core_.between_transactions())
+    return make_fatal(sqlstate::kAdminShutdown, "database configuration changed",
+                      "The database has another server now, on which the session does not listen.");
+  return std::nullopt;
+}
+
+void TrackingPart::save(SessionSnapshot& snapshot) const {
+  writes.save(snapshot);
+  effects.save(snapshot);
+}
+
+void TrackingPart::restore(const SessionSnapshot& snapshot) {
+  writes.restore(snapshot);
+  effects.restore(snapshot);
+  effects.on_settings_changed();
+}
+
+} // namespace weir::child

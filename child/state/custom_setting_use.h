@@ -1,0 +1,30 @@
+// The custom parameters that a session has set and read. One that it reads without having set it
+// must be NULL, which is so only on a connection where no other client has set it. Pure.
+#pragma once
+
+#include "parser/settings/custom_settings.h"
+
+namespace weir::child {
+
+class CustomSettingUse {
+public:
+  void add(const parser::CustomSettings& statement) { so_far_.add(statement); }
+  // Call for each batch. `may_read_more`: some of its names are still being looked up.
+  void on_batch(bool may_read_more) { may_read_more_ = may_read_more; }
+  const parser::CustomSettings& so_far() const { return so_far_; }
+
+  // What the session's connections must never have had. A read stays in effect, because a
+  // transaction cannot change its connection when a later statement repeats that read.
+  // `isolates`: isolate_custom_settings.
+  parser::SettingBits unset(bool isolates) const {
+    const bool may_read_any = isolates || (may_read_more_ && so_far_.set == 0);
+    return may_read_any ? ~so_far_.set : read_but_unset();
+  }
+  parser::SettingBits read_but_unset() const { return so_far_.read & ~so_far_.set; }
+
+private:
+  parser::CustomSettings so_far_;
+  bool may_read_more_ = false;
+};
+
+} // namespace weir::child

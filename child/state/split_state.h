@@ -1,0 +1,98 @@
+// What transaction_routing = split knows about the current transaction (rule 51). Does no I/O.
+//
+// Its anchor is a transaction that pgweir has begun on the primary before the first read on a
+// standby. The client's transaction continues in it when it needs the primary, so now() precedes
+// all of its reads, as on one server.
+#pragma once
+
+#include <algorithm>
+#include <span>
+#include <vector>
+
+#include "common/base/clock.h"
+#include "lb/eligible.h"
+
+namespace weir::child {
+
+class SplitState {
+public:
+  enum class Anchor : std::uint8_t {
+    None,
+    Open,     // unless its connection has been lost since
+    Complete, // the transaction is on the primary, and began there before its reads
+    Refused,  // the primary's default is not READ COMMITTED, so no read may use a standby
+    Missing,  // it has read without one
+  };
+  // Whether its reads return to the standbys while it is on the primary.
+  enum class Reads : std::uint8_t { Undecided, Aside, Ended };
+  // A switchover or a drain waits for an anchor until it has this age, so that short transactions
+  // can still write and long readers delay nothing.
+  static constexpr Milliseconds kAnchorGrace{1000};
+
+  Anchor anchor() const { return anchor_; }
+  // These three are of an Open anchor.
+  bool is_anchor(std::uint64_t connection) const {
+    return anchor_ == Anchor::Open && connection == connection_;
+  }
+  bool lifts_idle_timeout() const { return lifts_idle_timeout_; }
+  // -1 if there is none, or it is older than kAnchorGrace.
+  int young_anchor_node(Monotonic now) const {
+    return anchor_ == Anchor::Open && now - anchored_at_ < kAnchorGrace ? node_ : -1;
+  }
+  void open_anchor(int node, std::uint64_t connection, Monotonic now, bool lifts_idle_timeout) {
+    anchor_ = Anchor::Open;
+    node_ = node;
+    connection_ = connection;
+    anchored_at_ = now;
+    lifts_idle_timeout_ = lifts_idle_timeout;
+  }
+  void set_anchor(Anchor anchor) { anchor_ = anchor; }
+
+  bool reads_aside() const { return reads_ == Reads::Aside && anchor_ != Anchor::Refused; }
+  void allow_reads_aside() {
+    if (reads_ == Reads::Undecided) reads_ = Reads::Aside;
+  }
+  void end_reads() { reads_ = Reads::Ended; }
+
+  // A read of these tables is sent to a standby. The keys are those of shmem::RecentWrites.
+  void add_read(int node, std::span<const std::uint64_t> keys, std::int64_t now_ms) {
+    if (!has_read()) first_read_ms_ = now_ms;
+    if (anchor_ == Anchor::None) anchor_ = Anchor::Missing;
+    unconfirmed_.set(static_cast<std::size_t>(node));
+    for (const std::uint64_t key : keys) {
+      if (keys_.size() < kMaxKeys && std::ranges::find(keys_, key) == keys_.end())
+        keys_.push_back(key);
+    }
+  }
+  bool has_read() const { return first_read_ms_ != 0; }
+  std::int64_t first_read_ms() const { return first_read_ms_; }
+  std::span<const std::uint64_t> read_keys() const { return keys_; }
+  void forget_read_keys() { keys_.clear(); }
+  // The standbys that may have shown it a commit which the primary does not show yet.
+  const lb::NodeSet& unconfirmed() const { return unconfirmed_; }
+  void confirm(int node) { unconfirmed_.reset(static_cast<std::size_t>(node)); }
+
+  // The transaction has ended.
+  void clear() {
+    anchor_ = Anchor::None;
+    reads_ = Reads::Undecided;
+    first_read_ms_ = 0;
+    unconfirmed_.reset();
+    keys_.clear();
+  }
+
+private:
+  static constexpr std::size_t kMaxKeys = 1024;
+
+  std::vector<std::uint64_t> keys_;
+  lb::NodeSet unconfirmed_;
+  std::int64_t first_read_ms_ = 0;
+  std::uint64_t connection_ = 0; // Backend::serial
+  Monotonic anchored_at_{};
+  int node_ = -1;
+  Anchor anchor_ = Anchor::None;
+  Reads reads_ = Reads::Undecided;
+  bool lifts_idle_timeout_ = false;
+};
+
+} // namespace weir::child
