@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "child/peer_cancels.h"
 #include "child/session/client_session.h"
 #include "child/session_table.h"
 #include "common/base/log.h"
@@ -18,8 +17,7 @@ constexpr std::chrono::seconds kDeskPatience{1};
 } // namespace
 
 CancelDesk::CancelDesk(const BackendServices& services, SessionTable& sessions)
-    : services_(services), sessions_(sessions), peers_(std::make_unique<PeerCancels>(services)) {}
-CancelDesk::~CancelDesk() = default;
+    : services_(services), sessions_(sessions) {}
 
 // There is room for more children than there are.
 bool CancelDesk::is_there(int child) const {
@@ -39,7 +37,7 @@ void CancelDesk::route(CancelKey key, const Over& over) {
   const auto peer_id = static_cast<int>(services_.runtime.config().peer_id);
   const CancelRoute route = route_of(key, peer_id, services_.runtime.config().settings.peers);
   switch (route.kind) {
-  case CancelRoute::Kind::Peer: return peers_->forward(route.peer, route.key, over);
+  case CancelRoute::Kind::Peer: return peers_.forward(route.peer, route.key, over);
   case CancelRoute::Kind::NoSuchPeer:
     log::print(log::Level::Log, {},
                "dropped a cancel request for peer {}: the peer is not listed in [peers]",
@@ -53,7 +51,12 @@ void CancelDesk::route(CancelKey key, const Over& over) {
     return over();
   case CancelRoute::Kind::Own: break;
   }
-  ask(key, shmem::CancelNote::Action::Cancel, [over](const shmem::CancelNote*) { over(); });
+  const bool has_replicas = peer_id == 0 && !services_.runtime.config().peer_host.empty();
+  const bool may_forward = has_replicas && is_login_id(key.pid);
+  if (has_replicas) key.pid &= ~kForwardedBit;
+  ask(key, shmem::CancelNote::Action::Cancel, [=, this](const shmem::CancelNote* found) {
+    found == nullptr&& may_forward ? replicas_.forward(key, over) : over();
+  });
 }
 
 void CancelDesk::locate(std::uint32_t login_id, Located done) {
@@ -76,20 +79,19 @@ void CancelDesk::signal(CancelKey key, parser::Signal signal, std::function<void
 void CancelDesk::ask(CancelKey key, shmem::CancelNote::Action action, Answered over) {
   if (!is_login_id(key.pid)) return over(nullptr);
   const process::RoleContext& context = services_.runtime.context();
-  const shmem::CancelNote note{.pid = key.pid,
-                               .secret = key.secret,
-                               .received_ms = monotonic_milliseconds(monotonic_now()),
-                               .asker = context.slot,
-                               .number = ++numbers_,
-                               .action = action};
+  shmem::CancelNote note{.pid = key.pid,
+                         .secret = key.secret,
+                         .received_ms = monotonic_milliseconds(monotonic_now()),
+                         .asker = context.slot,
+                         .number = ++numbers_,
+                         .action = action};
   // With peers a key does not tell the child. A child that has exited has passed its clients on.
   const int first = first_child_of(key.pid, context.mapping->children());
   const bool asks_all = services_.runtime.config().peer_id != 0 || !is_there(first);
-  shmem::CancelNote sent = note;
-  sent.passed_on = asks_all;
+  note.passed_on = asks_all;
   int answers = 0;
   for (int child = 0; child < context.mapping->children(); ++child) {
-    if ((asks_all || child == first) && post(child, sent)) ++answers;
+    if ((asks_all || child == first) && post(child, note)) ++answers;
   }
   if (answers == 0) return over(nullptr);
   asked_[note.number] = {std::move(over), answers, services_.runtime.loop().now()};

@@ -11,14 +11,15 @@
 #include <memory>
 
 #include "child/backend/backend_services.h"
+#include "child/peer_cancels.h"
 #include "child/protocol/cancel_key.h"
+#include "child/replica_cancels.h"
 #include "child/runtime/session_host.h"
 #include "common/base/clock.h"
 #include "common/shmem/cancel_mailbox.h"
 
 namespace weir::child {
 
-class PeerCancels;
 class SessionTable;
 
 class CancelDesk {
@@ -26,7 +27,6 @@ public:
   // Told once: when whoever has sent the request may be told that it was taken.
   using Over = std::function<void()>;
   CancelDesk(const BackendServices& services, SessionTable& sessions);
-  ~CancelDesk();
 
   // For a client of this child or, through its mailbox, another; or of another pgweir.
   void route(CancelKey key, const Over& over);
@@ -36,8 +36,8 @@ public:
   void signal(CancelKey key, parser::Signal signal, std::function<void(bool delivered)> done);
   // This child was woken.
   void look();
+  const PeerCancels& peers() const { return peers_; }
   // Once a second: nobody waits for ever for a child that has died or hangs.
-  const PeerCancels& peers() const { return *peers_; }
   void sweep(Monotonic now);
 
 private:
@@ -57,7 +57,8 @@ private:
 
   const BackendServices& services_;
   SessionTable& sessions_;
-  std::unique_ptr<PeerCancels> peers_;
+  PeerCancels peers_{services_};
+  ReplicaCancels replicas_{services_};
   std::map<std::uint32_t, Asked> asked_; // by number
   std::uint32_t numbers_ = 0;
 };

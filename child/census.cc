@@ -11,11 +11,11 @@
 #include <map>
 #include <unordered_map>
 
+#include "child/admin/console_command.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
 #include "child/session_table.h"
 #include "child/state/session_snapshot.h"
-#include "common/admin/console_command.h"
 #include "common/config/config.h"
 
 namespace weir::child {
@@ -76,13 +76,6 @@ void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
     facts.remote_pid = peer.pid;
 }
 
-// Behind a load balancer, the socket's peer is not the client.
-void name_client(const std::string& address, std::int32_t port, admin::SocketFacts& facts) {
-  if (address == "[local]") return;
-  facts.address = address;
-  facts.port = port;
-}
-
 std::string describe_tls(const TlsSession* tls) {
   return tls != nullptr ? tls->description() : "";
 }
@@ -129,20 +122,17 @@ public:
           session->state() == ClientState::Closing)
         continue;
       admin::Activity activity;
-      if (wants(wanted, admin::Asked::Activity)) activity = session->activity();
+      if (wants(wanted, admin::Asked::Activity)) activity = session->report().activity();
       if (activity.state.empty() && !lists_all) continue;
       admin::SocketFacts facts = session->facts();
       facts.activity = std::move(activity);
-      facts.self = client_number(services_, session->slot());
-      facts.child = getpid();
-      if (const Backend* backend = session->linked()) {
+      if (const Backend* backend = session->report().linked()) {
         facts.link = backend->row >= 0 ? server_number(services_, *backend) : 0;
         facts.node = backend->node();
       }
       facts.tls = describe_tls(session->tls());
-      name_ends(session->fd(), static_cast<std::int32_t>(services_.runtime.config().port), facts);
-      name_client(session->identity().peer, session->identity().peer_port, facts);
-      into_.clients.push_back(std::move(facts));
+      add_client(std::move(facts), session->slot(), session->fd(), session->identity().peer,
+                 session->identity().peer_port);
     }
     if (!lists_all) return;
     table_.sleepers().for_each(
@@ -172,12 +162,19 @@ private:
     facts.serial = snapshot->serial;
     facts.state_bytes = static_cast<std::int64_t>(asleep.size);
     facts.largest_part = "suspended session";
+    facts.tls = describe_tls(asleep.socket.tls.get());
+    add_client(std::move(facts), slot, asleep.socket.fd(), snapshot->peer, snapshot->peer_port);
+  }
+
+  void add_client(admin::SocketFacts facts, int slot, int fd, const std::string& peer, int port) {
     facts.self = client_number(services_, slot);
     facts.child = getpid();
-    facts.tls = describe_tls(asleep.socket.tls.get());
-    name_ends(asleep.socket.fd(), static_cast<std::int32_t>(services_.runtime.config().port),
-              facts);
-    name_client(snapshot->peer, snapshot->peer_port, facts);
+    name_ends(fd, static_cast<std::int32_t>(services_.runtime.config().port), facts);
+    // Behind a load balancer, the socket's peer is not the client.
+    if (peer != "[local]") {
+      facts.address = peer;
+      facts.port = port;
+    }
     into_.clients.push_back(std::move(facts));
   }
 
@@ -196,8 +193,8 @@ private:
     }
     admin::PoolFacts& facts = pool(session.identity().database, session.identity().key.user);
     ++facts.count(session.waits() ? PoolCount::ClWaiting : PoolCount::ClActive);
-    facts.longest_wait_us = std::max(facts.longest_wait_us, session.waited_us());
-    if (!session.cancelling()) return;
+    facts.longest_wait_us = std::max(facts.longest_wait_us, session.report().waited_us());
+    if (!session.report().cancelling()) return;
     ++facts.count(PoolCount::ClActiveCancelReq);
     ++facts.count(PoolCount::SvActiveCancel);
   }
@@ -208,7 +205,6 @@ private:
     switch (state_of(backend)) {
     case SocketState::BeingCanceled: ++facts.count(PoolCount::SvBeingCanceled); break;
     case SocketState::Idle: ++facts.count(PoolCount::SvIdle); break;
-    case SocketState::Used: ++facts.count(PoolCount::SvUsed); break;
     case SocketState::Tested: ++facts.count(PoolCount::SvTested); break;
     case SocketState::Login: ++facts.count(PoolCount::SvLogin); break;
     default: ++facts.count(PoolCount::SvActive); break;
@@ -224,8 +220,8 @@ private:
     default: break;
     }
     const ClientSession* holder = holder_of(backend);
-    return holder != nullptr && holder->linked() == &backend && holder->cancelling() &&
-                   holder->answered()
+    return holder != nullptr && holder->report().linked() == &backend &&
+                   holder->report().cancelling() && holder->report().answered()
                ? SocketState::BeingCanceled
                : SocketState::Active;
   }
@@ -243,7 +239,7 @@ private:
     facts.state = state_of(backend);
     facts.connected_at = epoch_of(backend.connected_at);
     facts.tls = describe_tls(backend.tls());
-    facts.close_needed = backend.tainted || BackendCache::is_out_of_date(backend);
+    facts.close_needed = backend.tainted() || BackendCache::is_out_of_date(backend);
     facts.serial = backend.serial;
     facts.self = server_number(services_, backend);
     facts.remote_pid = backend.pid;

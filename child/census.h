@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
+#include "child/admin/census.h"
 #include "child/login/login_services.h"
-#include "common/admin/census.h"
 
 namespace weir::child {
 

@@ -16,8 +16,8 @@
 #include "child/runtime/shared_rows.h"
 #include "child/session_table.h"
 #include "common/base/cpu_count.h"
+#include "common/base/io/stream.h"
 #include "common/base/log.h"
-#include "common/base/stream.h"
 #include "common/config/config.h"
 #include "common/process/descriptors.h"
 #include "common/shmem/mapping.h"
@@ -66,7 +66,6 @@ Listener::Listener(const LoginServices& services, SessionTable& sessions,
   retry_.set(services.runtime.loop(), [this] {
     if (stopped_) return;
     overdue_ = has_waiting_client();
-    accepting_ = true;
     arm_all();
   });
 }
@@ -110,6 +109,7 @@ bool Listener::has_waiting_client() const {
 }
 
 void Listener::arm_all() {
+  accepting_ = true;
   for (auto& event : events_) {
     if (event != nullptr) event->arm();
   }
@@ -182,7 +182,6 @@ void Listener::exhausted(std::string_view cause, Milliseconds time) {
 void Listener::reconsider() {
   if (stopped_ || accepting_ || turn() != Turn::Now) return;
   retry_.disarm();
-  accepting_ = true;
   arm_all();
 }
 

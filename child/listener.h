@@ -7,7 +7,7 @@
 
 #include "child/login/login_services.h"
 #include "child/placement.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/spaced_reports.h"
 
 namespace weir::child {

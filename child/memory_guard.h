@@ -4,7 +4,7 @@
 
 #include "child/memory_limit.h"
 #include "child/runtime/runtime.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 

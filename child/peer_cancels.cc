@@ -1,6 +1,7 @@
 #include "child/peer_cancels.h"
 
 #include <algorithm>
+#include <arpa/inet.h>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -13,13 +14,6 @@ namespace {
 constexpr std::size_t kMaxActive = 100; // where nothing says less: each is a descriptor
 constexpr std::size_t kMaxWaiting = 1000;
 constexpr Milliseconds kPeerLookAgain{10};
-
-std::string four_bytes(std::uint32_t value) {
-  std::string out;
-  for (int shift = 24; shift >= 0; shift -= 8)
-    out += static_cast<char>(value >> static_cast<unsigned>(shift) & 0xffU);
-  return out;
-}
 
 } // namespace
 
@@ -86,9 +80,11 @@ void PeerCancels::send(int peer, Request request) {
   if (free == requests_.end()) requests_.emplace_back();
   std::unique_ptr<CancelRequest> begun;
   if (!address.empty()) {
+    const std::uint32_t secret = htonl(request.key.secret);
     begun = CancelRequest::start_at(
         services_, address, port, static_cast<std::int32_t>(request.key.pid),
-        four_bytes(request.key.secret), [this, peer, slot, request, host, address](bool delivered) {
+        as_text(std::as_bytes(std::span(&secret, 1))),
+        [this, peer, slot, request, host, address](bool delivered) {
           sent(peer, slot);
           delivered ? request.over() : not_delivered(peer, request, host, address);
         });

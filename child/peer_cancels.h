@@ -10,13 +10,13 @@
 #include <string>
 #include <vector>
 
+#include "child/admin/census.h"
 #include "child/backend/backend_services.h"
 #include "child/backend/cancel.h"
 #include "child/protocol/cancel_key.h"
-#include "common/admin/census.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
-#include "common/base/host_resolver.h"
+#include "common/base/io/event.h"
+#include "common/base/io/host_resolver.h"
 
 namespace weir::child {
 

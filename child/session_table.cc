@@ -33,16 +33,14 @@ int SessionTable::take_slot() {
     returns_.emplace_back();
   }
   returns_[static_cast<std::size_t>(slot)] = {};
-  ++session_count_;
-  rows_.set_clients(session_count_);
+  rows_.set_clients(size());
   return slot;
 }
 
 void SessionTable::free_slot(int slot) {
   rows_.forget_session(slot);
   free_slots_.push_back(slot);
-  --session_count_;
-  rows_.set_clients(session_count_);
+  rows_.set_clients(size());
   on_removed_();
 }
 
@@ -69,8 +67,7 @@ void SessionTable::suspend_idle() {
     return session != nullptr && !session->is_too_large() &&
            session->idle_for(now, kSuspendCheck) && session->can_sleep();
   };
-  const auto idle =
-      static_cast<std::size_t>(std::count_if(sessions_.begin(), sessions_.end(), may));
+  const auto idle = static_cast<std::size_t>(std::ranges::count_if(sessions_, may));
   for (auto& session : sessions_) {
     if (session == nullptr) continue;
     if (!session->keeps_its_set() && !session->is_too_large()) services_.host.on_idle();
@@ -101,7 +98,7 @@ void SessionTable::suspend(std::unique_ptr<ClientSession>& session) {
 void SessionTable::make_room_for_newcomer(int slot) {
   const int earlier = std::exchange(newcomers_[served_ % newcomers_.size()], slot);
   const ClientSession* session = at(earlier);
-  if (session == nullptr || session_count_ <= ReturnHistory::kAwake ||
+  if (session == nullptr || size() <= ReturnHistory::kAwake ||
       !session->idle_for(runtime_.loop().now(), Milliseconds(1)))
     return;
   if (!session->is_too_large() && session->can_sleep())

@@ -24,7 +24,7 @@ public:
   void adopt(Bytes bytes, UniqueFd socket);
   void remove(int slot);
 
-  std::size_t size() const { return session_count_; }
+  std::size_t size() const { return sessions_.size() - free_slots_.size(); }
   // Clients accepted since the child started.
   std::uint64_t served() const { return served_; }
   std::uint64_t next_number() { return ++session_numbers_; }
@@ -81,7 +81,6 @@ private:
   std::vector<int> free_slots_;
   std::array<int, 128> newcomers_{}; // slots of the most recent clients
   LoginIds login_ids_{runtime_};
-  std::size_t session_count_ = 0;
   std::uint64_t session_numbers_ = 0;
   std::uint64_t served_ = 0;
 };

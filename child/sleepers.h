@@ -11,8 +11,8 @@
 
 #include "child/state/login_info.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
-#include "common/base/transport.h"
+#include "common/base/io/event.h"
+#include "common/base/io/transport.h"
 #include "common/base/unique_fd.h"
 
 namespace weir::child {

@@ -5,7 +5,7 @@
 
 #include "child/runtime/runtime.h"
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 

@@ -21,6 +21,11 @@ namespace {
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::seconds kEnding{2};
 
+auto& own_wake(process::RoleContext& context) {
+  const auto slot = static_cast<std::size_t>(context.slot);
+  return context.wakes->at(process::RoleContext::kFirstChildWake + slot);
+}
+
 bool has_pause(const shmem::PoolerState& state) {
   const auto is_paused = [](const auto& one) { return one.paused != shmem::PauseCause::None; };
   return state.suspended || is_paused(state.all) ||
@@ -65,19 +70,14 @@ int Worker::run() {
   hba_hosts_.refresh();
   cluster_.isolation().look();
   refresh_nodes();
-  on_wake_.watch_read(
-      loop(),
-      context_.wakes
-          ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
-          .fd(),
-      [this] { on_wake(); });
+  on_wake_.watch_read(loop(), own_wake(context_).fd(), [this] { on_wake(); });
   tick_.set(loop(), [this] { tick(); });
   tick_.arm(kTick);
   siblings_.start(loop());
   backends_.hand_over().start();
   vip_clients_.look();
   listener_.start();
-  if (control_.state().shutdown != shmem::PoolerAction::None) listener_.stop_tcp();
+  if (control_.state().shutdown != shmem::PoolerAction::None) begin_shutdown();
   rows_.started();
   context_.wakes->at(process::RoleContext::kParentWake).notify();
   loop().run();
@@ -152,15 +152,30 @@ void Worker::apply_control() {
   shared_listener_.nodes_changed();
   service_client_.on_wake();
   if (kills->any()) disconnect(*kills);
+  enforce_pauses(seen);
   update_statement_limits();
   for (const shmem::PoolerState::Cancel& cancel : kills->cancels) cancel_statements(cancel);
-  if (state.shutdown != shmem::PoolerAction::None) listener_.stop_tcp();
+  if (state.shutdown != shmem::PoolerAction::None) begin_shutdown();
   if (state.shutdown == shmem::PoolerAction::WaitForServers) {
     sessions_.for_each([](ClientSession& session) {
       if (session.waits() && session.held().empty()) session.kill("server shutting down");
     });
   }
   times_.expect(loop().now()); // for server_fast_close
+}
+
+void Worker::begin_shutdown() {
+  if (!config::listens_while_draining(runtime_.config())) listener_.stop_tcp();
+  drain_.start();
+}
+
+void Worker::enforce_pauses(std::int64_t since) {
+  const shmem::PoolerState& state = control_.state();
+  sessions_.for_each([&](ClientSession& session) {
+    if (session.held().empty() && session.state() != ClientState::Sharing) return;
+    if (state.pause_enforced_at(session.identity().database) > since)
+      session.kill("terminating connection because the TIMEOUT of PAUSE has expired");
+  });
 }
 
 void Worker::disconnect(const Kills& kills) {
@@ -180,8 +195,9 @@ void Worker::disconnect(const Kills& kills) {
 
 void Worker::cancel_statements(const shmem::PoolerState::Cancel& cancel) {
   sessions_.for_each([&cancel](ClientSession& session) {
-    const bool is_meant = cancel.fingerprint != 0 ? session.has_statement(cancel.fingerprint)
-                                                  : session.identity().serial == cancel.client;
+    const bool is_meant = cancel.fingerprint != 0
+                              ? session.report().has_statement(cancel.fingerprint)
+                              : session.identity().serial == cancel.client;
     if (is_meant) session.cancel_for_administrator();
   });
 }
@@ -202,10 +218,7 @@ void Worker::report(std::uint32_t wanted, admin::Census& into) {
 }
 
 void Worker::on_wake() {
-  const bool has_other_news =
-      context_.wakes
-          ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(context_.slot))
-          .drain();
+  const bool has_other_news = own_wake(context_).drain();
   replay_queue_.on_published();
   client_sampler_.serve_requests();
   if (!has_other_news) return;
@@ -353,11 +366,8 @@ void Worker::tick() {
   }
   if (many) log::info("child exiting, {} connections reached", sessions_.served());
   if (many || old) {
-    runtime_.enter(Runtime::Phase::Draining);
-    listener_.stop();
-    rows_.draining();
+    stop(Runtime::Phase::Draining);
     context_.wakes->at(process::RoleContext::kParentWake).notify();
-    maybe_exit();
   }
 }
 

@@ -8,6 +8,7 @@
 #include "child/cancel_desk.h"
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
+#include "child/gradual_drain.h"
 #include "child/listener.h"
 #include "child/login/login_probe.h"
 #include "child/login/lookup_monitor.h"
@@ -26,7 +27,7 @@
 #include "child/time_sweep.h"
 #include "child/vip_clients.h"
 #include "common/base/spaced_reports.h"
-#include "common/shmem/statement_table.h"
+#include "common/shmem/counters/statement_table.h"
 
 namespace weir::child {
 
@@ -68,6 +69,8 @@ private:
   void watch_signals();
   void reload();
   void apply_control();
+  void begin_shutdown();
+  void enforce_pauses(std::int64_t since);
   void disconnect(const Kills& kills);
   void cancel_statements(const shmem::PoolerState::Cancel& cancel);
   void update_statement_limits();
@@ -169,6 +172,7 @@ private:
   Listener listener_{login_services_, sessions_, [this] { reload(); }};
   Balancer balancer_{runtime_, sessions_};
   VipClients vip_clients_{runtime_, sessions_};
+  GradualDrain drain_{runtime_, control_, sessions_};
   NodeWorkReporter node_work_{runtime_, cluster_, sessions_};
 
   SignalEvent on_term_, on_int_, on_hup_;

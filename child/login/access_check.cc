@@ -68,11 +68,16 @@ void AccessCheck::on_refused() {
 }
 
 void AccessCheck::on_overdue() {
+  // A server that was quick last time may only be delaying a refusal, as with auth_delay.
+  constexpr Milliseconds kRefusalPatience{3000};
   const bool uses_pool = key_.replication.empty() && !key_.on_nodes;
   if (const auto last = services_.access.find_expired(id_);
       last && uses_pool &&
-      services_.backend_rows.has_connection(key_, -1, BackendRows::Among::AllChildren))
-    return finish(*last);
+      services_.backend_rows.has_connection(key_, -1, BackendRows::Among::AllChildren)) {
+    const bool may_be_refused = last->accepted && !last->was_slow && secret_.has_value();
+    if (!may_be_refused || probe_->is_overdue(kRefusalPatience)) finish(*last);
+    return;
+  }
   if (!pool_lives(probe_->node())) {
     // A second try with a wrong password would bring the account's lockout closer.
     const bool is_unchecked = secret_ && secret_->kind() == auth::Secret::Kind::Plain &&

@@ -4,9 +4,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "child/admin/console_view.h"
 #include "child/login/auth_policy.h"
 #include "child/login/client_log.h"
-#include "common/admin/console_view.h"
 #include "common/auth/pam.h"
 #include "common/base/sqlstate.h"
 #include "common/security/token_source.h"

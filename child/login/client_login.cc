@@ -5,11 +5,12 @@
 #include <algorithm>
 #include <cctype>
 
+#include "child/admin/console_view.h"
 #include "child/login/client_log.h"
 #include "child/login/failure_cause.h"
 #include "child/login/startup_request.h"
+#include "child/runtime/drain_schedule.h"
 #include "child/runtime/shared_rows.h"
-#include "common/admin/console_view.h"
 #include "common/base/byte_reader.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -166,11 +167,7 @@ std::size_t ClientLogin::take_startup(Bytes bytes) {
       session_.end("cancel request");
     }
     return bytes.size();
-  case wire::StartupResult::Kind::Startup: {
-    const std::size_t size = result.size;
-    on_startup(result.startup);
-    return size;
-  }
+  case wire::StartupResult::Kind::Startup: on_startup(result.startup); return result.size;
   }
   return 0;
 }
@@ -182,7 +179,8 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
                                             startup.unknown_options);
     session_.write(out);
   }
-  if (!read_parameters(startup) || !admit()) return;
+  if (!read_parameters(startup)) return;
+  if (auto error = admission_error()) return fail(std::move(*error));
   if (identity_.is_replication() && admin::is_console(identity_.database))
     return fail(make_fatal(sqlstate::kFeatureNotSupported,
                            "the admin console does not accept replication connections"));
@@ -214,7 +212,7 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
 void ClientLogin::authenticated(Result<Authenticated> result) {
   if (!result) return fail(std::move(result.error()));
   leave_pending();
-  if (!admit()) return;
+  if (auto error = admission_error()) return fail(std::move(*error));
   auth_reply_ = std::move(result->reply);
   if (result->console != ConsoleAccess::None) {
     LoginResult console;
@@ -290,35 +288,36 @@ void ClientLogin::add_host_to_name() {
 }
 
 // max_client_conn and reserved_connections, over all children; nobody while pgweir stops.
-bool ClientLogin::admit() {
+std::optional<Error> ClientLogin::admission_error() const {
   // The TCP port is closed by then, so such a client connected in time.
   const shmem::PoolerAction shutdown = services_.control.state().shutdown;
+  const DrainSchedule drain(services_.runtime.config(), services_.control.state(),
+                            services_.runtime.loop().now());
   const bool shuts_down = shutdown == shmem::PoolerAction::WaitForServers ||
+                          drain.closes_clients() ||
                           (shutdown != shmem::PoolerAction::None && identity_.is_local());
   if (services_.runtime.stopping() || (shuts_down && !admin::is_console(identity_.database))) {
-    fail(make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down"));
-    return false;
+    return make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down");
   }
   const process::RoleContext& context = services_.runtime.context();
   const shmem::ChildRow& row = context.mapping->child_row(context.slot);
   if (row.clients - row.unauthenticated + (pending_ ? 1 : 0) >
       context.client_capacity +
           (admin::is_console(identity_.database) ? process::kSpareClients / 2 : 0)) {
-    fail(make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
-                    fmt::format("The limit of open files allows {} clients in each child process.",
-                                context.client_capacity),
-                    "Raise the hard limit (ulimit -Hn, LimitNOFILE) and restart pgweir."));
-    return false;
+    return make_fatal(
+        sqlstate::kTooManyConnections, "Sorry, too many clients already",
+        fmt::format("The limit of open files allows {} clients in each child process.",
+                    context.client_capacity),
+        "Raise the hard limit (ulimit -Hn, LimitNOFILE) and restart pgweir.");
   }
   const auto& config = services_.runtime.config();
   const std::int64_t allowed = config.max_client_conn - config.reserved_connections;
   if (config.max_client_conn <= 0 || admin::is_console(identity_.database) ||
       services_.rows.authenticated_clients() + (pending_ ? 1 : 0) <= allowed)
-    return true;
-  fail(make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
-                  fmt::format("max_client_conn is {}, reserved_connections is {}.",
-                              config.max_client_conn, config.reserved_connections)));
-  return false;
+    return std::nullopt;
+  return make_fatal(sqlstate::kTooManyConnections, "Sorry, too many clients already",
+                    fmt::format("max_client_conn is {}, reserved_connections is {}.",
+                                config.max_client_conn, config.reserved_connections));
 }
 
 // The session uncorks the stream, so that the whole welcome takes one write.
@@ -326,7 +325,7 @@ void ClientLogin::finish(LoginResult result) {
   phase_ = Phase::Over;
   deadline_.disarm();
   session_.stream().cork();
-  session_.write(auth_reply_);
+  result.auth_reply = std::move(auth_reply_);
   done_(result);
 }
 

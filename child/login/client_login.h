@@ -14,7 +14,7 @@
 #include "child/login/login_services.h"
 #include "child/login/proxy_preamble.h"
 #include "child/runtime/client_connection.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/wire/startup.h"
 
 namespace weir::child {
@@ -51,7 +51,7 @@ private:
   bool awaits_server() const;
   void limit_wait();
   void add_host_to_name();
-  bool admit();
+  std::optional<Error> admission_error() const;
   void authenticated(Result<Authenticated> result);
   void leave_pending();
   void finish(LoginResult result);

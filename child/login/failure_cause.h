@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "common/shmem/failed_logins.h"
+#include "common/shmem/counters/failed_logins.h"
 
 namespace weir::child {
 

@@ -45,7 +45,9 @@ void LoginCompletion::abandon() {
   request_.reset();
   if (internal_ != nullptr) internal_->abandon();
   internal_ = nullptr;
-  if (backend_ != nullptr) services_.backends.discard(std::move(backend_));
+  if (backend_ == nullptr) return;
+  const CloseCause cause = backend_->tainted().value_or(CloseCause::ClientEnded);
+  services_.backends.discard(std::move(backend_), cause);
 }
 
 void LoginCompletion::fail(Error error) {
@@ -112,8 +114,20 @@ void LoginCompletion::open_backend(bool fresh) {
 
 void LoginCompletion::on_backend_lost(Backend&, const Error&) {
   if (over_) return;
-  services_.backends.discard(std::move(backend_));
+  services_.backends.discard(std::move(backend_), CloseCause::ServerClosed);
   proceed();
+}
+
+// `answered` is not called if the connection is lost: the login then goes on with another.
+void LoginCompletion::run(std::string messages, int ready_expected, InternalQuery::Done answered) {
+  auto done = [this, answered = std::move(answered)](InternalResult& result) {
+    internal_ = nullptr;
+    if (result.lost) return on_backend_lost(*backend_, *result.error);
+    backend_->set_user(this);
+    answered(result);
+  };
+  internal_ = InternalQuery::start(services_, *backend_, std::move(messages), ready_expected,
+                                   std::move(done));
 }
 
 // Reads the search path and the default transaction modes of this user in this database.
@@ -124,9 +138,6 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
   wire::encode_query(query, defaults_query(identity_.key.user, scope));
   auto done = [this, scope, first_time,
                changes = services_.logins.changes()](InternalResult& result) {
-    internal_ = nullptr;
-    if (result.lost) return on_backend_lost(*backend_, *result.error);
-    backend_->set_user(this);
     if (result.error && first_time) {
       log::warning("could not read the catalog for user \"{}\" in database \"{}\": {}; pooled "
                    "connections may keep old values after ALTER ROLE or ALTER DATABASE ... SET",
@@ -139,7 +150,7 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
     if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
     proceed();
   };
-  internal_ = InternalQuery::start(services_, *backend_, std::move(query), 1, std::move(done));
+  run(std::move(query), 1, std::move(done));
 }
 
 void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>& row,
@@ -185,23 +196,20 @@ void LoginCompletion::check_defaults() {
   }
   std::string query;
   wire::encode_query(query, ask_fingerprint(identity_.key.user));
-  internal_ = InternalQuery::start(
-      services_, *backend_, std::move(query), 1,
-      [this, changes = services_.logins.changes()](InternalResult& result) {
-        internal_ = nullptr;
-        if (result.lost) return on_backend_lost(*backend_, *result.error);
-        backend_->set_user(this);
-        defaults_checked_ = true;
-        const bool answered =
-            !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
-        if (!answered || info_->fingerprint.empty() || result.rows[0][0] != info_->fingerprint)
-          return defaults_have_changed(changes);
-        if (identity_.key.fixed.empty()) {
-          info_->checked_change = changes;
-          info_->check_again = false;
-        }
-        proceed();
-      });
+  run(std::move(query), 1, [this, changes = services_.logins.changes()](InternalResult& result) {
+    defaults_checked_ = true;
+    const bool answered = !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
+    const std::string found = answered ? result.rows[0][0].value_or("") : "";
+    const bool is_same = identity_.key.is_default()
+                             ? found == info_->fingerprint
+                             : role_part(found) == role_part(info_->fingerprint);
+    if (found.empty() || !is_same) return defaults_have_changed(changes);
+    if (identity_.key.fixed.empty()) {
+      info_->checked_change = changes;
+      info_->check_again = false;
+    }
+    proceed();
+  });
 }
 
 void LoginCompletion::defaults_have_changed(std::uint64_t changes) {
@@ -248,7 +256,7 @@ void LoginCompletion::welcome() {
 bool LoginCompletion::lacks_facts() const {
   if (!info_->ready() || !info_->defaults_known) return true;
   if (!defaults_checked_ && services_.logins.is_stale(*info_)) return true;
-  return !startup_checked_ && !startup_set_.empty() && !info_->startup_sets.contains(startup_set_);
+  return !startup_checked_ && !info_->startup_sets.contains(startup_set_);
 }
 
 void LoginCompletion::load_shared_facts() {
@@ -271,10 +279,6 @@ void LoginCompletion::poll_facts_after(Milliseconds delay) {
 // The server may reject a startup parameter or report it in another form. It is asked once for each
 // set of parameters, so the next client with the same set needs no server.
 void LoginCompletion::check_startup_set() {
-  if (startup_set_.empty()) {
-    startup_checked_ = true;
-    return proceed();
-  }
   if (const auto known = info_->startup_sets.find(startup_set_);
       known != info_->startup_sets.end()) {
     reported_ = known->second;
@@ -283,6 +287,8 @@ void LoginCompletion::check_startup_set() {
   }
   if (backend_ == nullptr) return open_backend(false);
   state_.set_startup_parameters(parameters_);
+  for (const auto& parameter : parameters_)
+    backend_->custom_settings |= parser::setting_bit(parameter.first);
   ReplayMessages messages;
   if (backend_->applied == Backend::kAsImage) {
     const StateImagePtr wanted = services_.backends.images().intern(state_.image());
@@ -293,18 +299,14 @@ void LoginCompletion::check_startup_set() {
   if (messages.ready == 0) return startup_set_applied({});
   if (messages.discards) backend_->forget_statements();
   backend_->prepared.erase(std::string()); // the messages close it
-  internal_ = InternalQuery::start(services_, *backend_, std::move(messages.bytes), messages.ready,
-                                   [this](InternalResult& result) {
-                                     internal_ = nullptr;
-                                     if (result.lost)
-                                       return on_backend_lost(*backend_, *result.error);
-                                     backend_->set_user(this);
-                                     if (result.error) {
-                                       backend_->tainted = true; // its settings are now unknown
-                                       return fail(*result.error);
-                                     }
-                                     startup_set_applied(result.parameters);
-                                   });
+  run(std::move(messages.bytes), messages.ready, [this](InternalResult& result) {
+    if (result.error) {
+      // Its settings are now unknown.
+      backend_->taint(CloseCause::SetupFailed);
+      return fail(*result.error);
+    }
+    startup_set_applied(result.parameters);
+  });
 }
 
 // A connection that already had some of the values does not report them again, so `told` alone is
@@ -330,7 +332,7 @@ void LoginCompletion::startup_set_applied(const ParameterList& told) {
 void LoginCompletion::give_backend_back() {
   Backend& backend = *backend_;
   if (backend.status != 'I' || !backend.alive())
-    return services_.backends.discard(std::move(backend_));
+    return services_.backends.discard(std::move(backend_), CloseCause::SetupFailed);
   if (backend.applied == state_.version()) {
     backend.image = services_.backends.images().intern(state_.image());
     backend.applied = Backend::kAsImage;

@@ -8,13 +8,14 @@
 #include <optional>
 #include <string>
 
+#include "child/backend/internal_query.h"
 #include "child/login/login_result.h"
 #include "child/login/login_services.h"
 #include "child/login/pool_request.h"
 #include "child/pool/backend_cache.h"
 #include "child/state/login_defaults.h"
 #include "child/state/login_info.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 
@@ -40,6 +41,7 @@ private:
   bool another_login_asks_defaults() const;
   bool release_used_backend();
   void open_backend(bool fresh);
+  void run(std::string messages, int ready_expected, InternalQuery::Done answered);
   void ask_defaults(DefaultsScope scope = DefaultsScope::All);
   void on_defaults(const std::vector<std::optional<std::string>>& row, std::uint64_t changes);
   void note_fingerprint(std::string fingerprint, std::uint64_t changes);
@@ -56,7 +58,6 @@ private:
   void fail(Error error);
 
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
-  void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend& backend, const Error& error) override;
 
   const LoginServices& services_;
@@ -77,7 +78,7 @@ private:
   bool opened_fresh_ = false; // the last request was for a new connection
   bool asked_defaults_ = false;
   bool defaults_checked_ = false; // or they cannot be checked now
-  bool startup_checked_ = false;
+  bool startup_checked_ = startup_set_.empty();
   bool over_ = false;
 };
 

@@ -32,9 +32,8 @@ LoginProbe::LoginProbe(const LoginServices& services, BackendKey key,
   poll_.arm(Milliseconds(0));
 }
 
-bool LoginProbe::is_overdue() const {
-  constexpr Milliseconds kClientPatience{500};
-  return has_ended() ? state_ == State::Unanswered : now() - began_ >= kClientPatience;
+bool LoginProbe::is_overdue(Milliseconds patience) const {
+  return has_ended() ? state_ == State::Unanswered : now() - began_ >= patience;
 }
 
 bool LoginProbe::is_spent() const {
@@ -103,11 +102,16 @@ void LoginProbe::compare_defaults() {
   const LoginInfo* info = services_.logins.find(key_.target());
   if (info == nullptr || info->fingerprint.empty() || services_.logins.is_stale(*info))
     return close();
-  connection_->query(ask_fingerprint(key_.user), {},
-                     [this, known = QueryRows{{info->fingerprint}}](const InternalResult& result) {
-                       if (!result.error && result.rows != known) services_.logins.invalidate();
-                       close();
-                     });
+  const bool has_pool_settings = key_.is_default() && route_->connect_query.empty();
+  auto compare = [this, has_pool_settings,
+                  known = info->fingerprint](const InternalResult& result) {
+    const bool is_answered = result.rows.size() == 1 && result.rows[0].size() == 1;
+    const std::string found = is_answered ? result.rows[0][0].value_or("") : "";
+    const bool is_same = has_pool_settings ? found == known : role_part(found) == role_part(known);
+    if (!result.error && !is_same) services_.logins.invalidate();
+    close();
+  };
+  connection_->query(ask_fingerprint(key_.user), {}, compare);
 }
 
 // The verdict is recorded afterwards, so that no pooled connection has to compete with the probe
@@ -150,7 +154,6 @@ void LoginProbe::ask_on_pooled_connection() {
     wire::encode_query(query, privilege_query());
     InternalQuery::start(services_, *borrowed_, std::move(query), 1,
                          [this](InternalResult& result) {
-                           borrowed_->tainted |= result.lost;
                            services_.backends.give_back(std::move(borrowed_));
                            result.error || result.rows.empty() ? finish(State::Unanswered)
                                                                : on_privileges(result.rows);

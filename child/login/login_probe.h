@@ -36,7 +36,7 @@ public:
   const LoginFailure& failure() const { return failure_; }
   int node() const { return node_; }
   // Clients should not wait for it if they have another way.
-  bool is_overdue() const;
+  bool is_overdue(Milliseconds patience = kSlowVerdict) const;
   // A new client needs another probe. A server that could not answer gets a rest first.
   bool is_spent() const;
   bool runs_on(const ServerGroupPtr& servers) const {

@@ -35,6 +35,7 @@ struct LoginResult {
   std::unique_ptr<Backend> backend; // a connection opened with this client's startup parameters
   bool check_deferred = false;      // no server has confirmed the login: see DeferredCheck
   Monotonic verified_at{};          // of the server login on which the client was admitted
+  std::string auth_reply{}; // still to be sent, also to the console; ends with AuthenticationOk
 };
 
 } // namespace weir::child

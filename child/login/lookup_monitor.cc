@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/admin/console_view.h"
 #include "child/login/auth_query.h"
-#include "common/admin/console_view.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/database_route.h"

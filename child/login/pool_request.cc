@@ -58,9 +58,12 @@ void PoolRequest::on_backend(std::unique_ptr<Backend> backend) {
 void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
   if (failure.kind == AcquireFailure::Kind::NoRoom) return fail(no_room_in_ledger());
   if (failure.kind != AcquireFailure::Kind::Login) {
-    return fail(no_connection_in_time(
+    Error error = no_connection_in_time(
         failure.limit, {key_.database, key_.user, node}, services_.runtime.config(),
-        services_.backends.leases().overrides_for(key_.database, key_.user), timeout_));
+        services_.backends.leases().overrides_for(key_.database, key_.user), timeout_);
+    const bool pools_sessions =
+        !services_.runtime.route(key_.database, key_.user)->shares_connections();
+    return fail(with_holders(std::move(error), failure.holders, pools_sessions));
   }
   const LoginFailure& login = failure.login;
   // In PgBouncer, the first clients of a pool wait for its server until client_login_timeout.
@@ -72,9 +75,7 @@ void PoolRequest::on_backend_failed(int node, const AcquireFailure& failure) {
 }
 
 void PoolRequest::fail(Error error) {
-  LoginFailure failure;
-  failure.error = std::move(error);
-  std::exchange(done_, nullptr)(nullptr, failure);
+  std::exchange(done_, nullptr)(nullptr, {.error = std::move(error)});
 }
 
 } // namespace weir::child

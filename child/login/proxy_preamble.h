@@ -6,7 +6,7 @@
 
 #include "child/login/login_result.h"
 #include "child/runtime/client_connection.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::child {
 
