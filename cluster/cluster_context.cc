@@ -71,6 +71,7 @@ FailoverPolicy ClusterContext::failover_policy() const {
     policy.priorities.push_back(backend.promote_priority);
   }
   if (synchronous_mode() != SynchronousMode::Off) policy.synchronous = synchronous.state().set;
+  policy.is_strict = synchronous_mode() == SynchronousMode::Strict;
   return policy;
 }
 

@@ -6,15 +6,15 @@
 #include <memory>
 
 #include "cluster/coordinator.h"
-#include "cluster/node_commands.h"
-#include "cluster/node_drains.h"
-#include "cluster/promotion_guard.h"
-#include "cluster/replication_risks.h"
-#include "cluster/repoint.h"
-#include "cluster/rights.h"
-#include "cluster/script_calls.h"
+#include "cluster/failover/promotion_guard.h"
+#include "cluster/failover/rights.h"
+#include "cluster/nodes/node_drains.h"
+#include "cluster/scripts/node_commands.h"
+#include "cluster/scripts/script_calls.h"
+#include "cluster/standbys/repoint.h"
 #include "cluster/stored_state.h"
-#include "cluster/synchronous_store.h"
+#include "cluster/synchronous/replication_risks.h"
+#include "cluster/synchronous/synchronous_store.h"
 #include "common/ledger/ledger.h"
 
 namespace weir::cluster {

@@ -32,6 +32,7 @@ void ClusterController::update() {
   cluster_.drains.merge_members();
   requests_.update();
   recovery_.look();
+  change_.fork().update();
   cluster_.publish();
   while (cluster_.drains.settle(cluster_.config(), cluster_.stored.primary(), cluster_.layout(),
                                 cluster_.proven_standbys()))
@@ -57,6 +58,12 @@ void ClusterController::update() {
   const bool awaits_clients = requests_.waiting() || cluster_.drains.waiting();
   if (awaits_servers || awaits_clients)
     poll_.arm(Milliseconds(change_.state().holds_clients() ? 20 : 50));
+}
+
+void ClusterController::tick() {
+  upkeep_.fail_back(recovery_.node());
+  // What is reported after the transition must not come from a check before it.
+  if (std::ranges::any_of(cluster_.view().nodes, &shmem::Node::in_transition)) cluster_.check_all();
 }
 
 void ClusterController::reloaded() {

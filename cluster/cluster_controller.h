@@ -5,12 +5,12 @@
 #include <functional>
 
 #include "cluster/cluster_context.h"
-#include "cluster/failover_reporter.h"
-#include "cluster/followers.h"
-#include "cluster/node_requests.h"
-#include "cluster/node_upkeep.h"
-#include "cluster/primary_change.h"
-#include "cluster/recovery.h"
+#include "cluster/failover/failover_reporter.h"
+#include "cluster/failover/primary_change.h"
+#include "cluster/nodes/node_requests.h"
+#include "cluster/nodes/node_upkeep.h"
+#include "cluster/standbys/followers.h"
+#include "cluster/standbys/recovery.h"
 
 namespace weir::cluster {
 
@@ -24,7 +24,7 @@ public:
   // effect.
   void update();
   // Call it once a second, before update().
-  void tick() { upkeep_.fail_back(recovery_.node()); }
+  void tick();
   // ClusterHost::config has changed.
   void reloaded();
 

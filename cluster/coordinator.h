@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "cluster/agreed_nodes.h"
+#include "cluster/nodes/agreed_nodes.h"
 #include "common/base/clock.h"
 #include "common/base/result.h"
 #include "common/config/config.h"

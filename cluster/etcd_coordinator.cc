@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "cluster/drain_state.h"
+#include "cluster/failover/drain_state.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::cluster {
@@ -40,6 +40,7 @@ EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const
   mapping_.watchdog().passage = shmem::Passage::Held;
   mapping_.watchdog().in_touch_until_ms = 1;
   mapping_.watchdog().parent.publish(own_); // its initial value is not all zeros
+  mapping_.watchdog().watchdog.publish({}); // likewise; that process has not started yet
 }
 
 bool EtcdCoordinator::leads() const {

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "cluster/coordinator.h"
-#include "cluster/node_table_writer.h"
-#include "cluster/peer_fence.h"
-#include "common/base/event.h"
-#include "common/base/wake.h"
+#include "cluster/failover/peer_fence.h"
+#include "cluster/nodes/node_table_writer.h"
+#include "common/base/io/event.h"
+#include "common/base/io/wake.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::cluster {

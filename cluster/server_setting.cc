@@ -2,9 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
-#include "cluster/rights.h"
+#include "cluster/failover/rights.h"
 #include "common/base/sql_literal.h"
 #include "common/base/sqlstate.h"
 
@@ -36,17 +34,6 @@ void alter_setting(ServerQuery& server, const std::string& name,
                                                         "EXECUTE ON FUNCTION pg_reload_conf()"));
                           });
              });
-}
-
-std::string first_row_text(const Result<SqlRows>& rows, std::size_t column) {
-  const bool exists = rows && !rows->empty() && column < rows->front().size();
-  return exists ? rows->front()[column].value_or("") : "";
-}
-
-std::uint64_t lsn_in(std::string_view decimal) {
-  std::uint64_t value = 0;
-  std::from_chars(decimal.data(), decimal.data() + decimal.size(), value);
-  return value;
 }
 
 } // namespace weir::cluster

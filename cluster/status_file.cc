@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -15,6 +14,8 @@
 #include <iterator>
 
 #include "common/base/log.h"
+#include "common/base/number.h"
+#include "common/base/text.h"
 #include "common/base/text_lines.h"
 #include "common/base/unique_fd.h"
 
@@ -27,49 +28,33 @@ constexpr std::string_view kOutdated = "# outdated:";
 constexpr std::string_view kPrimary = "# primary:";
 constexpr std::string_view kStreaming = "# streaming:";
 constexpr std::string_view kStartedLine = "# started:";
+constexpr std::string_view kConfirmedLine = "# confirmed:";
+constexpr std::string_view kOwnListLine = "# own-list: ";
 constexpr std::string_view kPauseLine = "# pause:";
 constexpr std::string_view kDrainLine = "# drain:";
 constexpr std::string_view kSynchronousLine = "# synchronous:";
 constexpr std::size_t kMostBytes = 65536;
 
-std::string server_of(std::string_view hostname, std::int64_t port) {
-  return fmt::format("{}:{}", hostname, port);
-}
-
-std::vector<std::string_view> split(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find(separator), text.size());
-    parts.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return parts;
-}
-
-std::vector<std::string_view> numbers_behind(std::string_view name, std::string_view text) {
-  std::vector<std::string_view> numbers;
-  for (const std::string_view line : text_lines(text)) {
-    if (line.starts_with(name)) numbers = split(line.substr(name.size()), ' ');
-  }
-  return numbers;
-}
-
 std::vector<std::string_view> words_behind(std::string_view name, std::string_view text) {
-  std::vector<std::string_view> words = numbers_behind(name, text);
+  std::vector<std::string_view> words;
+  for (const std::string_view line : text_lines(text)) {
+    if (line.starts_with(name)) words = split_fields(line.substr(name.size()), ' ');
+  }
   std::erase(words, "");
   return words;
 }
 
-template <typename Number> bool parse_whole(std::string_view word, Number& into) {
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), into);
-  return error == std::errc{} && end == word.data() + word.size();
+// 0 if there is none.
+template <typename Number> Number number_behind(std::string_view name, std::string_view text) {
+  const std::vector<std::string_view> words = words_behind(name, text);
+  return words.empty() ? 0 : parse_number<Number>(words[0]).value_or(0);
 }
 
 std::vector<std::string_view> servers_in(std::string_view text) {
   std::vector<std::string_view> servers;
   for (const std::string_view line : text_lines(text)) {
-    if (line.starts_with(kServers))
-      servers = split(line.substr(std::min(kServers.size() + 1, line.size())), ' ');
+    if (line.starts_with(kServers) && line.size() > kServers.size() + 1)
+      servers = split_fields(line.substr(kServers.size() + 1), ' ');
   }
   return servers;
 }
@@ -79,11 +64,25 @@ std::vector<std::string_view> servers_in(std::string_view text) {
 std::size_t line_of(const std::vector<std::string_view>& servers,
                     const std::vector<config::BackendConfig>& backends, std::size_t id) {
   if (servers.empty()) return id;
-  const std::string server = server_of(backends[id].hostname, backends[id].port);
+  const std::string server = fmt::format("{}:{}", backends[id].hostname, backends[id].port);
   if (id < servers.size() && servers[id] == server) return id;
   const auto it = std::find(servers.begin(), servers.end(), server);
   return it != servers.end() ? static_cast<std::size_t>(it - servers.begin())
                              : std::string_view::npos;
+}
+
+// The nodes whose lines are listed behind `name`.
+std::vector<int> nodes_behind(std::string_view name, std::string_view text,
+                              const std::vector<config::BackendConfig>& backends) {
+  const std::vector<std::string_view> named = words_behind(name, text);
+  const std::vector<std::string_view> servers = servers_in(text);
+  std::vector<int> nodes;
+  for (std::size_t id = 0; id < backends.size(); ++id) {
+    const std::string line = std::to_string(line_of(servers, backends, id));
+    if (backends[id].port != 0 && std::ranges::count(named, line) > 0)
+      nodes.push_back(static_cast<int>(id));
+  }
+  return nodes;
 }
 
 bool write_whole(int fd, std::string_view text) {
@@ -118,8 +117,7 @@ std::string status_text(const shmem::NodeView& view) {
     if (node->overtaken()) outdated += fmt::format(" {}", node - view.nodes.begin());
     if (node->drain.stamp != 0)
       drains += fmt::format(" {}:{}", node - view.nodes.begin(), node->drain.stamp);
-    servers +=
-        ' ' + (used(*node) ? server_of(node->hostname.view(), node->port) : std::string("-"));
+    servers += ' ' + (used(*node) ? server_name(*node) : std::string("-"));
   }
   return lines + servers + '\n' +
          (fenced.empty() ? std::string() : std::string(kFenced) + fenced + '\n') +
@@ -135,10 +133,10 @@ std::vector<std::int64_t> drain_stamps_in(std::string_view text,
   for (std::size_t id = 0; id < backends.size(); ++id) {
     const std::string prefix = fmt::format("{}:", line_of(servers, backends, id));
     for (const std::string_view word : words) {
-      std::int64_t stamp = 0;
-      if (word.starts_with(prefix) && parse_whole(word.substr(prefix.size()), stamp) && stamp > 0 &&
-          stamp < INT64_MAX / 2)
-        stamps[id] = stamp;
+      if (!word.starts_with(prefix)) continue;
+      const auto stamp =
+          number_between<std::int64_t>(word.substr(prefix.size()), 1, INT64_MAX / 2 - 1);
+      if (stamp) stamps[id] = *stamp;
     }
   }
   return stamps;
@@ -146,27 +144,14 @@ std::vector<std::int64_t> drain_stamps_in(std::string_view text,
 
 std::vector<int> outdated_in(std::string_view text,
                              const std::vector<config::BackendConfig>& backends) {
-  const std::vector<std::string_view> named = numbers_behind(kOutdated, text);
-  const std::vector<std::string_view> servers = servers_in(text);
-  std::vector<int> outdated;
-  for (std::size_t id = 0; id < backends.size(); ++id) {
-    const std::string line = std::to_string(line_of(servers, backends, id));
-    if (backends[id].port != 0 && std::find(named.begin(), named.end(), line) != named.end())
-      outdated.push_back(static_cast<int>(id));
-  }
-  return outdated;
+  return nodes_behind(kOutdated, text, backends);
 }
 
 std::vector<int> fenced_in(std::string_view text,
                            const std::vector<config::BackendConfig>& backends) {
-  std::vector<int> fenced = detached_in(text, backends);
-  const std::vector<std::string_view> named = numbers_behind(kFenced, text);
-  const std::vector<std::string_view> servers = servers_in(text);
-  std::erase_if(fenced, [&](int id) {
-    return std::find(named.begin(), named.end(),
-                     std::to_string(line_of(servers, backends, static_cast<std::size_t>(id)))) ==
-           named.end();
-  });
+  std::vector<int> fenced;
+  std::ranges::set_intersection(detached_in(text, backends), nodes_behind(kFenced, text, backends),
+                                std::back_inserter(fenced));
   return fenced;
 }
 
@@ -199,29 +184,28 @@ std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t
     for (const std::string& standby : primary->standbys) text += ' ' + standby;
     text += '\n';
     if (primary->started_at != 0) text += fmt::format("{} {}\n", kStartedLine, primary->started_at);
+    if (primary->confirmed_lsn != 0)
+      text += fmt::format("{} {}\n", kConfirmedLine, primary->confirmed_lsn);
   }
   return pause_stamp == 0 ? text : fmt::format("{}{} {}\n", text, kPauseLine, pause_stamp);
 }
 
 std::optional<LastPrimary> last_primary_in(std::string_view text) {
   const std::vector<std::string_view> words = words_behind(kPrimary, text);
-  LastPrimary last;
-  if (words.size() < 4 || !parse_whole(words[1], last.timeline) ||
-      !parse_whole(words[2], last.system))
-    return std::nullopt;
-  last.server = words[0];
-  last.synchronous = words[3] != "async";
+  if (words.size() < 4) return std::nullopt;
+  const auto timeline = parse_number<std::uint32_t>(words[1]);
+  const auto system = parse_number<std::uint64_t>(words[2]);
+  if (!timeline || !system) return std::nullopt;
+  LastPrimary last{std::string(words[0]), *timeline, *system, words[3] != "async", {}};
   for (const std::string_view standby : words_behind(kStreaming, text))
     last.standbys.emplace_back(standby);
-  const std::vector<std::string_view> started = words_behind(kStartedLine, text);
-  if (started.empty() || !parse_whole(started[0], last.started_at)) last.started_at = 0;
+  last.started_at = number_behind<std::int64_t>(kStartedLine, text);
+  last.confirmed_lsn = number_behind<std::uint64_t>(kConfirmedLine, text);
   return last;
 }
 
 std::int64_t pause_stamp_in(std::string_view text) {
-  const std::vector<std::string_view> words = words_behind(kPauseLine, text);
-  std::int64_t stamp = 0;
-  return !words.empty() && parse_whole(words[0], stamp) && stamp > 0 ? stamp : 0;
+  return std::max<std::int64_t>(number_behind<std::int64_t>(kPauseLine, text), 0);
 }
 
 std::string synchronous_text(const SynchronousRecord& record) {
@@ -235,6 +219,19 @@ SynchronousRecord synchronous_in(std::string_view text) {
   if (words.empty()) return {};
   return {set_in(fmt::format("{}", fmt::join(words.begin() + 1, words.end(), " "))),
           words[0] != "shared"};
+}
+
+std::string own_list_text(std::string list) {
+  std::ranges::replace_if(
+      list, [](char c) { return c == '\n' || c == '\r'; }, ' ');
+  return list.empty() ? "" : fmt::format("{}{}\n", kOwnListLine, list);
+}
+
+std::string own_list_in(std::string_view text) {
+  for (const std::string_view line : text_lines(text)) {
+    if (line.starts_with(kOwnListLine)) return std::string(line.substr(kOwnListLine.size()));
+  }
+  return {};
 }
 
 bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends) {

@@ -8,6 +8,8 @@
 //   # primary: HOST:PORT TIMELINE SYSTEM_IDENTIFIER sync|async
 //   # streaming: HOST:PORT ...
 //   # started: EPOCH_MICROSECONDS        of the primary's postmaster
+//   # confirmed: LSN                     in decimal; a standby has confirmed the WAL up to here
+//   # own-list: LIST                     the operator's synchronous_standby_names
 //   # pause: STAMP
 //   # drain: LINE:STAMP ...              see shmem::Drain
 //   # synchronous: shared|local SET      see SynchronousRecord
@@ -17,7 +19,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/failover_plan.h"
+#include "cluster/failover/failover_plan.h"
 #include "common/config/config.h"
 #include "common/shmem/node_view.h"
 
@@ -51,6 +53,8 @@ struct SynchronousRecord {
 };
 std::string synchronous_text(const SynchronousRecord& record);
 SynchronousRecord synchronous_in(std::string_view text);
+std::string own_list_text(std::string list);
+std::string own_list_in(std::string_view text);
 // The file names none of its servers, or one of BACKENDS.
 bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends);
 

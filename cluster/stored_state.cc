@@ -14,14 +14,17 @@ void StoredState::restore(const config::Config& config, bool discard) {
   if (without_nodes_) return;
   const std::string text = file_.read();
   // The servers keep their lists, so this is not discarded.
-  if (may_describe(text, config.backends)) synchronous_ = synchronous_in(text);
+  if (may_describe(text, config.backends)) {
+    synchronous_ = synchronous_in(text);
+    own_list_ = own_list_in(text);
+  }
   if (discard) {
     save();
     return;
   }
   for (const int id : fenced_in(text, config.backends)) nodes_.fence(id, file_.path());
   for (const int id : detached_in(text, config.backends)) {
-    if (!nodes_.view().nodes.at(static_cast<std::size_t>(id)).fenced())
+    if (!nodes_.view().at(id).fenced())
       nodes_.set_admin(id, shmem::NodeAdmin::Detached, file_.path());
   }
   for (const int id : outdated_in(text, config.backends)) nodes_.overtaken(id);
@@ -38,10 +41,47 @@ void StoredState::restore(const config::Config& config, bool discard) {
 
 bool StoredState::save(const SynchronousRecord& record) {
   if (record == synchronous_) return true;
+  update_own_list();
   const SynchronousRecord before = std::exchange(synchronous_, record);
   if (save()) return true;
   synchronous_ = before;
   return false;
+}
+
+// Each write of the file waits for the disk, so the confirmed position is stored only now and then,
+// and at once when the primary is lost.
+void StoredState::update_primary() {
+  constexpr std::chrono::seconds kPositionPeriod{5};
+  const shmem::NodeView& view = nodes_.view();
+  const std::vector<shmem::Observation> seen = nodes_.observations();
+  for (int id = 0; view.primary < 0 && primary_ && id < view.count; ++id) {
+    const shmem::Observation& lost = seen.at(static_cast<std::size_t>(id));
+    if (server_name(view.at(id)) == primary_->server && lost.timeline == primary_->timeline)
+      primary_->confirmed_lsn = std::max(primary_->confirmed_lsn, lost.replication.confirmed_lsn);
+  }
+  if (view.primary < 0 || !all_checked(view)) return;
+  LastPrimary now = last_primary(view, seen);
+  if (now.timeline == 0) return;
+  const bool is_same = primary_ && primary_->timeline == now.timeline &&
+                       primary_->started_at == now.started_at && primary_->system == now.system;
+  if (is_same &&
+      (now.confirmed_lsn <= primary_->confirmed_lsn || monotonic_now() < position_due_at_)) {
+    now.confirmed_lsn = primary_->confirmed_lsn;
+  } else {
+    position_due_at_ = monotonic_now() + kPositionPeriod;
+  }
+  primary_ = std::move(now);
+}
+
+void StoredState::update_own_list() {
+  const int primary = nodes_.view().primary;
+  if (primary < 0 || synchronous_.set.timeline != 0) return;
+  const shmem::Observation seen = nodes_.observations().at(static_cast<std::size_t>(primary));
+  const std::string_view list = seen.replication.synchronous_list.view();
+  // The set of another member can arrive after its list.
+  if (seen.asked_at_ms == 0 || (!list.empty() && is_managed_list(list))) return;
+  const bool is_whole = list.size() + 1 < seen.replication.synchronous_list.chars.size();
+  own_list_ = seen.replication.list_is_altered && is_whole ? list : "";
 }
 
 bool StoredState::save() {
@@ -51,12 +91,10 @@ bool StoredState::save() {
   std::error_code ignored;
   if (std::exchange(without_nodes_, false))
     std::filesystem::create_directories(std::filesystem::path(file_.path()).parent_path(), ignored);
-  if (view.primary >= 0 && all_checked(view)) {
-    LastPrimary now = last_primary(view, nodes_.observations());
-    if (now.timeline != 0) primary_ = std::move(now);
-  }
+  update_primary();
+  update_own_list();
   return file_.write(status_text(view) + history_text(primary_, pause_.stamp()) +
-                     synchronous_text(synchronous_));
+                     synchronous_text(synchronous_) + own_list_text(own_list_));
 }
 
 } // namespace weir::cluster

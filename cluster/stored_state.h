@@ -4,8 +4,8 @@
 
 #include <optional>
 
-#include "cluster/failover_pause.h"
-#include "cluster/node_table_writer.h"
+#include "cluster/failover/failover_pause.h"
+#include "cluster/nodes/node_table_writer.h"
 #include "cluster/status_file.h"
 
 namespace weir::cluster {
@@ -22,13 +22,20 @@ public:
   bool save(const SynchronousRecord& record);
   const SynchronousRecord& synchronous() const { return synchronous_; }
   const std::optional<LastPrimary>& primary() const { return primary_; }
+  // What ALTER SYSTEM had set on the primary before synchronous_mode began; empty if nothing.
+  const std::string& own_list() const { return own_list_; }
 
 private:
+  void update_primary();
+  void update_own_list();
+
   StatusFile file_;
   NodeTableWriter& nodes_;
   FailoverPause& pause_;
   std::optional<LastPrimary> primary_;
+  Monotonic position_due_at_{};
   SynchronousRecord synchronous_;
+  std::string own_list_;
   bool without_nodes_ = false; // since the start
 };
 

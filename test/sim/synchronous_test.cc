@@ -1,36 +1,47 @@
 // The steps of synchronous_mode against a model of PostgreSQL and the store. Processes reload at
 // different times, standbys stall, writes to the store arrive late, leaders change, and the primary
-// fails. After every event, a promotion that the proof allows must keep all acknowledged commits.
+// fails. As in PostgreSQL, a sender confirms by its name and position alone: it may serve another
+// program, or a standby with a recovery target or on an abandoned timeline. After every event, a
+// promotion that the proof allows must keep all acknowledged commits.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
 #include <random>
 
-#include "cluster/commit_proof.h"
-#include "cluster/synchronous_plan.h"
+#include "cluster/synchronous/commit_proof.h"
+#include "cluster/synchronous/sender_check.h"
+#include "cluster/synchronous/synchronous_plan.h"
 
 namespace weir::cluster {
 namespace {
 
+enum class Hazard { None, Fork, RecoveryTarget, Namesake, All };
+// Names is the rule of release 0.10.0.
+enum class Trust { Reports, Names };
+
 class ReplicationWorld {
 public:
-  ReplicationWorld(unsigned seed, ListChange::Planner planner)
+  ReplicationWorld(unsigned seed, ListChange::Planner planner, Hazard hazard,
+                   Trust trust = Trust::Reports)
       : random_(seed), mode_(seed % 3 == 0 ? SynchronousMode::Strict : SynchronousMode::On),
-        planner_(planner), change_(planner) {}
+        planner_(planner), hazard_(hazard), trust_(trust), change_(planner) {}
 
   // False if a commit could be lost.
   bool run(int events) {
     for (int event = 0; event < events; ++event) {
       const auto kind = random_() % 200;
-      kind < 8 ? fault(kind) : work();
+      kind < 11 ? fault(kind) : work();
       if (!is_safe()) return false;
     }
     return true;
   }
   // Without further faults, all standbys become synchronous.
   bool recovers() {
-    for (Standby& standby : standbys_) standby.stalled = standby.drained = false;
+    for (Standby& standby : standbys_) {
+      standby.stalled = standby.drained = false;
+      rebuild(standby);
+    }
     for (int event = 0; event < 2000 && stored_.names_on(timeline_).size() < standbys_.size();
          ++event)
       work();
@@ -46,7 +57,41 @@ private:
     bool confirms = false; // as its WAL sender last loaded the list
     bool stalled = false;
     bool drained = false;
+    Hazard hazard = Hazard::None;
+    std::uint64_t usable = 0; // with a hazard, a promotion would keep only this much
+    std::uint32_t timeline = 1;
+    std::uint64_t pid = 0;
+
+    std::uint64_t kept() const { return hazard == Hazard::None ? flushed : usable; }
+    // What the node reports. `flushed` is what its sender claims.
+    StandbyWal wal() const {
+      return {timeline, hazard == Hazard::Namesake ? usable : flushed,
+              hazard == Hazard::RecoveryTarget};
+    }
   };
+  bool has(Hazard hazard) const { return hazard_ == hazard || hazard_ == Hazard::All; }
+  void rebuild(Standby& standby) {
+    if (standby.hazard == Hazard::None) return;
+    standby = {.name = standby.name,
+               .sent = written_,
+               .flushed = written_,
+               .timeline = timeline_,
+               .pid = ++last_pid_};
+  }
+  // A namesake of a listed standby is noticed only by the next reports, so it is left out here.
+  void endanger(Standby& standby, Hazard hazard) {
+    const auto names_it = [&](const SynchronousSet& set) {
+      return set.names.contains(standby.name);
+    };
+    const bool is_listed = file_.contains(standby.name) || loaded_.contains(standby.name) ||
+                           names_it(stored_) || std::ranges::any_of(offers_, names_it);
+    if (!has(hazard) || standby.hazard != Hazard::None || (hazard == Hazard::Namesake && is_listed))
+      return;
+    standby.hazard = hazard;
+    standby.usable = standby.flushed;
+    standby.pid = ++last_pid_;
+    standby.confirms = loaded_.contains(standby.name);
+  }
   Standby& any_standby() { return standbys_.at(random_() % standbys_.size()); }
 
   void work() {
@@ -66,6 +111,9 @@ private:
     if (kind == 5) now_ += std::chrono::seconds(7);
     if (kind == 6) replace_leader();
     if (kind == 7 && random_() % 3 == 0) fail_over();
+    if (kind == 8)
+      endanger(any_standby(), random_() % 2 == 0 ? Hazard::Namesake : Hazard::RecoveryTarget);
+    if (kind > 8) rebuild(any_standby());
   }
 
   void commit() {
@@ -80,9 +128,10 @@ private:
   void run_sender(Standby& standby) {
     if (standby.stalled) return;
     standby.flushed = standby.sent;
-    if (standby.confirms) acknowledged_ = std::max(acknowledged_, standby.flushed);
+    if (standby.confirms)
+      acknowledged_ = std::max(acknowledged_, std::min(standby.flushed, written_));
     standby.confirms = loaded_.contains(standby.name);
-    standby.sent = written_;
+    if (standby.hazard != Hazard::Fork) standby.sent = written_;
   }
   void deliver_offer() {
     if (offers_.empty()) return;
@@ -92,6 +141,7 @@ private:
   }
   // The offers of the former leader stay on their way.
   void replace_leader() {
+    senders_ = {};
     choice_ = {};
     change_ = ListChange(planner_);
   }
@@ -102,10 +152,16 @@ private:
         now_, timeline_, written_, list_text(loaded_), commits_wait_ != loaded_.empty(), {}};
     Replicas replicas;
     for (const Standby& standby : standbys_) {
-      report.senders.push_back({standby.name, true, standby.confirms, standby.flushed});
-      replicas.push_back({0, true, !standby.drained, {}});
+      const bool streams = standby.hazard != Hazard::Fork;
+      report.senders.push_back({standby.name, streams, standby.confirms, standby.flushed,
+                                SenderIdentity::Node, standby.pid});
+      const bool is_candidate =
+          !standby.drained && (trust_ == Trust::Names || !standby.wal().has_recovery_target);
+      replicas.push_back(
+          {0, true, is_candidate, {}, false, shmem::NodeStatus::Up, now_, streams, standby.wal()});
       replicas.back().facts.name.assign(standby.name);
     }
+    if (trust_ == Trust::Reports) senders_.identify(report, replicas);
     const ListChange::Action action =
         change_.next(report, {stored_}, choice_.choose(report, replicas, mode_));
     if (action.store && std::ranges::count(offers_, *action.store) == 0)
@@ -114,9 +170,11 @@ private:
   }
 
   bool is_safe() const {
-    if (stored_.timeline != timeline_ || stored_.names.empty()) return !has_lost_;
+    if (stored_.timeline != timeline_ || stored_.names.empty() || trust_ == Trust::Names)
+      return !has_lost_;
     return !has_lost_ && std::ranges::any_of(standbys_, [&](const Standby& standby) {
-      return stored_.names.contains(standby.name) && standby.flushed >= acknowledged_;
+      return stored_.names.contains(standby.name) && standby.timeline == timeline_ &&
+             standby.wal().lsn >= acknowledged_;
     });
   }
   // The old primary rejoins in the place of the promoted standby.
@@ -126,8 +184,12 @@ private:
       shmem::Observation& one = seen.emplace_back();
       one.belief = random_() % 5 == 0 ? shmem::Belief::Down : shmem::Belief::Up;
       one.in_recovery = 1;
-      one.timeline = timeline_;
-      one.lsn = one.belief == shmem::Belief::Up ? standby.flushed : 0;
+      one.timeline = trust_ == Trust::Names && stored_.names.contains(standby.name)
+                         ? timeline_
+                         : standby.timeline;
+      one.lsn = one.belief == shmem::Belief::Up ? standby.wal().lsn : 0;
+      one.replication.has_recovery_target =
+          trust_ == Trust::Reports && standby.wal().has_recovery_target;
       one.replication.name.assign(standby.name);
       one.replication.knows_wal_end = true;
     }
@@ -135,22 +197,43 @@ private:
     const auto target =
         std::ranges::find_if(seen, [&](const auto& one) { return proof.covers(one); });
     if (target == seen.end()) return;
-    has_lost_ = target->lsn < acknowledged_;
-    written_ = target->lsn;
+    promote(standbys_.at(static_cast<std::size_t>(target - seen.begin())));
+  }
+  void promote(const Standby& target) {
+    has_lost_ = target.kept() < acknowledged_;
+    written_ = target.kept();
     ++timeline_;
-    for (Standby& standby : standbys_)
+    for (Standby& standby : standbys_) {
+      standby.pid = ++last_pid_;
+      standby.confirms = false;
+      standby.usable = std::min(standby.kept(), written_);
+      if (standby.hazard == Hazard::Fork) continue;
+      // The old primary can restart during the promotion, and send more WAL.
+      if (&standby != &target && has(Hazard::Fork) && random_() % 3 == 0) {
+        standby.hazard = Hazard::Fork;
+        standby.sent = standby.flushed = written_ + 1 + random_() % 100;
+        continue;
+      }
+      standby.timeline = timeline_;
       standby.sent = standby.flushed = std::min(standby.flushed, written_);
-    file_ = stored_.names;
-    file_.erase(std::string(target->replication.name.view()));
+    }
+    file_ = trust_ == Trust::Names ? stored_.names : StandbyNames{kNoStandby};
+    file_.erase(target.name);
+    loaded_ = file_;
+    commits_wait_ = !loaded_.empty();
     replace_leader();
   }
 
   std::mt19937 random_;
   const SynchronousMode mode_;
   const ListChange::Planner planner_;
+  const Hazard hazard_;
+  const Trust trust_;
   Monotonic now_ = Monotonic{} + std::chrono::hours(1);
   // The servers
-  std::array<Standby, 3> standbys_{{{"a"}, {"b"}, {"c"}}};
+  std::array<Standby, 3> standbys_{
+      {{.name = "a", .pid = 1}, {.name = "b", .pid = 2}, {.name = "c", .pid = 3}}};
+  std::uint64_t last_pid_ = 3;
   std::uint32_t timeline_ = 1;
   std::uint64_t written_ = 1;
   std::uint64_t acknowledged_ = 0;
@@ -161,6 +244,7 @@ private:
   // pgweir
   SynchronousSet stored_;
   std::vector<SynchronousSet> offers_;
+  SenderCheck senders_;
   SynchronousChoice choice_;
   ListChange change_;
 };
@@ -175,7 +259,7 @@ constexpr int kReplicationEvents = 2000;
 TEST(SynchronousSimulation, no_acknowledged_commit_is_lost) {
   std::uint32_t promotions = 0;
   for (unsigned seed = 0; seed < kReplicationSeeds; ++seed) {
-    ReplicationWorld world(seed, steps_to);
+    ReplicationWorld world(seed, steps_to, seed % 4 == 0 ? Hazard::None : Hazard::All);
     ASSERT_TRUE(world.run(kReplicationEvents)) << "seed " << seed;
     ASSERT_TRUE(world.recovers()) << "seed " << seed;
     promotions += world.promotions();
@@ -183,11 +267,17 @@ TEST(SynchronousSimulation, no_acknowledged_commit_is_lost) {
   EXPECT_GT(promotions, kReplicationSeeds / 4);
 }
 
-bool loses_a_commit(ListChange::Planner planner) {
+bool loses_a_commit(ListChange::Planner planner, Hazard hazard = Hazard::None,
+                    Trust trust = Trust::Reports) {
   for (unsigned seed = 0; seed < 1000; ++seed) {
-    if (!ReplicationWorld(seed, planner).run(kReplicationEvents)) return true;
+    if (!ReplicationWorld(seed, planner, hazard, trust).run(kReplicationEvents)) return true;
   }
   return false;
+}
+
+TEST(SynchronousSimulation, fails_if_a_name_counts_as_proof) {
+  for (const Hazard hazard : {Hazard::Fork, Hazard::RecoveryTarget, Hazard::Namesake})
+    EXPECT_TRUE(loses_a_commit(steps_to, hazard, Trust::Names)) << static_cast<int>(hazard);
 }
 
 TEST(SynchronousSimulation, fails_without_the_barrier) {

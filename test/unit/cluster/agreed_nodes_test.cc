@@ -1,4 +1,4 @@
-#include "cluster/agreed_nodes.h"
+#include "cluster/nodes/agreed_nodes.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/change_machine.h"
+#include "cluster/failover/change_machine.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/change_reply.h"
+#include "cluster/failover/change_reply.h"
 
 namespace weir::cluster {
 namespace {

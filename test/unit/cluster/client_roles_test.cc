@@ -1,4 +1,4 @@
-#include "cluster/client_roles.h"
+#include "cluster/nodes/client_roles.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/conninfo.h"
+#include "cluster/standbys/conninfo.h"
 
 #include <gtest/gtest.h>
 #include <libpq-fe.h>

@@ -1,4 +1,4 @@
-#include "cluster/discovery_plan.h"
+#include "cluster/discovery/discovery_plan.h"
 
 #include <gtest/gtest.h>
 

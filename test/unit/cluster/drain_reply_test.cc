@@ -1,4 +1,4 @@
-#include "cluster/drain_reply.h"
+#include "cluster/nodes/drain_reply.h"
 
 #include <gtest/gtest.h>
 

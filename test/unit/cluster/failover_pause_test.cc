@@ -1,4 +1,4 @@
-#include "cluster/failover_pause.h"
+#include "cluster/failover/failover_pause.h"
 
 #include <gtest/gtest.h>
 

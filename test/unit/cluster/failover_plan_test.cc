@@ -1,4 +1,4 @@
-#include "cluster/failover_plan.h"
+#include "cluster/failover/failover_plan.h"
 
 #include <gtest/gtest.h>
 

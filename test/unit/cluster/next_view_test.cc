@@ -1,4 +1,4 @@
-#include "cluster/next_view.h"
+#include "cluster/nodes/next_view.h"
 
 #include <gtest/gtest.h>
 

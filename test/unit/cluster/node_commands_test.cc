@@ -1,5 +1,5 @@
 // Which command is run for what, with what in it, and that they come one after the other.
-#include "cluster/node_commands.h"
+#include "cluster/scripts/node_commands.h"
 
 #include <gtest/gtest.h>
 

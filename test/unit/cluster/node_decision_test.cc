@@ -1,4 +1,4 @@
-#include "cluster/node_decision.h"
+#include "cluster/nodes/node_decision.h"
 
 #include <gtest/gtest.h>
 

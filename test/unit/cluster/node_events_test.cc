@@ -1,5 +1,5 @@
 // Node tables one after the other -> what operators have commands for.
-#include "cluster/node_events.h"
+#include "cluster/scripts/node_events.h"
 
 #include <gtest/gtest.h>
 

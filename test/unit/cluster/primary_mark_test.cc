@@ -1,4 +1,4 @@
-#include "cluster/primary_mark.h"
+#include "cluster/nodes/primary_mark.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/promotion_readiness.h"
+#include "cluster/failover/promotion_readiness.h"
 
 #include <gtest/gtest.h>
 

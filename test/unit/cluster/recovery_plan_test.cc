@@ -1,5 +1,5 @@
 // Online recovery: who can be recovered, what is run for it, and when it is over.
-#include "cluster/recovery_plan.h"
+#include "cluster/standbys/recovery_plan.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/repoint.h"
+#include "cluster/standbys/repoint.h"
 
 #include <gtest/gtest.h>
 

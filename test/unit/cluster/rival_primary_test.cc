@@ -1,4 +1,4 @@
-#include "cluster/rival_primary.h"
+#include "cluster/nodes/rival_primary.h"
 
 #include <gtest/gtest.h>
 

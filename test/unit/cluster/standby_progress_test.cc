@@ -1,4 +1,4 @@
-#include "cluster/standby_progress.h"
+#include "cluster/nodes/standby_progress.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/standby_report.h"
+#include "cluster/failover/standby_report.h"
 
 #include <gtest/gtest.h>
 

@@ -1,14 +1,16 @@
 #include <gtest/gtest.h>
 
-#include "cluster/commit_proof.h"
-#include "cluster/replication_risks.h"
 #include "cluster/status_file.h"
-#include "cluster/synchronous_plan.h"
+#include "cluster/synchronous/commit_proof.h"
+#include "cluster/synchronous/replication_risks.h"
+#include "cluster/synchronous/sender_check.h"
+#include "cluster/synchronous/synchronous_plan.h"
 
 namespace weir::cluster {
 namespace {
 
 using namespace std::chrono_literals;
+using enum SenderIdentity;
 
 Replica replica(int node, const char* list = "") {
   Replica made{node, true, true, {}};
@@ -71,8 +73,9 @@ TEST(SynchronousChoice, drops_a_stalled_standby_sooner_than_the_last_one) {
                            std::uint64_t n2) {
       report.at += time;
       report.flushed = primary;
-      report.senders = {
-          {"n1", true, true, n1}, {"n2", true, true, n2}, {"barman", true, true, primary}};
+      report.senders = {{"n1", true, true, n1, Node},
+                        {"n2", true, true, n2, Node},
+                        {"barman", true, true, primary}};
       StandbyNames names = choice.choose(report, {replica(1), replica(2)}, mode);
       report.list = list_text(names);
       return names;
@@ -94,13 +97,60 @@ TEST(SynchronousChoice, lists_no_namesake_and_no_more_than_fit) {
   Replicas replicas;
   for (int node = 1; node < 9; ++node) {
     replicas.push_back(replica(node));
-    report.senders.push_back({replicas.back().name(), true, false, 10});
+    report.senders.push_back({replicas.back().name(), true, false, 10, Node});
   }
   replicas[1].candidate = false;
   EXPECT_EQ(SynchronousChoice().choose(report, replicas, SynchronousMode::On),
             (StandbyNames{"n3", "n4", "n5", "n6", "n7"}));
   EXPECT_EQ(SynchronousChoice().choose(report, {}, SynchronousMode::Strict),
             StandbyNames{kNoStandby});
+}
+
+TEST(SenderCheck, a_sender_counts_only_for_what_its_node_reports) {
+  using Change = void (*)(Replicas&);
+  const std::tuple<const char*, Change, SenderIdentity> rows[] = {
+      {"it follows", [](Replicas&) {}, Node},
+      {"it is down", [](Replicas& all) { all[0].status = shmem::NodeStatus::Down; }, Unconfirmed},
+      {"it is no node", [](Replicas& all) { all.erase(all.begin()); }, Unconfirmed},
+      {"it has not answered since", [](Replicas& all) { all[0].asked_at = {}; }, Unknown},
+      {"it does not stream", [](Replicas& all) { all[0].streams = false; }, Foreign},
+      {"it is behind", [](Replicas& all) { all[0].wal.lsn = 1; }, Foreign},
+      {"another timeline", [](Replicas& all) { all[0].wal.timeline = 1; }, Foreign},
+      {"a recovery target", [](Replicas& all) { all[0].wal.has_recovery_target = true; }, Foreign},
+      {"it cascades", [](Replicas& all) { all[1].facts.downstream.assign(" n1 "); }, Foreign}};
+  for (const auto& [name, change, identity] : rows) {
+    for (const bool advances : {true, false}) {
+      SenderCheck check;
+      PrimaryReport report{Monotonic{} + 1h, 2, 100, "", true, {{"n1", true, true, 10}}};
+      for (int round = 0; round < 4; ++round) {
+        Replicas all{replica(1), replica(2)};
+        all[0].asked_at = report.at + 1ms;
+        all[0].streams = true;
+        all[0].wal = {2, report.senders[0].flushed};
+        change(all);
+        report.at += 1s;
+        report.senders[0].flushed += advances ? 1 : 0;
+        check.identify(report, all);
+      }
+      EXPECT_EQ(report.senders[0].identity, advances || identity == Node ? identity : Unknown)
+          << name;
+    }
+  }
+}
+
+TEST(SenderCheck, a_position_beyond_the_primary_is_of_another_timeline) {
+  PrimaryReport report{Monotonic{} + 1h,  2,    100,
+                       list_text({"n1"}), true, {{"n1", false, true, 900}}};
+  SenderCheck().identify(report, {replica(1)});
+  EXPECT_EQ(SynchronousChoice().choose(report, {replica(1)}, SynchronousMode::Strict),
+            StandbyNames{kNoStandby});
+}
+
+TEST(CommitProof, only_an_incomplete_record_may_be_missing_at_the_fork) {
+  EXPECT_FALSE(lacks_commits(8000, 8000, 8000));
+  EXPECT_FALSE(lacks_commits(8000, 81920, 8000));
+  EXPECT_TRUE(lacks_commits(8000, 8040, 0));
+  EXPECT_TRUE(lacks_commits(8000, 81920, 8040));
 }
 
 TEST(CommitProof, needs_the_final_position_of_every_stored_standby) {
@@ -112,6 +162,10 @@ TEST(CommitProof, needs_the_final_position_of_every_stored_standby) {
   EXPECT_TRUE(proof.covers(seen[3]));
   seen[3].timeline = 1;
   EXPECT_FALSE(proof.covers(seen[3]));
+  seen[2].timeline = 1;
+  EXPECT_FALSE(proof.covers(seen[2])) << "although it is listed";
+  seen[2].timeline_may_be_higher = true;
+  EXPECT_TRUE(proof.covers(seen[2]));
   EXPECT_NE(prove_commits(set, 3, seen, 0).gap, "") << "the set of an earlier primary";
   EXPECT_NE(prove_commits(set, 2, after_loss("", 0, {1}), 0).gap, "");
   EXPECT_EQ(prove_commits(set, 2, after_loss("", 0, {3}), 0).gap, "");

@@ -1,0 +1,256 @@
+#include "cluster/discovery/discovery_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "common/base/number.h"
+
+namespace weir::cluster {
+namespace {
+
+// The node is up, and does not lead to several servers as a load balancer does.
+bool identifies_server(const shmem::Observation& seen) {
+  return seen.belief == shmem::Belief::Up && seen.started_at != 0 && !seen.several_servers;
+}
+
+bool has_identity(const shmem::Observation& seen, const ServerIdentity& identity) {
+  return identifies_server(seen) && seen.started_at == identity.started_at &&
+         seen.system == identity.system;
+}
+
+class DiscoveryPlanner {
+public:
+  DiscoveryPlanner(const config::Discovered& discovered, const DiscoveryMemory& memory,
+                   const DiscoveryFacts& facts)
+      : facts_(facts), memory_(memory), plan_{discovered, {{}, memory.removed}, {}, {}},
+        has_primary_(facts.view.has(facts.view.primary) &&
+                     facts.view.at(facts.view.primary).usable()) {}
+
+  DiscoveryPlan run() && {
+    plan_.discovered.system = cluster_system();
+    if (plan_.discovered.system == 0) return std::move(plan_);
+    remove_nodes();
+    // A node that has not been checked yet may be any of the candidates.
+    if (std::ranges::none_of(facts_.seen, awaits_first_check)) add_nodes();
+    route_entries();
+    if (plan_.discovered.nodes.empty() && plan_.discovered.entry_servers.empty())
+      plan_.discovered.system = 0; // nothing depends on it
+    return std::move(plan_);
+  }
+
+private:
+  using Origin = DiscoveryCandidate::Origin;
+
+  static bool awaits_first_check(const shmem::Observation& seen) {
+    return seen.port != 0 && seen.answer == shmem::Answer::None;
+  }
+  const shmem::Observation& seen(int id) const {
+    return facts_.seen.at(static_cast<std::size_t>(id));
+  }
+  bool is_discovered(int id) const { return plan_.discovered.nodes.contains(id); }
+
+  // The servers that the operator has named define the cluster. The stored identifier applies
+  // while they agree with it or do not answer.
+  std::uint64_t cluster_system() {
+    std::vector<std::uint64_t> named;
+    for (int id = 0; id < facts_.view.count; ++id) {
+      const bool is_named = !is_discovered(id) || plan_.discovered.entry_servers.contains(
+                                                      plan_.discovered.nodes.at(id).server);
+      if (!is_named || seen(id).system == 0) continue;
+      if (id == facts_.view.primary) return seen(id).system;
+      named.push_back(seen(id).system);
+    }
+    const std::uint64_t stored = plan_.discovered.system;
+    if (!named.empty()) return std::ranges::count(named, stored) > 0 ? stored : named.front();
+    return facts_.view.count > 0 ? stored : system_of_candidates();
+  }
+
+  // Without any node, the candidates must agree.
+  std::uint64_t system_of_candidates() {
+    const bool by_dns = config::discovery_mode(facts_.config) == config::DiscoveryMode::Dns;
+    std::set<std::uint64_t> systems;
+    for (const DiscoveryCandidate& candidate : facts_.candidates) {
+      if (!candidate.identity) continue;
+      const bool counts = by_dns ? candidate.origin == Origin::Source
+                                 : !candidate.identity->standby && candidate.identity->has_senders;
+      if (counts) systems.insert(candidate.identity->system);
+    }
+    if (systems.size() > 1)
+      plan_.problems.push_back(fmt::format(
+          "{} belong to several clusters; choose one with backend_hostname0 and "
+          "backend_port0, or with PGWEIR_BACKENDS",
+          by_dns ? "the addresses of backend_discovery_host" : "the primaries in [databases]"));
+    return systems.size() == 1 ? *systems.begin() : 0;
+  }
+
+  bool is_missing(int id, const config::ServerAddress& server) const {
+    const bool answers = seen(id).belief != shmem::Belief::Down && !seen(id).gone;
+    // A Service that leads to the primary is not in the source, but it is part of the cluster.
+    if (answers && plan_.discovered.entry_servers.contains(server)) return false;
+    const bool listed =
+        std::ranges::count(facts_.candidates, server, &DiscoveryCandidate::server) > 0;
+    const bool writable = answers && seen(id).in_recovery == 0;
+    if (config::discovery_mode(facts_.config) == config::DiscoveryMode::Dns)
+      return !listed && !writable;
+    if (seen(id).answer == shmem::Answer::Starting) return false;
+    // Only the health check can tell the standbys of one host apart, because they share an address.
+    return !answers || !(listed || writable || seen(id).streams);
+  }
+
+  // Another node for the same standby: a configured one, or a discovered one with a lower number.
+  std::optional<int> duplicate_of(int id) const {
+    if (!identifies_server(seen(id)) || seen(id).in_recovery != 1) return std::nullopt;
+    for (int other = 0; other < facts_.view.count; ++other) {
+      const bool precedes =
+          other < id || !facts_.config.backends.at(static_cast<std::size_t>(other)).discovered;
+      if (other != id && precedes &&
+          has_identity(seen(other), {seen(id).system, seen(id).started_at}))
+        return other;
+    }
+    return std::nullopt;
+  }
+
+  // Empty if the node stays.
+  std::string reason_for_removal(int id, const config::ServerAddress& server) {
+    if (seen(id).system != 0 && seen(id).system != plan_.discovered.system)
+      return "it belongs to another cluster now";
+    if (!has_primary_ || id == facts_.view.primary) return {};
+    if (facts_.view.at(id).drain.active()) return {}; // the operator has stopped it on purpose
+    if (const auto other = duplicate_of(id))
+      return fmt::format("it is the same server as node {}", *other);
+    if (!facts_.source_works || !is_missing(id, server)) return {};
+    const auto known = memory_.missing_since.find(server);
+    const Monotonic since = known != memory_.missing_since.end() ? known->second : facts_.now;
+    if (facts_.now - since >= kRemovalDelay)
+      return fmt::format("it has been missing for {} s", kRemovalDelay.count());
+    plan_.memory.missing_since[server] = since;
+    return {};
+  }
+
+  void remove_nodes() {
+    for (const auto& [id, node] : std::map(plan_.discovered.nodes)) {
+      const std::string reason = facts_.view.has(id) ? reason_for_removal(id, node.server) : "";
+      if (reason.empty()) continue;
+      plan_.changes.push_back(
+          fmt::format("removed node {} ({}): {}", id, node.server.text(), reason));
+      plan_.memory.removed[id] = node.server;
+      plan_.discovered.nodes.erase(id);
+    }
+  }
+
+  // Empty if a server that is not yet a node may become one.
+  std::string_view objection_to(const ServerIdentity& identity) const {
+    if (identity.system != plan_.discovered.system)
+      return "it belongs to another cluster (its system identifier differs)";
+    if (identity.standby)
+      return identity.delayed ? "it is a delayed standby (recovery_min_apply_delay is set)" : "";
+    if (has_primary_) return "it is writable, but another node is the primary";
+    return {};
+  }
+
+  void add_nodes() {
+    std::set<std::int64_t> added; // one server may have several addresses
+    for (const DiscoveryCandidate& candidate : facts_.candidates) {
+      if (!candidate.identity || is_node_address(facts_.view, candidate.server)) continue;
+      const ServerIdentity& identity = *candidate.identity;
+      if (is_node_identity(facts_.seen, identity) || added.contains(identity.started_at)) continue;
+      const std::string_view objection = objection_to(identity);
+      // An entry may name any server. It becomes a node only as the primary.
+      if (candidate.origin == Origin::Entry && (identity.standby || !objection.empty())) continue;
+      if (!objection.empty()) {
+        plan_.problems.push_back(
+            fmt::format("{} is not used: {}", candidate.server.text(), objection));
+      } else if (add_node(candidate)) {
+        added.insert(identity.started_at);
+      }
+    }
+  }
+
+  bool add_node(const DiscoveryCandidate& candidate) {
+    std::optional<int> former;
+    for (const auto& [id, server] : plan_.memory.removed) {
+      if (server == candidate.server) former = id;
+    }
+    const auto id = config::free_node_number(facts_.config, plan_.discovered, former);
+    if (!id) {
+      plan_.problems.push_back(
+          fmt::format("all {} node numbers are in use, so further servers are not added",
+                      config::kNodeNumbers));
+      return false;
+    }
+    plan_.memory.removed.erase(*id);
+    plan_.discovered.nodes[*id] = {candidate.server, candidate.application_name};
+    plan_.changes.push_back(fmt::format("added node {} ({})", *id, candidate.server.text()));
+    return true;
+  }
+
+  // An entry keeps its own server until the nodes can serve it.
+  void route_entries() {
+    if (!has_primary_) return;
+    for (const DiscoveryCandidate& candidate : facts_.candidates) {
+      const bool is_primary = candidate.origin == Origin::Entry && candidate.identity &&
+                              has_identity(seen(facts_.view.primary), *candidate.identity);
+      if (is_primary && plan_.discovered.entry_servers.insert(candidate.server).second)
+        plan_.changes.push_back(
+            fmt::format("{} is the primary, so its [databases] entries get read/write splitting",
+                        candidate.server.text()));
+    }
+  }
+
+  const DiscoveryFacts& facts_;
+  const DiscoveryMemory& memory_;
+  DiscoveryPlan plan_;
+  const bool has_primary_;
+};
+
+} // namespace
+
+DiscoveryPlan plan_discovery(const config::Discovered& discovered, const DiscoveryMemory& memory,
+                             const DiscoveryFacts& facts) {
+  return DiscoveryPlanner(discovered, memory, facts).run();
+}
+
+bool is_node_address(const shmem::NodeView& view, const config::ServerAddress& server) {
+  return std::any_of(view.nodes.begin(), view.nodes.begin() + view.count, [&](const auto& node) {
+    return node.port == server.port &&
+           (node.hostname.view() == server.host || node.address.view() == server.host);
+  });
+}
+
+bool is_node_identity(const std::vector<shmem::Observation>& seen, const ServerIdentity& identity) {
+  return std::ranges::any_of(seen, [&](const auto& one) { return has_identity(one, identity); });
+}
+
+std::optional<int> port_in_application_name(std::string_view name) {
+  const std::size_t colon = name.rfind(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  // PostgreSQL cannot listen on a privileged port, so a small number has another meaning.
+  constexpr int kFirstUnprivilegedPort = 1024;
+  return number_between<int>(name.substr(colon + 1), kFirstUnprivilegedPort, UINT16_MAX);
+}
+
+shmem::Observation screen_discovered(shmem::Observation seen, std::uint64_t system) {
+  if (seen.belief == shmem::Belief::Unknown) return seen;
+  std::string_view objection;
+  if (seen.system == 0) {
+    objection = "its system identifier has not been read yet";
+  } else if (seen.system != system) {
+    objection = "it belongs to another cluster (its system identifier differs)";
+  } else {
+    return seen;
+  }
+  if (seen.belief == shmem::Belief::Up) {
+    seen.belief = shmem::Belief::Doubtful;
+    if (seen.text.view().empty()) seen.text.assign(objection);
+  }
+  seen.gone = true;
+  seen.saturated = false;
+  seen.in_recovery = seen.reported_in_recovery = -1;
+  seen.system = 0;
+  seen.timeline = 0;
+  return seen;
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,118 @@
+#include "cluster/failover/failover_reporter.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/admin/show_failover.h"
+#include "common/base/log.h"
+
+namespace weir::cluster {
+
+void FailoverReporter::update() {
+  shmem::FailoverStatus now = status();
+  add_risks(now);
+  cluster_.host.mapping.status().failover.publish(now);
+  const bool blocked = now.mode == shmem::FailoverMode::Blocked;
+  if (blocked && cluster_.nodes.awaits_checks()) return;
+  const std::string text =
+      fmt::format("automatic promotion is {}: {}", admin::failover_mode_name(now.mode),
+                  admin::failover_detail(now));
+  // A start and a change of the primary always pass through this state.
+  constexpr std::chrono::seconds kStartup{10};
+  const bool is_settling = monotonic_now() - created_at_ < kStartup ||
+                           std::ranges::any_of(cluster_.view().nodes, &shmem::Node::in_transition);
+  const bool warns = blocked && !(is_settling && cluster_.view().primary >= 0);
+  const std::pair line(text, warns);
+  if (std::exchange(logged_, line) != line)
+    log::print(warns ? log::Level::Warning : log::Level::Log, {}, "{}", text);
+}
+
+void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
+  if (const std::string problem = keeper_.problem(); !problem.empty())
+    status.synchronous_problem.assign("synchronous_mode: " + problem);
+  status.lost_commits.assign(change_.fork().loss());
+  const NodeId primary(cluster_.view().primary);
+  if (!primary.known() || cluster_.nodes.awaits_checks()) {
+    commits_ = {};
+    return;
+  }
+  const ReplicationLayout layout = cluster_.layout();
+  const std::string_view list = layout.primary.synchronous_list.view();
+  cluster_.host.mapping.status().has_managed_list = !list.empty() && is_managed_list(list);
+  if (commits_.is_blocked(layout.primary,
+                          cluster_.nodes.observations().at(primary.index()).asked_at_ms))
+    status.blocked_commits.assign(blocked_commits_text(layout));
+  // Patroni chooses the standby and sets the lists by its own rules.
+  if (!cluster_.managed_by_patroni()) {
+    status.loss_cause.assign(data_loss_cause(layout, cluster_.proven_standbys()));
+    if (layout.mode != SynchronousMode::Off && cluster_.synchronous.member_lacks_mode())
+      status.loss_cause.assign("not every member has synchronous_mode");
+    status.lossless = status.loss_cause.view().empty();
+    const FailoverRisks risks = failover_risks(layout);
+    // A tool that promotes by itself usually rewrites the list too. In strict mode, waiting is
+    // wanted.
+    if (status.mode != shmem::FailoverMode::Off && layout.mode == SynchronousMode::Off)
+      status.hang_risk.assign(risks.hang);
+    status.losses.assign(fmt::format("{}", fmt::join(risks.losses, "; ")));
+  }
+  log_risks(status);
+}
+
+void FailoverReporter::log_risks(const shmem::FailoverStatus& status) {
+  const auto warn_if_new = [&](auto field) {
+    if (status.*field != logged_risks_.*field && !(status.*field).view().empty())
+      log::warning("{}", (status.*field).view());
+  };
+  warn_if_new(&shmem::FailoverStatus::lost_commits);
+  warn_if_new(&shmem::FailoverStatus::blocked_commits);
+  warn_if_new(&shmem::FailoverStatus::synchronous_problem);
+  warn_if_new(&shmem::FailoverStatus::hang_risk);
+  warn_if_new(&shmem::FailoverStatus::losses);
+  if (status.blocked_commits.view().empty() && !logged_risks_.blocked_commits.view().empty())
+    log::info("commits are no longer blocked");
+  logged_risks_ = status;
+}
+
+// The configured mode, unless a promotion could not happen now.
+shmem::FailoverStatus FailoverReporter::status() {
+  using enum shmem::FailoverMode;
+  shmem::FailoverStatus status;
+  status.mode = cluster_.failover_mode();
+  if (status.mode != Armed && status.mode != Command) return status;
+  if (cluster_.coordinator->alone() && !cluster_.can_fence_peer()) {
+    status.mode = Alone;
+    return status;
+  }
+  status.obstacle.assign(obstacle(status.mode == Command));
+  if (!status.obstacle.view().empty()) status.mode = Blocked;
+  if (status.mode != Blocked && cluster_.view().primary < 0)
+    status.progress.assign(change_.progress());
+  return status;
+}
+
+std::string FailoverReporter::obstacle(bool by_command) {
+  const ChangeState& state = change_.state();
+  std::string of_standbys =
+      readiness_.look(cluster_.view(), cluster_.nodes.observations(), state.primary.number(),
+                      cluster_.failover_policy(), by_command);
+  const bool replaces_primary =
+      state.step > ChangeStep::Probing && state.step != ChangeStep::Repointing;
+  if (replaces_primary) return {};
+  if (!cluster_.coordinator->has_quorum() && !cluster_.can_fence_peer())
+    return "etcd has no quorum";
+  if (std::string full = cluster_.coordinator->storage_obstacle(); !full.empty()) return full;
+  const Outage& outage = state.outage;
+  // Only the leader follows an outage. The other members have the facts for the same plan.
+  const bool has_outage =
+      outage.down_since || (cluster_.view().primary < 0 && !cluster_.coordinator->leads());
+  if (!of_standbys.empty() || !has_outage) return of_standbys;
+  if (outage.command_ran) return "the failover command has run, and no server has become writable";
+  if (outage.failures > 0) return "the last promotion failed, and will be retried: see the log";
+  if (!outage.objection.empty()) return outage.objection;
+  const FailoverPlan plan = change_.plan();
+  return plan.verdict == FailoverPlan::Verdict::Nothing ? plan.reason : "";
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,40 @@
+// Publishes whether a failover could happen now and what it would lose, for SHOW POOL_FAILOVER, and
+// logs each change.
+#pragma once
+
+#include <string>
+
+#include "cluster/cluster_context.h"
+#include "cluster/failover/primary_change.h"
+#include "cluster/failover/promotion_readiness.h"
+#include "cluster/synchronous/synchronous_keeper.h"
+
+namespace weir::cluster {
+
+class FailoverReporter {
+public:
+  FailoverReporter(ClusterContext& cluster, const PrimaryChange& change,
+                   const SynchronousKeeper& keeper)
+      : cluster_(cluster), change_(change), keeper_(keeper),
+        readiness_(cluster.host.loop, cluster.logins()) {}
+
+  void update();
+  void reloaded() { readiness_.rehearse_soon(); }
+
+private:
+  shmem::FailoverStatus status();
+  std::string obstacle(bool by_command);
+  void add_risks(shmem::FailoverStatus& status);
+  void log_risks(const shmem::FailoverStatus& status);
+
+  ClusterContext& cluster_;
+  const PrimaryChange& change_;
+  const SynchronousKeeper& keeper_;
+  PromotionReadiness readiness_;
+  const Monotonic created_at_ = monotonic_now();
+  std::pair<std::string, bool> logged_; // the text, and whether as a warning
+  CommitWatch commits_;
+  shmem::FailoverStatus logged_risks_;
+};
+
+} // namespace weir::cluster

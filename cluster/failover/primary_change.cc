@@ -1,0 +1,473 @@
+#include "cluster/failover/primary_change.h"
+
+#include <fmt/ranges.h>
+
+#include <unistd.h>
+
+#include <utility>
+
+#include "cluster/failover/change_reply.h"
+#include "cluster/failover/drain_state.h"
+#include "cluster/nodes/node_decision.h"
+#include "common/base/log.h"
+#include "watchdog/watchdog_main.h"
+
+namespace weir::cluster {
+namespace {
+
+using shmem::NodeAction;
+using std::chrono::seconds;
+
+constexpr seconds kAgreementLimit{10};
+constexpr seconds kPositionsKnown{2}; // after promote_delay
+
+Mandate mandate_of(const ClusterContext& cluster) {
+  if (!cluster.coordinator->leads() && !cluster.can_fence_peer()) return Mandate::Elsewhere;
+  const shmem::FailoverMode mode = cluster.failover_mode();
+  if (mode == shmem::FailoverMode::Command) return Mandate::RunCommand;
+  return mode == shmem::FailoverMode::Armed ? Mandate::Promote : Mandate::Off;
+}
+
+} // namespace
+
+void PrimaryChange::restore() {
+  stored_ = cluster_.stored.primary();
+  for (int id = 0; stored_ && id < cluster_.view().count; ++id) {
+    if (server_name(cluster_.view().at(id)) == stored_->server) state_.primary = NodeId(id);
+  }
+}
+
+void PrimaryChange::run(const shmem::NodeRequest& request, const Answer& answer) {
+  if (const std::string why = objection_to(request); !why.empty()) {
+    log::info("could not {}: {}", request_text(request), why);
+    return answer(shmem::refusal(why));
+  }
+  const shmem::NodeView& view = cluster_.view();
+  const bool planned = request.action == NodeAction::PromoteAndSwitchover;
+  const NodeId primary(planned ? view.primary : lost_primary(view, state_.primary.number()));
+  command_ = {request, answer, state_.primary};
+  state_ = begin_command(state_, planned ? ChangeKind::Switchover : ChangeKind::Promotion, primary,
+                         NodeId(request.node));
+  start_task();
+}
+
+std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const {
+  const Coordinator& members = *cluster_.coordinator;
+  if (state_.step == ChangeStep::Repointing)
+    return "another change of the primary is in progress: the "
+           "standbys are being pointed to the new primary";
+  if (!state_.is_free()) return "another change of the primary is in progress";
+  if (!security::knows_roles(cluster_.config())) return "sr_check_user is not set";
+  if (members.alone() && cluster_.view().primary >= 0)
+    return "the other member of the pair is absent";
+  if (members.alone() && request.action != NodeAction::ForcePromoteStandby)
+    return fmt::format("the other member of the pair is absent and may still use the old primary. "
+                       "If the primary is down, make sure that member is off and run PROMOTE NODE "
+                       "{} FORCE",
+                       request.node);
+  if (!members.alone() && !members.leads()) return "etcd has no quorum";
+  const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||
+                               lost_primary(cluster_.view(), state_.primary.number()) >= 0;
+  return has_predecessor ? "" : "no primary is down: see SHOW POOL_NODES";
+}
+
+void PrimaryChange::update() {
+  // From now on, a primary that has never answered is one with a new address.
+  if (cluster_.view().primary >= 0) {
+    stored_.reset();
+    logged_.clear();
+  }
+  fork_.update();
+  if (cluster_.view().primary >= 0 && state_.step == ChangeStep::Idle) fork_.cancel();
+  if (state_.step == ChangeStep::Repointing) confirm();
+  if (state_.step == ChangeStep::Probing && state_.kind == ChangeKind::Promotion) require_proof();
+  ChangeStep before = ChangeStep::Idle;
+  do {
+    before = state_.step;
+    apply(advance(state_, facts(), limits()));
+  } while (state_.step != before);
+  if (state_.step == ChangeStep::Draining) log_blockers();
+}
+
+// Once a second at most, because every writer waits for these clients.
+void PrimaryChange::log_blockers() {
+  const Monotonic now = monotonic_now();
+  if (now - std::max(held_at_, blockers_logged_at_) < seconds(1)) return;
+  blockers_logged_at_ = now;
+  const NodeWorkSum work = sum_work(cluster_.host.mapping, state_.primary.number());
+  if (work.clients > 0)
+    log::info("switchover: writes are waiting for node {} to become idle: {}", state_.primary,
+              work_text(work));
+}
+
+shmem::Successor PrimaryChange::successor() const {
+  using enum ChangeStep;
+  if (state_.step >= Agreeing && state_.step <= Verifying)
+    return {state_.target.number(), state_.step >= Promoting};
+  // The other members do not learn when the leader sends the request.
+  const int candidate = cluster_.view().primary < 0 ? cluster_.coordinator->open_change().node : -1;
+  return {candidate, candidate >= 0};
+}
+
+bool PrimaryChange::needs_polling() const {
+  const auto& down_since = state_.outage.down_since;
+  const Milliseconds delay(cluster_.config().promote_delay);
+  return state_.step != ChangeStep::Idle ||
+         (down_since && monotonic_now() < *down_since + delay + kPositionsKnown);
+}
+
+FailoverPlan PrimaryChange::plan() const {
+  const Outage& outage = state_.outage;
+  // Standbys that this pgweir or an earlier leader has told to promote, the last one first.
+  std::vector<int> told(outage.contenders.rbegin(), outage.contenders.rend());
+  const NodeProposal open = cluster_.coordinator->open_change();
+  if (open.node >= 0 && open.other == state_.primary.number()) told.insert(told.begin(), open.node);
+  // The choice needs positions from after the fence. Before it, any since the loss will do.
+  const bool chooses = state_.step == ChangeStep::Choosing || state_.step == ChangeStep::Rechecking;
+  const Monotonic fresh_since = chooses ? state_.since : outage.down_since.value_or(Monotonic{});
+  return plan_failover(cluster_.view(), cluster_.nodes.observations(),
+                       {state_.primary.number(), monotonic_milliseconds(fresh_since), state_.floor,
+                        outage.excluded, told, stored_},
+                       cluster_.failover_policy());
+}
+
+// A failover needs the verdict. A switchover holds clients, so it reacts to the first evidence.
+bool PrimaryChange::is_lost(NodeId node) const {
+  // A reload may have removed it.
+  if (!cluster_.view().has(node.number()))
+    return node.known() && (node == state_.target || state_.runs_command());
+  if (state_.kind != ChangeKind::Switchover || !state_.runs_command())
+    return cluster_.view().at(node.number()).status == shmem::NodeStatus::Down;
+  const shmem::Observation seen = cluster_.nodes.observations().at(node.index());
+  return seen.belief == shmem::Belief::Down ||
+         (seen.belief == shmem::Belief::Doubtful && seen.gone);
+}
+
+ChangeFacts PrimaryChange::facts() const {
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  const auto seen_of = [&seen](NodeId node) {
+    return node.known() && node.index() < seen.size() ? seen[node.index()] : shmem::Observation{};
+  };
+  const shmem::Observation target = seen_of(state_.target);
+  ChangeFacts facts;
+  facts.now = monotonic_now();
+  facts.primary = NodeId(cluster_.view().primary);
+  facts.all_checked = all_checked(cluster_.view());
+  facts.all_down =
+      std::ranges::none_of(seen, [](const auto& one) { return one.belief == shmem::Belief::Up; });
+  facts.primary_lost = is_lost(state_.primary);
+  facts.target_lost = is_lost(state_.target);
+  facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
+  facts.drained = drain_state(cluster_.host.mapping, held_epoch_).drained;
+  facts.unchanged =
+      is_unchanged(cluster_.view(), seen, state_.target.number(), state_.primary.number());
+  facts.needs_recheck =
+      cluster_.coordinator->has_members() && cluster_.synchronous_mode() != SynchronousMode::Off;
+  facts.task = task_;
+  facts.task_error = task_error_;
+  facts.mandate = mandate_of(cluster_);
+  facts.plan = plan();
+  facts.candidate_lsn = seen_of(NodeId(facts.plan.candidate)).lsn;
+  return facts;
+}
+
+ChangeLimits PrimaryChange::limits() const {
+  const config::Config& config = cluster_.config();
+  const bool unseen_since_start =
+      stored_ && cluster_.view().has(state_.primary.number()) &&
+      cluster_.nodes.observations().at(state_.primary.index()).asked_at_ms == 0;
+  const std::int32_t requested = command_.request.timeout;
+  return {.delay = unseen_since_start ? seconds(config.promote_startup_delay)
+                                      : Milliseconds(config.promote_delay),
+          .promotion = seconds(config.promote_timeout),
+          .command = seconds(config.search_primary_node_timeout),
+          .switchover = seconds(requested > 0 ? requested : config.switchover_timeout),
+          .site_recovery = seconds(config.promote_startup_delay)};
+}
+
+std::string PrimaryChange::progress() const {
+  if (successor().node >= 0) return "A standby is being promoted.";
+  const Outage& outage = state_.outage;
+  if (!outage.down_since) return "A standby is promoted once the loss is confirmed.";
+  Monotonic due = *outage.down_since + limits().delay;
+  if (outage.all_down_at && plan().better_is_down)
+    due = std::max(due, *outage.all_down_at + limits().site_recovery);
+  const auto left = std::chrono::ceil<std::chrono::seconds>(due - monotonic_now());
+  return fmt::format("A standby is promoted in {} s, unless the primary returns.",
+                     std::max<std::int64_t>(left.count(), 1));
+}
+
+void PrimaryChange::log_outage(const ChangeState& before, const std::string& message) {
+  const bool outage_begins = !before.outage.down_since && state_.outage.down_since;
+  if (outage_begins && limits().delay > Milliseconds(cluster_.config().promote_delay))
+    log::info("node {}, the last primary, is down: waiting for promote_startup_delay ({} s)",
+              state_.primary, cluster_.config().promote_startup_delay);
+  if (!message.empty() && std::exchange(logged_, message) != message) log::warning("{}", logged_);
+}
+
+void PrimaryChange::apply(Transition transition) {
+  const ChangeState before = std::exchange(state_, std::move(transition.next));
+  const bool switchover = before.runs_command() && before.kind == ChangeKind::Switchover;
+  log_outage(before, transition.message);
+  if (before.step == ChangeStep::Draining)
+    open_transactions_ = drain_state(cluster_.host.mapping, held_epoch_).clients;
+
+  // One node table carries the fence and the end of the hold, and is stored before the next task.
+  std::string_view by = before.runs_command() ? command_.request.asked_by.view() : "failover";
+  if (switchover) by = "switchover";
+  for (const NodeId node : transition.fence) cluster_.nodes.fence(node.number(), by);
+  for (const NodeId node : transition.release) cluster_.nodes.release(node.number());
+  if (switchover && !state_.runs_command()) fence_strays();
+  const bool hold_changes = before.holds_clients() != state_.holds_clients();
+  if (hold_changes) cluster_.nodes.hold(state_.holds_clients());
+  const bool successor_changes = cluster_.nodes.announce(successor());
+  if (hold_changes || successor_changes || !transition.fence.empty() || !transition.release.empty())
+    cluster_.publish();
+  if (transition.check_nodes) cluster_.check_all();
+  if (before.step == state_.step) return;
+
+  log::print(switchover ? log::Level::Info : log::Level::Debug1, {}, "{}: {}",
+             switchover ? fmt::format("switchover to node {}", before.target) : "failover",
+             step_text(state_.step));
+  if (before.runs_command() && !state_.runs_command()) end_command(!transition.fence.empty());
+  if (before.step == ChangeStep::Repointing) report_outcome();
+  start_task();
+}
+
+std::function<void(TaskState, std::string)> PrimaryChange::task_end() {
+  return [this, number = task_number_](TaskState state, std::string error) {
+    if (number != task_number_) return;
+    task_ = state;
+    if (!error.empty()) task_error_ = std::move(error);
+    cluster_.host.update_soon();
+  };
+}
+
+void PrimaryChange::start_task() {
+  using enum ChangeStep;
+  if (state_.step == Verifying) return; // it needs the outcome of Promoting
+  ++task_number_;
+  task_ = TaskState::Running;
+  if (state_.step != Reopening) task_error_.clear(); // the reply names the first error
+  const auto done = [end = task_end()](const std::string& error) {
+    end(error.empty() ? TaskState::Done : TaskState::Failed, error);
+  };
+  // A promotion that has not been requested yet must not be requested after its step.
+  if (promotion_ != nullptr) promotion_->cancel();
+  switch (state_.step) {
+  case Checking: return check();
+  case Probing: return state_.kind == ChangeKind::Switchover ? probe() : require_proof();
+  case Agreeing: return agree();
+  case Draining:
+    held_at_ = monotonic_now();
+    held_epoch_ = cluster_.view().epoch;
+    return;
+  case Fencing:
+    return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : done({});
+  case Following: return servers_->follow(done);
+  case Cascading:
+    // ALTER SYSTEM would override the file that such a script writes.
+    if (cluster_.has_script(NodeEvent::Follow)) return done({});
+    cascade_ = std::make_unique<Cascade>(cluster_, state_.primary, state_.target, done);
+    return;
+  case Promoting: return promote();
+  case Repointing:
+    return followers_.repoint(state_.primary, state_.replaced, state_.kind != ChangeKind::Failover);
+  case Reopening: return servers_->reopen_source(done);
+  case Idle:
+  case Choosing:
+  case Rechecking:
+  case Verifying: return;
+  }
+}
+
+void PrimaryChange::promote() {
+  const bool by_operator = state_.kind == ChangeKind::Promotion;
+  if (by_operator)
+    log::warning("promoting node {} to replace node {}, requested by {}", state_.target,
+                 state_.primary, command_.request.asked_by.view());
+  const bool is_forced = by_operator && command_.request.action == NodeAction::ForcePromoteStandby;
+  fork_.cancel();
+  if (state_.kind == ChangeKind::Switchover) {
+    fork_.expect(state_.target, servers_->last_lsn());
+  } else if (cluster_.synchronous_mode() != SynchronousMode::Off && !is_forced &&
+             cluster_.view().has(state_.primary.number())) {
+    const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+    fork_.expect(state_.target, seen.at(state_.primary.index()).replication.confirmed_lsn);
+  }
+  promotion_ = std::make_unique<TargetPromotion>(cluster_, state_, limits().promotion, task_end());
+}
+
+void PrimaryChange::check() {
+  const bool planned = state_.kind == ChangeKind::Switchover;
+  const auto judge = [this](const std::string& objection) -> std::string {
+    if (state_.kind == ChangeKind::Failover) return objection;
+    if (cluster_.managed_by_patroni())
+      return "Patroni manages the servers: change the primary with patronictl";
+    // The nodes may have changed during the check.
+    const NodeDecision now = decide(cluster_.view(), command_.request, true, getpid());
+    if (!now.accepted) return now.reason;
+    const bool heeded = command_.request.action == NodeAction::PromoteStandby;
+    return heeded && !objection.empty() ? objection + ". FORCE overrides this check" : "";
+  };
+  cluster_.guard.check(planned ? -1 : state_.primary.number(),
+                       [judge, end = task_end()](const std::string& objection) {
+                         const std::string error = judge(objection);
+                         end(error.empty() ? TaskState::Done : TaskState::Failed, error);
+                       });
+}
+
+// With synchronous_mode, PROMOTE NODE needs the same proof as a failover.
+void PrimaryChange::require_proof() {
+  const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous;
+  if (!set || command_.request.action != NodeAction::PromoteStandby)
+    return task_end()(TaskState::Done, {});
+  if (!cluster_.view().has(state_.primary.number()) || !cluster_.view().has(state_.target.number()))
+    return task_end()(TaskState::Failed, "a reload has removed one of the nodes");
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  const CommitProof proof = proof_for(
+      seen, {state_.primary.number(), monotonic_milliseconds(state_.since), 0, {}, {}, stored_},
+      *set);
+  if (proof.is_pending && monotonic_now() - state_.since < kPositionsKnown)
+    return cluster_.check_all();
+  if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
+  task_end()(TaskState::Failed,
+             fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE",
+                         proof.gap.empty() ? "it may lack acknowledged commits" : proof.gap,
+                         state_.target));
+}
+
+void PrimaryChange::probe() {
+  log::info("starting a switchover from node {} to node {}, requested by {}", state_.primary,
+            state_.target, command_.request.asked_by.view());
+  const int primary = state_.primary.number();
+  servers_ = std::make_unique<SwitchoverServers>(
+      cluster_.host.loop, cluster_.address(primary).login,
+      cluster_.address(state_.target.number()).login,
+      [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
+  servers_->greet([this, end = task_end()](const std::string& error) {
+    if (!error.empty()) return end(TaskState::Failed, error);
+    survey_ = std::make_unique<SwitchoverSurvey>(
+        cluster_, state_.primary, state_.target, limits().switchover,
+        [end](const std::string& objection) {
+          end(objection.empty() ? TaskState::Done : TaskState::Failed, objection);
+        });
+  });
+}
+
+void PrimaryChange::agree() {
+  const bool failover = state_.kind == ChangeKind::Failover;
+  const auto agreed = [failover, target = state_.target, end = task_end()](const Status& status) {
+    if (status) return end(TaskState::Done, {});
+    if (failover) log::warning("node {} is not promoted: {}", target, status.error().message);
+    end(TaskState::Failed, status.error().message);
+  };
+  Coordinator& members = *cluster_.coordinator;
+  if (failover && cluster_.can_fence_peer() && watchdog::is_pair(cluster_.config()))
+    return members.fence_peer(cluster_.config(), agreed);
+  const bool forced = !failover && command_.request.action == NodeAction::ForcePromoteStandby;
+  if (forced && members.alone()) return agreed({});
+  const bool planned = state_.kind == ChangeKind::Switchover;
+  members.agree({planned ? shmem::NodeWish::Switch : shmem::NodeWish::Promote,
+                 state_.target.number(), state_.primary.number()},
+                planned ? limits().switchover : kAgreementLimit, agreed);
+}
+
+// A follow command can take hours, so the operator waits only for one that ends soon.
+void PrimaryChange::report_follow_command() {
+  constexpr seconds kFollowPatience{5};
+  if (followers_.busy() && monotonic_now() - command_.ended_at < kFollowPatience) return;
+  // It also runs for the old primary and for nodes that are down, where it may be meant to fail.
+  const auto was_serving = [this](int node) {
+    return node != state_.replaced.number() && cluster_.view().at(node).usable();
+  };
+  const std::vector<int>& failed = followers_.failed();
+  // A stranded standby or a loss is for confirm() to report.
+  const std::vector<int> stranded = diverged(cluster_.view(), cluster_.nodes.observations());
+  const bool has_fault = std::ranges::any_of(stranded, was_serving) || !fork_.loss().empty();
+  if (has_fault && !followers_.busy() && std::ranges::none_of(failed, was_serving)) return;
+  if (failed.empty()) return answer(true, command_.reply);
+  const std::string fault = fmt::format("follow_primary_command failed for node {}: see the log",
+                                        fmt::join(failed, " and node "));
+  if (std::ranges::none_of(failed, was_serving))
+    return answer(true, command_.reply + ". Note: " + fault);
+  answer(false, fmt::format("node {} has replaced node {} as the primary, but {}", state_.primary,
+                            state_.replaced, fault));
+}
+
+void PrimaryChange::confirm() {
+  if (command_.answer && cluster_.has_script(NodeEvent::Follow)) report_follow_command();
+  if (followers_.busy() || cluster_.view().primary != state_.primary.number()) return;
+  if (confirmation_ == nullptr)
+    confirmation_ = std::make_unique<ChangeConfirmation>(cluster_, state_.primary);
+  if (const auto faults = confirmation_->verdict(followers_.failed()))
+    task_end()(TaskState::Done, *faults);
+}
+
+// If the command has also stopped the old primary, a standby that it promoted with every commit
+// becomes the primary. A failover would promote a second one.
+void PrimaryChange::fence_strays() {
+  if (promotion_ == nullptr) return;
+  for (const auto& [node, lsn] : promotion_->strays()) {
+    const bool takes_over =
+        state_.failure == ChangeFailure::PrimaryLost && lsn >= servers_->last_lsn();
+    if (!takes_over) cluster_.nodes.fence(node, "switchover");
+  }
+}
+
+void PrimaryChange::end_command(bool target_fenced) {
+  cluster_.coordinator->end_change();
+  promotion_.reset();
+  cluster_.script_calls.end_switchover();
+  const std::unique_ptr<SwitchoverSurvey> survey = std::move(survey_);
+  if (state_.failure != ChangeFailure::None) {
+    const std::string reply =
+        failure_reply({state_, task_error_, open_transactions_,
+                       std::chrono::duration_cast<seconds>(limits().switchover), target_fenced});
+    const bool has_cascaded =
+        state_.kind == ChangeKind::Switchover && state_.failed_step >= ChangeStep::Cascading;
+    if (has_cascaded && cascade_ != nullptr) cascade_->undo();
+    servers_.reset();
+    if (state_.kind == ChangeKind::Promotion) state_.primary = command_.known_primary;
+    return answer(false, reply);
+  }
+  const bool has_follow_command = cluster_.has_script(NodeEvent::Follow);
+  if (state_.kind == ChangeKind::Switchover) {
+    cascade_.reset();
+    command_.reply = switchover_reply(state_, monotonic_now() - held_at_, has_follow_command);
+    for (const std::string& warning : survey->warnings()) command_.reply += ". Note: " + warning;
+    servers_->keep_source_closed([node = state_.replaced](const std::string& error) {
+      if (!error.empty())
+        log::warning("could not keep node {}, the old primary, read-only; it "
+                     "may accept writes after its next reload: {}",
+                     node, error);
+    });
+  }
+  command_.ended_at = monotonic_now();
+  if (cluster_.config().switchover_checks == "warn") answer(true, command_.reply);
+}
+
+void PrimaryChange::report_outcome() {
+  confirmation_.reset();
+  std::string faults = task_ == TaskState::Done ? task_error_ : "it has failed since";
+  if (const std::string loss = fork_.loss(); !loss.empty())
+    faults = faults.empty() ? loss : loss + ". Also, " + faults;
+  const std::string outcome =
+      fmt::format("node {} has replaced node {} as the primary{}{}", state_.primary,
+                  state_.replaced, faults.empty() ? "" : ", but ", faults);
+  const bool planned = state_.kind == ChangeKind::Switchover;
+  log::print(planned && faults.empty() ? log::Level::Log : log::Level::Warning, {}, "{} {}: {}",
+             planned ? "switchover" : "failover", faults.empty() ? "complete" : "incomplete",
+             outcome);
+  if (command_.answer) answer(faults.empty(), faults.empty() ? command_.reply : outcome);
+}
+
+void PrimaryChange::answer(bool accepted, const std::string& text) {
+  if (state_.kind == ChangeKind::Switchover)
+    log::print(accepted ? log::Level::Log : log::Level::Warning, {}, "switchover: {}", text);
+  shmem::NodeOutcome outcome{accepted, {}};
+  outcome.reason.assign(text);
+  std::exchange(command_, {}).answer(outcome);
+}
+
+} // namespace weir::cluster

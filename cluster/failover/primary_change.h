@@ -1,0 +1,97 @@
+// Runs the state machine of change_machine.h: gathers its facts, applies its transitions, starts
+// each step's task, and answers the operator. One change runs at a time.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "cluster/cluster_context.h"
+#include "cluster/failover/cascade.h"
+#include "cluster/failover/change_confirmation.h"
+#include "cluster/failover/change_machine.h"
+#include "cluster/failover/fork_check.h"
+#include "cluster/failover/switchover_servers.h"
+#include "cluster/failover/switchover_survey.h"
+#include "cluster/failover/target_promotion.h"
+#include "cluster/standbys/followers.h"
+
+namespace weir::cluster {
+
+class PrimaryChange {
+public:
+  PrimaryChange(ClusterContext& cluster, Followers& followers)
+      : cluster_(cluster), followers_(followers) {}
+
+  // Adopts the status file's primary. Call it once, after the file is restored.
+  void restore();
+  // Begins a switchover or a promotion, on the leader. `request` has passed decide().
+  void run(const shmem::NodeRequest& request, const Answer& answer);
+  // Takes every step that is possible now. Call it when anything may have changed.
+  void update();
+  // Progress depends on time or on the children, so update() is needed again shortly.
+  bool needs_polling() const;
+
+  ForkCheck& fork() { return fork_; }
+  const ForkCheck& fork() const { return fork_; }
+  const ChangeState& state() const { return state_; }
+  // Whom a failover would promote now.
+  FailoverPlan plan() const;
+  // For the operator, while there is no primary and nothing blocks the failover.
+  std::string progress() const;
+
+private:
+  struct Command {
+    shmem::NodeRequest request;
+    Answer answer;
+    NodeId known_primary;   // PROMOTE guesses one if this is none; an automatic failover must not
+    std::string reply = {}; // if it succeeds
+    Monotonic ended_at{};   // of the promotion
+  };
+
+  std::string objection_to(const shmem::NodeRequest& request) const;
+  ChangeFacts facts() const;
+  ChangeLimits limits() const;
+  bool is_lost(NodeId node) const;
+  shmem::Successor successor() const;
+  void apply(Transition transition);
+  void start_task();
+  void log_blockers();
+  void log_outage(const ChangeState& before, const std::string& message);
+  // Returns the callback that ends the current task. It does nothing once the step is left.
+  std::function<void(TaskState, std::string)> task_end();
+  void promote();
+  void check();
+  void require_proof();
+  void probe();
+  void agree();
+  void report_follow_command();
+  void confirm();
+  void fence_strays();
+  void end_command(bool target_fenced);
+  void report_outcome();
+  void answer(bool accepted, const std::string& text);
+
+  ClusterContext& cluster_;
+  Followers& followers_;
+  ChangeState state_;
+  ForkCheck fork_{cluster_};
+  std::optional<LastPrimary> stored_; // until a primary has answered in this run
+  Command command_;                   // until it is answered
+  TaskState task_ = TaskState::Running;
+  std::string task_error_;
+  std::uint64_t task_number_ = 0;
+  std::string logged_; // the last message of a transition
+  std::unique_ptr<TargetPromotion> promotion_;
+  std::unique_ptr<ChangeConfirmation> confirmation_;
+  // Of the last switchover.
+  std::unique_ptr<SwitchoverServers> servers_;
+  std::unique_ptr<SwitchoverSurvey> survey_;
+  std::unique_ptr<Cascade> cascade_;
+  Monotonic held_at_{};
+  Monotonic blockers_logged_at_{};
+  std::uint64_t held_epoch_ = 0;
+  std::uint32_t open_transactions_ = 0; // when Draining failed
+};
+
+} // namespace weir::cluster

@@ -1,0 +1,61 @@
+// Whether a standby could be promoted now, and if not, why.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cluster/failover/failover_plan.h"
+#include "common/pgclient/server_query.h"
+#include "common/pgclient/service_login.h"
+
+namespace weir::cluster {
+
+struct ReadinessFacts {
+  int primary = -1; // or the node that was the primary last; -1: none is known
+  // A position that the primary had before the standbys were last checked; 0: unknown.
+  std::uint64_t primary_lsn = 0;
+  std::int64_t now_ms = 0;
+  std::map<int, std::string> errors; // by node: why its rehearsal failed
+};
+
+// Empty if a standby could be promoted. The text stays the same as long as its cause does. Pure.
+std::string promotion_obstacle(const shmem::NodeView& view,
+                               const std::vector<shmem::Observation>& seen,
+                               const ReadinessFacts& facts, const FailoverPolicy& policy);
+
+// Rehearses a promotion on each standby every few seconds: the logins, the guard's query and the
+// privilege for pg_promote(). A changed password goes unnoticed on the health check's connection.
+class PromotionReadiness {
+public:
+  using Login = std::function<ServerLogin(int node, security::ServiceRole role)>;
+  PromotionReadiness(EventLoop& loop, Login login) : loop_(loop), login_(std::move(login)) {}
+
+  // Call about once a second. Returns promotion_obstacle(). `by_command`: a script promotes.
+  std::string look(const shmem::NodeView& view, const std::vector<shmem::Observation>& seen,
+                   int primary, const FailoverPolicy& policy, bool by_command);
+  // The configuration has changed.
+  void rehearse_soon();
+
+private:
+  struct Rehearsal {
+    std::unique_ptr<ServerQuery> query;
+    std::int64_t due_ms = 0;
+    shmem::Answer last_check = shmem::Answer::None;
+  };
+  void rehearse(int node, bool by_command);
+  void check_privilege(int node);
+  void finish(int node, std::string error);
+
+  EventLoop& loop_;
+  Login login_;
+  std::map<int, Rehearsal> rehearsals_;
+  ReadinessFacts facts_;
+  std::uint64_t next_lsn_ = 0; // becomes facts_.primary_lsn at next_lsn_ms_
+  std::int64_t next_lsn_ms_ = 0;
+};
+
+} // namespace weir::cluster

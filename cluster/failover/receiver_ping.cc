@@ -1,0 +1,84 @@
+#include "cluster/failover/receiver_ping.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/base/sql_literal.h"
+
+namespace weir::cluster {
+namespace {
+
+constexpr Milliseconds kPingStatementLimit{3000};
+constexpr Milliseconds kLeastSilence{1500};
+constexpr Milliseconds kPingAfterReload{1000};
+constexpr Milliseconds kReplyWithin{1000};
+constexpr Milliseconds kAppliedWithin{300};
+constexpr const char* kReloadConf = "SELECT pg_catalog.pg_reload_conf()";
+// The last digits of a lowered value. Another member's must not be mistaken for the operator's.
+constexpr std::string_view kLoweredMark = "017";
+constexpr int kCountsFromReload = 160000; // earlier versions count from the last message
+
+// No row if the role cannot see whether ALTER SYSTEM has set it.
+constexpr const char* kCurrentSetting =
+    "SELECT setting, sourcefile LIKE '%postgresql.auto.conf' FROM pg_catalog.pg_settings "
+    "WHERE name = 'wal_receiver_timeout' AND pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE') "
+    "AND pg_catalog.has_function_privilege('pg_catalog.pg_reload_conf()', 'EXECUTE')";
+
+} // namespace
+
+ReceiverPing::ReceiverPing(EventLoop& loop, ServerLogin standby, Milliseconds silence)
+    : server_(loop, std::move(standby)), silence_(silence) {
+  applied_.set(loop, [this] { restore_file(); });
+  replied_.set(loop, [this] { reload(); });
+  server_.ask(kCurrentSetting, kPingStatementLimit, [this](const Result<SqlRows>& rows) {
+    rows && rows->size() == 1 && rows->front().size() == 2 ? lower(*rows) : finish(State::Failed);
+  });
+}
+
+void ReceiverPing::lower(const SqlRows& rows) {
+  if (rows[0][0].value_or("").ends_with(kLoweredMark)) return reload();
+  restore_ = rows[0][1] == "t"
+                 ? "ALTER SYSTEM SET wal_receiver_timeout = " + sql_literal(rows[0][0].value_or(""))
+                 : "ALTER SYSTEM RESET wal_receiver_timeout";
+  // A timeout below the silence would end the connection instead.
+  const bool from_reload = server_.server_version() >= kCountsFromReload;
+  const Milliseconds half = from_reload ? kPingAfterReload : std::max(silence_, kLeastSilence);
+  ping_within_ = from_reload ? half : half - silence_;
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(2 * half).count();
+  run(fmt::format("ALTER SYSTEM SET wal_receiver_timeout = {}{}", seconds, kLoweredMark),
+      [this](bool set) {
+        // A lost connection leaves open whether the file was written.
+        if (!set) return server_.server_version() == 0 ? restore_file() : finish(State::Failed);
+        run(kReloadConf, [this](bool reloaded) {
+          lowered_ = reloaded;
+          applied_.arm(kAppliedWithin);
+        });
+      });
+}
+
+void ReceiverPing::restore_file() {
+  run(restore_, [this](bool restored) {
+    if (!restored)
+      log::warning("could not restore wal_receiver_timeout on a standby: run \"{}\" there",
+                   restore_);
+    replied_.arm(ping_within_ + kReplyWithin - kAppliedWithin);
+  });
+}
+
+void ReceiverPing::reload() {
+  run(kReloadConf, [this](bool) { finish(lowered_ ? State::Done : State::Failed); });
+}
+
+void ReceiverPing::run(const std::string& statement, std::function<void(bool)> then) {
+  server_.ask(statement, kPingStatementLimit,
+              [then = std::move(then)](const Result<SqlRows>& rows) { then(rows.has_value()); });
+}
+
+void ReceiverPing::finish(State state) {
+  server_.close();
+  state_ = state;
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,169 @@
+#include "cluster/nodes/node_drains.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "cluster/failover/failover_pause.h"
+#include "common/base/log.h"
+#include "common/pgclient/service_login.h"
+
+namespace weir::cluster {
+namespace {
+
+constexpr std::chrono::seconds kFinalSampleLimit{2};
+constexpr std::chrono::seconds kDrainLogPeriod{10};
+constexpr std::chrono::seconds kStartAfterAttach{10};
+
+// A child that has not seen this table may still begin a transaction.
+bool all_children_counted(shmem::Mapping& mapping, std::uint64_t epoch) {
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    const shmem::ChildRow& row = mapping.child_row(slot);
+    if (row.pid != 0 && row.work_epoch.load(std::memory_order_acquire) < epoch) return false;
+  }
+  return true;
+}
+
+} // namespace
+
+NodeWorkSum sum_work(shmem::Mapping& mapping, int node) {
+  NodeWorkSum sum;
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    const shmem::ChildRow& row = mapping.child_row(slot);
+    if (row.pid == 0 || row.work_epoch == 0) continue;
+    const shmem::NodeWork& work = row.work.at(static_cast<std::size_t>(node));
+    sum.clients += work.clients;
+    sum.pinned += work.pinned;
+    if (const std::int32_t pid = work.server_pid; pid != 0) sum.server_pid = pid;
+  }
+  return sum;
+}
+
+void NodeDrains::begin(const shmem::NodeRequest& request, Answer answer) {
+  set(request.node, true, request.asked_by.view());
+  const Monotonic now = monotonic_now();
+  commands_.push_back(
+      {request.node, std::chrono::seconds(request.timeout), now, now, std::move(answer)});
+}
+
+void NodeDrains::end(int node, std::string_view by) {
+  set(node, false, by);
+}
+
+void NodeDrains::set(int node, bool active, std::string_view by) {
+  const shmem::Drain drain = nodes_.view().at(node).drain;
+  if (drain.active() == active) return;
+  const auto now = std::chrono::duration_cast<Milliseconds>(wall_now().time_since_epoch());
+  merge(node, next_pause_stamp(drain.stamp, active, now.count()), by);
+}
+
+void NodeDrains::merge(int node, std::int64_t stamp, std::string_view source) {
+  const shmem::Drain before = nodes_.view().at(node).drain;
+  // A damaged value must leave room for the next command.
+  if (stamp <= before.stamp || stamp >= std::numeric_limits<std::int64_t>::max() / 2) return;
+  const shmem::Drain drain{stamp, false};
+  nodes_.set_drain(node, drain);
+  if (drain.active() == before.active()) return;
+  log::info("node {} {}, requested by {}", node,
+            drain.active() ? "is draining and gets no new transactions" : "is no longer drained",
+            source);
+}
+
+void NodeDrains::merge_members() {
+  shmem::WatchdogWord word;
+  if (!mapping_.watchdog().watchdog.read(word)) return;
+  members_ = word.drains;
+  has_quorum_ =
+      word.state == shmem::WatchdogState::Leader || word.state == shmem::WatchdogState::Follower;
+  for (int node = 0; node < nodes_.view().count; ++node)
+    merge(node, members_.at(static_cast<std::size_t>(node)).stamp, "another member");
+}
+
+bool NodeDrains::settle(const config::Config& config,
+                        const std::optional<LastPrimary>& last_primary,
+                        const ReplicationLayout& layout, const StandbyNames& proven) {
+  watch_primary(last_primary);
+  bool changed = false;
+  for (int node = 0; node < nodes_.view().count; ++node) {
+    const shmem::Drain drain = nodes_.view().at(node).drain;
+    if (!drain.waits() || !has_become_idle(node, config)) continue;
+    nodes_.set_drain(node, {drain.stamp, true});
+    log::info("node {} is drained", node);
+    changed = true;
+  }
+  // The next call answers, so that the operator finds the new state everywhere.
+  if (changed) return true;
+  std::erase_if(commands_,
+                [&](Command& command) { return try_answer(command, config, layout, proven); });
+  return false;
+}
+
+bool NodeDrains::has_become_idle(int node, const config::Config& config) {
+  const bool idle =
+      all_children_counted(mapping_, nodes_.view().epoch) && sum_work(mapping_, node).clients == 0;
+  return idle && (node != nodes_.view().primary || has_final_position(config));
+}
+
+// A causal read needs a WAL position of the primary from after the last write. None can be sampled
+// once the server is stopped.
+bool NodeDrains::has_final_position(const config::Config& config) {
+  shmem::WalPositions& positions = mapping_.wal_positions();
+  if (config.causal_reads == "off" && !positions.requests().any()) return true;
+  if (!security::knows_roles(config)) return true;
+  const Monotonic now = monotonic_now();
+  if (!writes_ended_at_) writes_ended_at_ = now;
+  const std::int64_t ended_at = monotonic_milliseconds(*writes_ended_at_);
+  if (positions.requests().after_write(ended_at)) health_.notify();
+  if (positions.primary_lsn_after(ended_at) == 0 && now - *writes_ended_at_ < kFinalSampleLimit)
+    return false;
+  writes_ended_at_.reset();
+  return true;
+}
+
+void NodeDrains::watch_primary(const std::optional<LastPrimary>& last_primary) {
+  const shmem::NodeView& view = nodes_.view();
+  const int drained = drained_primary(view, last_primary ? last_primary->server : "");
+  primary_drained_ = drained >= 0;
+  if (!primary_drained_) return writes_ended_at_.reset();
+  held_until_ = view.at(drained).usable() ? Monotonic{} : monotonic_now() + kStartAfterAttach;
+}
+
+bool NodeDrains::try_answer(Command& command, const config::Config& config,
+                            const ReplicationLayout& layout, const StandbyNames& proven) {
+  const shmem::NodeView& view = nodes_.view();
+  const Monotonic now = monotonic_now();
+  DrainFacts facts;
+  facts.node = command.node;
+  if (view.has(command.node)) facts.drain = view.at(command.node).drain;
+  facts.is_primary = command.node == view.primary;
+  facts.work = sum_work(mapping_, command.node);
+  if (config.use_watchdog) facts.members = members_.at(static_cast<std::size_t>(command.node));
+  facts.lacks_quorum = config.use_watchdog && !has_quorum_;
+  facts.waited = std::chrono::duration_cast<Milliseconds>(now - command.since);
+  facts.limit = command.limit;
+  facts.commit_hang = hang_without(layout, command.node);
+  const auto replica = std::ranges::find(layout.replicas, command.node, &Replica::node);
+  if (layout.mode != SynchronousMode::Off && replica != layout.replicas.end())
+    facts.is_synchronous =
+        proven.contains(replica->name()) ||
+        parse_synchronous_list(layout.primary.synchronous_list.view()).matches(replica->name());
+  if (const std::optional<shmem::NodeOutcome> reply = drain_reply(facts)) {
+    if (!reply->accepted) log::warning("DRAIN NODE: {}", reply->reason.view());
+    command.answer(*reply);
+    return true;
+  }
+  if (now - command.logged_at >= kDrainLogPeriod) {
+    command.logged_at = now;
+    log::info("node {} is still draining: {}", command.node, drain_obstacle(facts));
+  }
+  return false;
+}
+
+bool NodeDrains::waiting() const {
+  const shmem::NodeView& view = nodes_.view();
+  return !commands_.empty() ||
+         std::any_of(view.nodes.begin(), view.nodes.begin() + view.count,
+                     [](const shmem::Node& node) { return node.drain.waits(); });
+}
+
+} // namespace weir::cluster

@@ -1,0 +1,130 @@
+#include "cluster/nodes/node_requests.h"
+
+#include <unistd.h>
+
+#include "common/base/log.h"
+
+namespace weir::cluster {
+namespace {
+
+using shmem::NodeAction;
+using shmem::NodeAdmin;
+
+void refuse_request(const shmem::NodeRequest& request, const Answer& answer, std::string_view why) {
+  log::info("could not {}: {}", request_text(request), why);
+  answer(shmem::refusal(why));
+}
+
+} // namespace
+
+NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
+  const bool takes_away =
+      request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully ||
+      request.action == NodeAction::Drain || request.action == NodeAction::Promote;
+  if (takes_away && change_.state().runs_command())
+    return {false, "another node is being promoted; try again when that has finished", false};
+  if (request.action == NodeAction::Promote && cluster_.managed_by_patroni())
+    return {false, "Patroni manages the servers: change the primary with patronictl", false};
+  if (request.action == NodeAction::Drain &&
+      cluster_.synchronous_mode() == SynchronousMode::Strict) {
+    const std::string hang = hang_without(cluster_.layout(), request.node);
+    if (!hang.empty())
+      return {false, "commits would wait while the node is stopped: " + hang, false};
+  }
+  const bool streaming = cluster_.config().backend_clustering_mode == "streaming_replication";
+  return decide(cluster_.view(), request, streaming, getpid());
+}
+
+void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) {
+  using enum NodeAction;
+  const std::string_view by = request.asked_by.view();
+  if (request.action == SignalPeers || request.action == HandOver)
+    return cluster_.coordinator->forward(request, answer);
+  if (request.action == PauseFailover || request.action == ResumeFailover) {
+    const bool pause = request.action == PauseFailover;
+    log::info("{} FAILOVER requested by {}", pause ? "PAUSE" : "RESUME", by);
+    return cluster_.pause.set(pause, answer);
+  }
+  const NodeDecision decision = judge(request);
+  if (!decision.accepted) return refuse_request(request, answer, decision.reason);
+  if (decision.hands_over) return change_primary(request, answer);
+  switch (request.action) {
+  case Drain: return cluster_.drains.begin(request, answer);
+  case Attach: cluster_.drains.end(request.node, by); [[fallthrough]];
+  case Detach:
+    cluster_.nodes.set_admin(request.node,
+                             request.action == Attach ? NodeAdmin::Ready : NodeAdmin::Detached, by);
+    return answer({true, {}});
+  case DetachGracefully:
+    cluster_.nodes.set_admin(request.node, NodeAdmin::Draining, by);
+    return draining_.push_back(
+        {request.node, monotonic_now() + std::chrono::seconds(cluster_.config().recovery_timeout),
+         answer});
+  case Recover: return recovery_.begin(request, cluster_.host.config, answer);
+  default: return change_primary(request, answer);
+  }
+}
+
+void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answer& answer) {
+  if (cluster_.coordinator->must_forward()) return cluster_.coordinator->forward(request, answer);
+  switch (request.action) {
+  case NodeAction::Detach:
+  case NodeAction::DetachGracefully: return detach_primary(request, answer);
+  case NodeAction::Promote: return choose_primary(request, answer);
+  default: return change_.run(request, answer);
+  }
+}
+
+// Detaching the primary is a switchover to the best standby.
+void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answer) {
+  if (!cluster_.config().auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost))
+    return refuse_request(request, answer,
+                          "it is the primary, and auto_promote is off; choose the new "
+                          "primary with SWITCHOVER TO or pcp_promote_node -s");
+  if (cluster_.managed_by_patroni())
+    return refuse_request(
+        request, answer,
+        "it is the primary, and Patroni manages the servers: change the primary with patronictl");
+  const int target =
+      successor(cluster_.view(), cluster_.nodes.observations(), cluster_.failover_policy());
+  if (target < 0)
+    return refuse_request(request, answer,
+                          "it is the primary, and there is no healthy standby to replace it");
+  request.action = NodeAction::PromoteAndSwitchover;
+  request.node = target;
+  run(request, answer);
+}
+
+// The operator names the right one of several writable servers. No server changes its role.
+void NodeRequests::choose_primary(const shmem::NodeRequest& request, const Answer& answer) {
+  cluster_.nodes.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
+  for (int id = 0; id < cluster_.view().count; ++id) {
+    if (id != request.node && cluster_.view().at(id).role == shmem::NodeRole::Primary)
+      cluster_.nodes.fence(id, request.asked_by.view());
+  }
+  cluster_.publish();
+  followers_.run_script(NodeId(request.node), change_.state().primary);
+  answer({true, {}});
+}
+
+void NodeRequests::update() {
+  std::erase_if(draining_, [this](const Draining& one) {
+    const NodeAdmin admin =
+        cluster_.view().has(one.node) ? cluster_.view().at(one.node).admin : NodeAdmin::Ready;
+    if (admin == NodeAdmin::Draining) {
+      const int left = cluster_.host.ledger.leased_on(one.node);
+      if (left > 0 && monotonic_now() < one.until) return false;
+      if (left > 0)
+        log::info(
+            "node {}: recovery_timeout has expired; detaching it with {} connections still in use",
+            one.node, left);
+      cluster_.nodes.set_admin(one.node, NodeAdmin::Detached, {});
+    }
+    one.answer(admin == NodeAdmin::Ready
+                   ? shmem::refusal("the node was attached again while the command was waiting")
+                   : shmem::NodeOutcome{true, {}});
+    return true;
+  });
+}
+
+} // namespace weir::cluster

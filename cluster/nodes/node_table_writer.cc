@@ -1,0 +1,254 @@
+#include "cluster/nodes/node_table_writer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+#include "cluster/discovery/discovery_plan.h"
+#include "cluster/nodes/next_view.h"
+#include "common/base/ascii.h"
+#include "common/base/log.h"
+
+namespace weir::cluster {
+namespace {
+
+// How long the first checks may delay a primary that could be a rival of the real one.
+constexpr std::chrono::seconds kFirstChecks{5};
+
+// Compares everything but the times of the last change.
+bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
+  const auto row = [](const shmem::Node& n) {
+    return std::tie(n.hostname.chars, n.address.chars, n.reason.chars, n.application_name.chars,
+                    n.detached_by.chars, n.port, n.weight, n.status, n.admin, n.exclusion, n.role,
+                    n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
+                    n.saturated, n.was_away, n.frozen, n.seen_connected, n.first_xid,
+                    n.in_transition);
+  };
+  return a.count == b.count && a.primary == b.primary &&
+         std::ranges::equal(a.nodes, b.nodes, {}, row, row);
+}
+
+// The checks see the servers one after the other, so a change briefly shows two primaries, and
+// standbys on the wrong timeline. Those nodes stay out of service, but are not reported as faulty.
+constexpr std::chrono::seconds kTransition{3};
+
+void explain_transition(shmem::NodeView& view, const std::vector<shmem::Observation>& seen) {
+  for (int id = 0; id < view.count; ++id) {
+    shmem::Node& node = view.at(id);
+    const bool answers = seen.at(static_cast<std::size_t>(id)).belief == shmem::Belief::Up;
+    const bool is_other_primary =
+        node.role == shmem::NodeRole::Primary && node.status == shmem::NodeStatus::Suspect;
+    // A failed primary that returns is really a second one.
+    node.in_transition = answers && !node.was_away && (is_other_primary || node.stranded());
+    if (node.in_transition) node.reason.assign("the primary is changing");
+  }
+}
+
+Clustering clustering_of(const config::Config& config) {
+  if (config.backend_clustering_mode == "logical_replication") return Clustering::Logical;
+  return config.backend_clustering_mode == "raw" ? Clustering::Raw : Clustering::Streaming;
+}
+
+} // namespace
+
+bool NodeTableWriter::update(const config::Config& config) {
+  std::vector<shmem::Observation> seen(config.backends.size());
+  for (std::size_t id = 0; id < seen.size() && id < shmem::kMaxNodes; ++id) {
+    mapping_.observations().read(static_cast<int>(id), seen[id]);
+    if (!is_about(seen[id], config.backends[id].hostname, config.backends[id].port)) seen[id] = {};
+    if (config.backends[id].discovered) seen[id] = screen_discovered(seen[id], expected_system_);
+    if (agreed_) seen[id] = as_agreed(seen[id], (*agreed_)[id].down);
+  }
+  const Clustering clustering = clustering_of(config);
+  const bool has_user = !config.sr_check_user.empty() || !config.health_check_user.empty();
+  if (clustering == Clustering::Streaming) mark_overtaken(seen);
+  update_incumbent(config, seen);
+  auto next = std::make_unique<shmem::NodeView>(next_view(
+      view_, config.backends, clustering, has_user, seen, epoch_seconds(wall_now()), incumbent_));
+  if (clustering == Clustering::Streaming && has_user && !shmem::has_client_roles(*next))
+    progress_.apply(*next, seen, incumbent_.awaits_checks);
+  if (next->primary >= 0) {
+    shmem::Node& primary = next->at(next->primary);
+    if (config.primary_weight >= 0) primary.weight = config.primary_weight;
+    note_primary(primary, seen.at(static_cast<std::size_t>(next->primary)));
+  }
+  // On the other members, a switchover begins with the fencing of a working primary.
+  const bool is_deposed = view_.has(view_.primary) && view_.at(view_.primary).fenced();
+  if (view_.held || view_.successor.node >= 0 || is_deposed)
+    transition_until_ = monotonic_now() + kTransition;
+  if (monotonic_now() < transition_until_) explain_transition(*next, seen);
+  for (const auto& [id, note] : notes_) {
+    if (next->has(id) && next->at(id).detached()) next->at(id).reason.assign(note);
+  }
+  if (!std::exchange(admin_changed_, false) && is_same_table(*next, view_)) return false;
+  const auto old = std::make_unique<shmem::NodeView>(std::exchange(view_, *next));
+  mapping_.node_table().publish(view_);
+  log_changes(*old);
+  return true;
+}
+
+void NodeTableWriter::note_primary(const shmem::Node& primary, const shmem::Observation& seen) {
+  if (incumbent_.awaits_checks) return;
+  incumbent_server_ = server_name(primary);
+  if (first_server_.empty()) first_server_ = incumbent_server_;
+  incumbent_.started_at = seen.started_at;
+  incumbent_.watched = true;
+  if (primary.usable() && std::exchange(incumbent_.may_be_upgraded, false))
+    incumbent_.system = seen.system;
+  incumbent_.was_writable |= seen.reported_in_recovery == 0;
+}
+
+std::vector<shmem::Observation> NodeTableWriter::observations() const {
+  std::vector<shmem::Observation> seen(static_cast<std::size_t>(view_.count));
+  for (std::size_t id = 0; id < seen.size(); ++id) {
+    mapping_.observations().read(static_cast<int>(id), seen[id]);
+    if (!is_about(seen[id], view_.nodes[id].hostname.view(), view_.nodes[id].port)) seen[id] = {};
+  }
+  return seen;
+}
+
+void NodeTableWriter::update_incumbent(const config::Config& config,
+                                       const std::vector<shmem::Observation>& observations) {
+  bool unchecked = false;
+  incumbent_.node = incumbent_.first = -1;
+  for (std::size_t id = 0; id < observations.size(); ++id) {
+    const config::BackendConfig& backend = config.backends[id];
+    if (backend.port == 0) continue;
+    unchecked = unchecked || observations[id].belief == shmem::Belief::Unknown;
+    const std::string server = fmt::format("{}:{}", backend.hostname, backend.port);
+    if (server == incumbent_server_) incumbent_.node = static_cast<int>(id);
+    if (server == first_server_) incumbent_.first = static_cast<int>(id);
+  }
+  incumbent_.shared = config.use_watchdog;
+  if (!unchecked || monotonic_now() - created_at_ >= kFirstChecks) incumbent_.awaits_checks = false;
+}
+
+void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& observations) {
+  heeds_standbys_ = heeds_standbys_ && !all_checked(view_);
+  std::map<int, Timeline> writable;
+  for (int id = 0; id < view_.count && id < std::ssize(observations); ++id) {
+    const shmem::Observation& seen = observations[static_cast<std::size_t>(id)];
+    const shmem::Node& node = view_.at(id);
+    const bool is_known =
+        seen.belief == shmem::Belief::Up && seen.timeline != 0 && seen.system != 0;
+    if (!is_known || !is_about(seen, node.hostname.view(), node.port)) continue;
+    if (seen.in_recovery == 0 && !node.overtaken()) writable[id] = {seen.system, seen.timeline};
+    const bool leads = id == view_.primary;
+    const bool is_witness =
+        heeds_standbys_ && seen.in_recovery == 1 && node.admin == shmem::NodeAdmin::Ready;
+    const bool is_newer = seen.system == newest_.system ? seen.timeline > newest_.number
+                                                        : leads || newest_.system == 0;
+    if ((leads || is_witness) && is_newer) newest_ = {seen.system, seen.timeline};
+  }
+  for (const auto& [id, timeline] : writable) {
+    if (timeline.system == newest_.system && timeline.number < newest_.number) overtaken(id);
+  }
+}
+
+void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
+  if (view_.primary < 0 && old.primary < 0 && all_checked(view_) && !all_checked(old))
+    log::warning("there is no primary; see SHOW POOL_NODES");
+  if (view_.primary < 0 && old.primary >= 0 && !view_.at(old.primary).in_transition)
+    log::warning("there is no primary any more; see SHOW POOL_NODES");
+  if (view_.primary >= 0 && view_.primary != old.primary)
+    log::info("node {} is the primary", view_.primary);
+  for (int id = 0; id < view_.count; ++id) {
+    const shmem::Node& now = view_.at(id);
+    const shmem::Node& before = old.at(id);
+    if (now.status == shmem::NodeStatus::Unused || now.status == shmem::NodeStatus::Unknown)
+      continue;
+    // A new reason is not logged while a node stays suspect or down.
+    const bool has_new_warning =
+        (now.usable() || before.in_transition) && before.reason.view() != now.reason.view();
+    if (before.status == now.status && !has_new_warning) continue;
+    const bool is_well = now.status == shmem::NodeStatus::Up && now.reason.view().empty();
+    const log::Level level = is_well || now.in_transition ? log::Level::Log : log::Level::Warning;
+    log::print(level, {.client = {}, .database = {}, .user = {}, .application = {}, .node = id},
+               "node {} ({}:{}) is {}{}{}", id, now.hostname.view(), now.port,
+               lower(enum_name(now.status)), now.reason.view().empty() ? "" : ": ",
+               now.reason.view());
+  }
+}
+
+void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_view by) {
+  if (!view_.has(node)) return;
+  shmem::Node& it = view_.at(node);
+  const bool readmits = it.overtaken() && admin == shmem::NodeAdmin::Ready && !by.empty();
+  if (it.admin == admin && !readmits) return;
+  if (readmits) newest_ = {};
+  it.admin = admin;
+  if (readmits) it.exclusion = shmem::Exclusion::None;
+  if (!by.empty()) it.detached_by.assign(by);
+  if (admin == shmem::NodeAdmin::Ready) {
+    notes_.erase(node);
+    it.detached_by.assign({});
+  }
+  it.changed_at = epoch_seconds(wall_now());
+  admin_changed_ = true;
+  const char* what = admin == shmem::NodeAdmin::Ready ? "attached"
+                     : admin == shmem::NodeAdmin::Draining
+                         ? "waiting to be detached and gets no new transactions"
+                         : "detached";
+  log::info("node {} ({}:{}) is {}{}{}", node, it.hostname.view(), it.port, what,
+            by.empty() ? "" : ", requested by ", by);
+}
+
+void NodeTableWriter::set_drain(int node, shmem::Drain drain) {
+  if (!view_.has(node)) return;
+  const shmem::Drain before = std::exchange(view_.at(node).drain, drain);
+  if (before != drain) admin_changed_ = true;
+  if (node == incumbent_.node && before.active() && !drain.active())
+    incumbent_.may_be_upgraded = true;
+}
+
+void NodeTableWriter::hold(bool held) {
+  admin_changed_ = admin_changed_ || view_.held != held;
+  view_.held = held;
+}
+
+bool NodeTableWriter::announce(shmem::Successor successor) {
+  const bool changes = std::exchange(view_.successor, successor) != successor;
+  admin_changed_ = admin_changed_ || changes;
+  return changes;
+}
+
+void NodeTableWriter::fence(int node, std::string_view by) {
+  if (view_.has(node) && !view_.at(node).detached()) set_admin(node, shmem::NodeAdmin::Fenced, by);
+}
+
+void NodeTableWriter::overtaken(int node) {
+  if (!view_.has(node)) return;
+  view_.at(node).exclusion = shmem::Exclusion::Overtaken;
+  admin_changed_ = true;
+}
+
+void NodeTableWriter::release(int node) {
+  if (view_.has(node) && view_.at(node).fenced()) set_admin(node, shmem::NodeAdmin::Ready, {});
+}
+
+void NodeTableWriter::remember(const LastPrimary& primary) {
+  newest_ = {primary.system, primary.timeline};
+  incumbent_server_ = primary.server;
+  incumbent_.started_at = primary.started_at;
+  incumbent_.system = primary.system;
+}
+
+void NodeTableWriter::set_note(int node, std::string note) {
+  notes_.erase(node);
+  if (!note.empty()) notes_.emplace(node, std::move(note));
+}
+
+bool NodeTableWriter::any_serves() const {
+  return std::ranges::any_of(view_.nodes, &shmem::Node::keeps_connections);
+}
+
+void NodeTableWriter::seen(int node) {
+  if (!view_.has(node) || view_.at(node).seen_connected) return;
+  view_.at(node).seen_connected = true;
+  mapping_.node_table().publish(view_);
+}
+
+} // namespace weir::cluster

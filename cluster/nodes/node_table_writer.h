@@ -1,0 +1,91 @@
+// Owns the node table and publishes it. next_view() decides what it contains.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/failover/failover_plan.h"
+#include "cluster/nodes/agreed_nodes.h"
+#include "cluster/nodes/rival_primary.h"
+#include "cluster/nodes/standby_progress.h"
+#include "common/base/clock.h"
+#include "common/config/config.h"
+#include "common/shmem/mapping.h"
+
+namespace weir::cluster {
+
+class NodeTableWriter {
+public:
+  explicit NodeTableWriter(shmem::Mapping& mapping) : mapping_(mapping) {}
+
+  // Merges configuration and observations; publishes if anything changed. True: it did.
+  bool update(const config::Config& config);
+  void seen(int node);
+  // What an operator wants of NODE from now on; everybody learns it with the next update(). BY:
+  // who; empty: as before.
+  void set_admin(int node, shmem::NodeAdmin admin, std::string_view by);
+  // Published by the next update().
+  void set_drain(int node, shmem::Drain drain);
+  // Clients wait for the primary as if there were none: it is about to be another.
+  void hold(bool held);
+  // True if that is a change.
+  bool announce(shmem::Successor successor);
+  // Another takes the place of NODE as the primary: it is detached, and marked. As an operator's
+  // word it outlives a restart.
+  void fence(int node, std::string_view by);
+  // It may be used again, unless an operator has detached it.
+  void release(int node);
+  // Known from before a restart: NODE lacks what a newer primary has written.
+  void overtaken(int node);
+  // The primary before this start. A writable server on an earlier timeline is overtaken.
+  void remember(const LastPrimary& primary);
+  // Until all nodes are checked, the timelines of standbys count too.
+  void heed_standbys_at_start() { heeds_standbys_ = true; }
+  // What is said of NODE as long as it is detached, in place of that; empty: nothing.
+  void set_note(int node, std::string note);
+  // Of several pgweirs: what health sees counts only as far as the others agree. See
+  // agreed_nodes.h.
+  void agree_on(const std::optional<AgreedNodes>& agreed) { agreed_ = agreed; }
+  // A discovered node is used only if it has this system identifier.
+  void expect_system(std::uint64_t system) { expected_system_ = system; }
+  // What health has seen of each node of view().
+  std::vector<shmem::Observation> observations() const;
+  const shmem::NodeView& view() const { return view_; }
+  // pgweir has just started, and still waits for the first check of some node.
+  bool awaits_checks() const { return incumbent_.awaits_checks; }
+  // Clients are served, if only those that have a connection.
+  bool any_serves() const;
+
+private:
+  struct Timeline {
+    std::uint64_t system = 0; // the cluster's identifier
+    std::uint32_t number = 0;
+  };
+
+  void mark_overtaken(const std::vector<shmem::Observation>& observations);
+  void update_incumbent(const config::Config& config,
+                        const std::vector<shmem::Observation>& observations);
+  void note_primary(const shmem::Node& primary, const shmem::Observation& seen);
+  void log_changes(const shmem::NodeView& old) const;
+
+  shmem::Mapping& mapping_;
+  shmem::NodeView view_;
+  bool admin_changed_ = false;
+  Timeline newest_;
+  std::uint64_t expected_system_ = 0;
+  Incumbent incumbent_{.awaits_checks = true};
+  std::string incumbent_server_; // host:port, because a reload can renumber the nodes
+  std::string first_server_;     // the same for Incumbent::first
+  Monotonic created_at_ = monotonic_now();
+  StandbyProgress progress_;
+  Monotonic transition_until_{};
+  bool heeds_standbys_ = false;
+  std::optional<AgreedNodes> agreed_;
+  std::map<int, std::string> notes_; // by node
+};
+
+} // namespace weir::cluster

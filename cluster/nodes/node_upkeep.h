@@ -1,0 +1,38 @@
+// Detaches and attaches nodes outside a change of the primary: second writable servers, replaced
+// primaries that follow again, auto_failback, and what a lost leader left unfinished.
+#pragma once
+
+#include <array>
+#include <optional>
+#include <vector>
+
+#include "cluster/cluster_context.h"
+#include "cluster/failover/change_machine.h"
+#include "cluster/nodes/primary_mark.h"
+#include "cluster/nodes/rival_arbiter.h"
+
+namespace weir::cluster {
+
+class NodeUpkeep {
+public:
+  explicit NodeUpkeep(ClusterContext& cluster) : cluster_(cluster), rivals_(cluster) {}
+
+  // Call it when the node table may have changed, and repeatedly while busy().
+  void update(const ChangeState& change);
+  bool busy() const { return rivals_.busy(); }
+  // auto_failback. `recovering` is the node that RECOVER NODE attaches itself, or -1.
+  void fail_back(int recovering);
+
+private:
+  RivalArbiter::Policy rival_policy(const ChangeState& change) const;
+  void heed_patroni(const std::vector<shmem::Observation>& seen);
+  bool is_abandoned(const NodeProposal& open, const std::vector<shmem::Observation>& seen);
+
+  ClusterContext& cluster_;
+  RivalArbiter rivals_;
+  PrimaryMarker marker_{cluster_};
+  std::optional<Monotonic> abandoned_since_;
+  std::array<std::optional<Monotonic>, shmem::kMaxNodes> failed_back_at_{};
+};
+
+} // namespace weir::cluster

@@ -1,0 +1,192 @@
+#include "cluster/synchronous/replication_risks.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <iterator>
+#include <sstream>
+#include <utility>
+
+namespace weir::cluster {
+namespace {
+
+SynchronousList list_in_effect(const shmem::ReplicationFacts& server) {
+  return server.commits_wait ? parse_synchronous_list(server.synchronous_list.view())
+                             : SynchronousList{};
+}
+
+std::ptrdiff_t confirmers_without(const ReplicationLayout& layout, const SynchronousList& list,
+                                  int node) {
+  return std::ranges::count_if(layout.replicas, [&](const Replica& other) {
+    return other.node != node && other.up && list.matches(other.name());
+  });
+}
+
+bool has_candidate_without(const ReplicationLayout& layout, int node) {
+  return std::ranges::any_of(layout.replicas, [&](const Replica& other) {
+    return other.node != node && other.up && other.candidate;
+  });
+}
+
+std::set<std::string> logical_slots_of(const shmem::ReplicationFacts& server) {
+  std::istringstream words{std::string(server.logical_slots.view())};
+  return {std::istream_iterator<std::string>(words), {}};
+}
+
+// Why synchronous_mode cannot list or promote this standby, if the operator must change that.
+std::string standby_fault(const ReplicationLayout& layout, const Replica& standby) {
+  if (standby.facts.has_recovery_target)
+    return fmt::format(
+        "node {} has a recovery target, at which a promotion would end. Remove its recovery_target settings, and restart it",
+        standby.node);
+  if (layout.mode == SynchronousMode::Off || !standby.candidate) return {};
+  const bool needs_name = !is_plain_standby_name(standby.name()) || standby.facts.has_other_name ||
+                          std::ranges::count(layout.replicas, standby.name(), &Replica::name) > 1;
+  if (needs_name && standby.facts.has_fixed_conninfo)
+    return fmt::format(
+        "node {} cannot be a synchronous standby. Add a distinct application_name to the primary_conninfo on its command line",
+        standby.node);
+  return {};
+}
+
+} // namespace
+
+std::string hang_after_promotion(ReplicationLayout layout, const Replica& target) {
+  std::erase_if(layout.replicas, [](const Replica& other) { return other.facts.follows_late(); });
+  if (layout.mode == SynchronousMode::Strict && !has_candidate_without(layout, target.node))
+    return fmt::format(
+        "commits on node {} would wait after its promotion, because synchronous_mode is strict and no other standby would remain",
+        target.node);
+  const SynchronousList list = list_in_effect(target.facts);
+  const auto remaining = confirmers_without(layout, list, target.node);
+  if (layout.mode != SynchronousMode::Off || remaining >= list.required) return {};
+  return fmt::format(
+      "commits on node {} would wait after its promotion: its synchronous_standby_names ('{}') requires {} of "
+      "the standbys, and {} would match. Change it there, or set synchronous_mode = on",
+      target.node, target.facts.synchronous_list.view(), list.required, remaining);
+}
+
+std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
+                                             const Replica& target) {
+  std::vector<std::string> losses;
+  std::vector<std::string> slots;
+  std::ranges::set_difference(logical_slots_of(layout.primary), logical_slots_of(target.facts),
+                              std::back_inserter(slots));
+  if (!slots.empty())
+    losses.push_back(fmt::format(
+        "a change of primary loses these logical replication slots with their unread changes: {}",
+        fmt::join(slots, ", ")));
+  for (const Replica& standby : layout.replicas) {
+    if (standby.facts.replay_paused && !standby.facts.has_recovery_target)
+      losses.push_back(fmt::format(
+          "replay is paused on node {}, so it cannot catch up or follow a new primary until pg_wal_replay_resume()",
+          standby.node));
+  }
+  const bool ends_synchrony =
+      list_in_effect(layout.primary).required > 0 && list_in_effect(target.facts).required == 0;
+  if (layout.mode == SynchronousMode::Off ? ends_synchrony : !target.facts.commits_wait)
+    losses.push_back(fmt::format(
+        "replication is asynchronous with node {} as the primary, because of its {}", target.node,
+        target.facts.commits_wait ? "empty synchronous_standby_names" : "synchronous_commit"));
+  return losses;
+}
+
+std::string switchover_objection(const ReplicationLayout& layout, const Replica& target) {
+  if (const std::string_view names = layout.primary.subscriptions.view(); !names.empty())
+    return fmt::format(
+        "the old primary would keep consuming the rows of these subscriptions: {}. Run ALTER SUBSCRIPTION ... "
+        "DISABLE first, and ENABLE afterwards",
+        names);
+  if (target.facts.has_recovery_target) return standby_fault(layout, target);
+  if (target.facts.is_delayed())
+    return fmt::format(
+        "writes would wait for the recovery_min_apply_delay of node {}. Reset it there first",
+        target.node);
+  return hang_after_promotion(layout, target);
+}
+
+FailoverRisks failover_risks(const ReplicationLayout& layout) {
+  FailoverRisks risks;
+  for (const Replica& target : layout.replicas) {
+    if (std::string fault = standby_fault(layout, target); !fault.empty())
+      risks.losses.push_back(std::move(fault));
+    if (!target.up || !target.candidate) continue;
+    if (risks.hang.empty()) risks.hang = hang_after_promotion(layout, target);
+    for (std::string& loss : losses_of_promotion(layout, target)) {
+      if (std::ranges::count(risks.losses, loss) == 0) risks.losses.push_back(std::move(loss));
+    }
+  }
+  const std::string_view lazy = layout.primary.lazy_subscriptions.view();
+  if (!lazy.empty() && !layout.replicas.empty())
+    risks.losses.push_back(fmt::format(
+        "a failover can skip rows of these subscriptions, unless they have synchronous_commit = on: {}",
+        lazy));
+  return risks;
+}
+
+std::string data_loss_cause(const ReplicationLayout& layout, const StandbyNames& proven) {
+  if (!layout.primary.commits_wait) return "synchronous_commit is off or local on the primary";
+  if (!layout.primary.all_commits_wait())
+    return fmt::format("synchronous_commit is off or local for the {}",
+                       layout.primary.lazy_commits.view());
+  if (layout.mode != SynchronousMode::Off) {
+    const bool has_standby = std::ranges::any_of(layout.replicas, [&](const Replica& standby) {
+      return standby.up && standby.candidate && proven.contains(standby.name()) &&
+             standby_fault(layout, standby).empty();
+    });
+    return has_standby ? "" : "there is no synchronous standby, so none is promoted automatically";
+  }
+  const SynchronousList list = list_in_effect(layout.primary);
+  if (list.required == 0) return "replication is asynchronous; see synchronous_mode";
+  if (layout.primary.confirming < 0)
+    return "the synchronous standbys are unknown without pg_monitor";
+  const auto known = confirmers_without(layout, list, -1);
+  if (known == 0 || layout.primary.confirming - known >= list.required)
+    return "the latest commits may be only on synchronous standbys that are not among the working nodes";
+  return {};
+}
+
+std::string hang_without(ReplicationLayout layout, int node) {
+  std::erase_if(layout.replicas,
+                [node](const Replica& other) { return other.drained && other.node != node; });
+  const auto replica = std::ranges::find(layout.replicas, node, &Replica::node);
+  const SynchronousList list = list_in_effect(layout.primary);
+  if (replica == layout.replicas.end() || !replica->up || !list.matches(replica->name())) return {};
+  if (layout.mode == SynchronousMode::Strict)
+    return has_candidate_without(layout, node)
+               ? ""
+               : "it is the last synchronous standby, and synchronous_mode is strict";
+  if (confirmers_without(layout, list, node) >= list.required) return {};
+  return fmt::format("the primary's synchronous_standby_names ('{}') requires it",
+                     layout.primary.synchronous_list.view());
+}
+
+bool lacks_confirmers(const shmem::ReplicationFacts& primary) {
+  return primary.confirming >= 0 && primary.confirming < list_in_effect(primary).required;
+}
+
+std::string blocked_commits_text(const ReplicationLayout& layout) {
+  const char* alternative =
+      "run ALTER SYSTEM SET synchronous_standby_names = '' on the primary and reload it";
+  if (layout.mode == SynchronousMode::Strict) alternative = "set synchronous_mode = on";
+  if (layout.mode == SynchronousMode::On)
+    alternative =
+        "wait for synchronous_mode to release them, which needs the primary to be attached";
+  return fmt::format(
+      "commits are blocked: they wait for a synchronous standby (synchronous_standby_names is '{}'). Start or rejoin a listed standby, or {}",
+      layout.primary.synchronous_list.view(), alternative);
+}
+
+bool CommitWatch::is_blocked(const shmem::ReplicationFacts& primary, std::int64_t checked_at_ms) {
+  const bool has_moved =
+      std::exchange(oldest_xid_, primary.oldest_waiting_xid) != primary.oldest_waiting_xid;
+  if (!lacks_confirmers(primary) && (has_moved || oldest_xid_ == 0)) {
+    since_ms_ = 0;
+    return false;
+  }
+  if (since_ms_ == 0) since_ms_ = checked_at_ms;
+  return checked_at_ms - since_ms_ >= kBlockedAfterMs;
+}
+
+} // namespace weir::cluster
