@@ -3,12 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <fstream>
 #include <sstream>
 #include <tuple>
 #include <utility>
 
+#include "common/base/address.h"
+#include "common/base/number.h"
 #include "common/base/sqlstate.h"
 #include "watchdog/watchdog_main.h"
 
@@ -17,11 +18,6 @@ namespace {
 
 Milliseconds seconds(std::int64_t value) {
   return std::chrono::seconds(value);
-}
-
-tl::unexpected<Error> bad_setting(std::string message, std::string hint = {}) {
-  return fail(
-      make_error(sqlstate::kInvalidParameterValue, std::move(message), "", std::move(hint)));
 }
 
 // True only if the two certainly conflict. LISTENED is an entry of listen_addresses.
@@ -38,9 +34,10 @@ Status check_own_ports(const config::Config& config, const MemberSettings& membe
   };
   for (const auto& [name, port, addresses] :
        {std::tuple("port", config.port, &config.listen_addresses),
+        std::tuple("standby_port", config.standby_port, &config.listen_addresses),
         std::tuple("pcp_port", config.pcp_port, &config.pcp_listen_addresses)}) {
     if ((port == wd_port || port == wd_port + 1) && std::ranges::any_of(*addresses, is_shared)) {
-      return bad_setting(
+      return invalid_setting(
           fmt::format("wd_port{} = {} conflicts with {} = {}", member.machine, wd_port, name, port),
           "etcd uses that port and the one above it.");
     }
@@ -53,10 +50,11 @@ Status check_external_store(const config::Config& config) {
   if (!store) return fail(store.error());
   if (std::ranges::none_of(store->endpoints, &Endpoint::tls)) return {};
   if (config.wd_etcd_ca_file.empty())
-    return bad_setting("wd_etcd_endpoints uses https, but wd_etcd_ca_file is not set");
+    return invalid_setting("wd_etcd_endpoints uses https, but wd_etcd_ca_file is not set");
   if (const auto context = client_context(store->credentials); !context) {
-    return bad_setting("wd_etcd_ca_file, wd_etcd_cert_file or wd_etcd_key_file is not usable: " +
-                       context.error().one_line());
+    return invalid_setting(
+        "wd_etcd_ca_file, wd_etcd_cert_file or wd_etcd_key_file is not usable: " +
+        context.error().one_line());
   }
   return {};
 }
@@ -66,18 +64,15 @@ Status check_external_store(const config::Config& config) {
 Result<int> own_id(std::string_view text, const config::Config& config) {
   const std::size_t begin = std::min(text.find_first_not_of(" \t\r\n"), text.size());
   text = text.substr(begin, text.find_last_not_of(" \t\r\n") + 1 - begin);
-  int id = -1;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id);
-  const bool whole = error == std::errc{} && end == text.data() + text.size();
-  if (!whole)
+  const auto id = parse_number<int>(text);
+  if (!id)
     return fail(make_fatal(sqlstate::kInvalidParameterValue,
                            "the file pgpool_node_id must contain this member's number"));
-  const bool exists = id >= 0 && static_cast<std::size_t>(id) < config.pgweirs.size() &&
-                      !config.pgweirs[static_cast<std::size_t>(id)].hostname.empty();
-  if (!exists)
-    return fail(make_fatal(sqlstate::kInvalidParameterValue,
-                           fmt::format("pgpool_node_id is {}, but hostname{} is not set", id, id)));
-  return id;
+  if (!is_listed(*id, config))
+    return fail(
+        make_fatal(sqlstate::kInvalidParameterValue,
+                   fmt::format("pgpool_node_id is {}, but hostname{} is not set", *id, *id)));
+  return *id;
 }
 
 LeaseTimes lease_times(const config::Config& config) {
@@ -135,7 +130,6 @@ VipSettings vip_settings(const config::Config& config) {
   made.if_down_cmd = own("if_down_cmd", config.if_down_cmd);
   made.arping_path = config.arping_path;
   made.arping_cmd = own("arping_cmd", config.arping_cmd);
-  made.ping_path = config.ping_path;
   return made;
 }
 
@@ -149,7 +143,8 @@ Result<EtcdClientSettings> external_store(const config::Config& config, Credenti
   for (const std::string& text : config.wd_etcd_endpoints) {
     auto endpoint = parse_endpoint(text, !texts.authority.empty());
     if (!endpoint)
-      return bad_setting("wd_etcd_endpoints: " + endpoint.error().message, endpoint.error().hint);
+      return invalid_setting("wd_etcd_endpoints: " + endpoint.error().message,
+                             endpoint.error().hint);
     made.endpoints.push_back(*std::move(endpoint));
   }
   made.credentials = std::move(texts);
@@ -171,7 +166,7 @@ Result<EtcdClientSettings> read_external_store(const config::Config& config) {
     content << std::ifstream(path).rdbuf(); // unlike an iterator, does not throw for a directory
     *text = content.str();
     if (text->empty())
-      return bad_setting(fmt::format("{} \"{}\" cannot be read or is empty", name, path));
+      return invalid_setting(fmt::format("{} \"{}\" cannot be read or is empty", name, path));
   }
   return external_store(config, std::move(texts));
 }
@@ -202,9 +197,10 @@ Status check_settings(const config::Config& config) {
   const MemberSettings member = member_settings(config, *self);
   // A witness runs a member whatever wd_etcd says, and has neither a VIP nor other ports.
   if (config.wd_role == "witness") return check_member_settings(member);
-  if (!config.delegate_ip.empty() && !is_ip_address(config.delegate_ip)) {
-    return bad_setting(fmt::format("delegate_ip is not an IP address: \"{}\"", config.delegate_ip),
-                       "Give a numeric address without a prefix length.");
+  if (!config.delegate_ip.empty() && !is_ip_literal(config.delegate_ip)) {
+    return invalid_setting(
+        fmt::format("delegate_ip is not an IP address: \"{}\"", config.delegate_ip),
+        "Give a numeric address without a prefix length.");
   }
   if (config.wd_etcd == "external") return check_external_store(config);
   WEIR_TRY(check_member_settings(member));

@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "common/base/address.h"
+
 namespace weir::watchdog {
 namespace {
 
@@ -17,7 +19,7 @@ StoreMember meaning(int error) {
 
 } // namespace
 
-StoreProbe::StoreProbe(EventLoop& loop, std::vector<StorePlace> members, Milliseconds every)
+StoreProbe::StoreProbe(EventLoop& loop, std::vector<Endpoint> members, Milliseconds every)
     : loop_(loop), places_(std::move(members)), every_(every), resolver_(loop),
       members_(places_.size(), StoreMember::Silent), attempts_(places_.size()) {}
 
@@ -39,14 +41,9 @@ void StoreProbe::connect(std::size_t member, std::size_t refusals) {
   attempts_[member].reset();
   const std::string address = resolver_.address(places_[member].host);
   if (address.empty()) return;
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(address.c_str(), std::to_string(places_[member].port).c_str(), &hints,
-                    &found) != 0)
-    return;
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
+  const auto [found, result] =
+      find_addresses(address.c_str(), places_[member].port, AI_NUMERICHOST | AI_NUMERICSERV);
+  if (result != 0) return;
   auto attempt = std::make_unique<Attempt>();
   attempt->address = address;
   attempt->refusals = refusals;

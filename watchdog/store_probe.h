@@ -6,21 +6,18 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event.h"
-#include "common/base/host_resolver.h"
+#include "common/base/io/event.h"
+#include "common/base/io/host_resolver.h"
 #include "common/base/unique_fd.h"
+#include "common/etcd/http_client.h"
+#include "watchdog/etcd_names.h"
 #include "watchdog/isolation.h"
 
 namespace weir::watchdog {
 
-struct StorePlace {
-  std::string host;
-  int port = 0;
-};
-
 class StoreProbe {
 public:
-  StoreProbe(EventLoop& loop, std::vector<StorePlace> members,
+  StoreProbe(EventLoop& loop, std::vector<Endpoint> members,
              Milliseconds every = Milliseconds(500));
   // Asks each once more, unless that was done a moment ago.
   void look();
@@ -43,7 +40,7 @@ private:
   void took(std::size_t member);
 
   EventLoop& loop_;
-  const std::vector<StorePlace> places_;
+  const std::vector<Endpoint> places_;
   const Milliseconds every_;
   HostResolver resolver_;
   std::vector<StoreMember> members_;

@@ -73,24 +73,15 @@ void Surroundings::ask() {
     log::warning("trusted_servers: \"{}\" is not a valid host name", host);
     return answered(false);
   }
-  command::Order order;
-  order.line = order_for(settings_, host);
-  order.purpose = command::Purpose::Answer;
-  order.limit = kPingPatience;
-  command_.run(std::move(order),
+  command_.run({order_for(settings_, host), command::Purpose::Answer, kPingPatience},
                [this](const command::Outcome& outcome) { answered(outcome.ok()); });
 }
 
 void Surroundings::answered(bool well) {
   const bool before = reached();
-  if (well) {
-    silent_ = 0;
-    answers_ = true;
-  } else {
-    at_ = (at_ + 1) % settings_.hosts.size();
-    if (++silent_ >= settings_.hosts.size()) answers_ = false;
-  }
-  next_.arm(well || !answers_ ? Milliseconds(kPingAgain) : Milliseconds::zero());
+  silent_ = well ? 0 : silent_ + 1;
+  if (!well) at_ = (at_ + 1) % settings_.hosts.size();
+  next_.arm(well || !answers() ? Milliseconds(kPingAgain) : Milliseconds::zero());
   tell(before);
 }
 

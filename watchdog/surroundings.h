@@ -34,9 +34,10 @@ public:
   void start();
   // One of the trusted servers answers, and one of the interfaces has a link; true as long as
   // neither is known.
-  bool reached() const { return answers_ && linked_; }
+  bool reached() const { return answers() && linked_; }
 
 private:
+  bool answers() const { return silent_ == 0 || silent_ < settings_.hosts.size(); }
   void ask();
   void answered(bool well);
   void look_at_links();
@@ -50,7 +51,6 @@ private:
   Timer links_;
   std::size_t at_ = 0;     // whom to ask: the last one that has answered
   std::size_t silent_ = 0; // in a row
-  bool answers_ = true;
   bool linked_ = true;
 };
 

@@ -9,7 +9,6 @@
 #include <iterator>
 #include <memory>
 #include <optional>
-#include <sstream>
 #include <utility>
 
 #include "common/base/log.h"
@@ -25,6 +24,7 @@
 #include "watchdog/agreement/log_text.h"
 #include "watchdog/agreement/shared_drains.h"
 #include "watchdog/cluster_checks.h"
+#include "watchdog/etcd_member/disk_reserve.h"
 #include "watchdog/node_sights.h"
 #include "watchdog/settings.h"
 #include "watchdog/store_probe.h"
@@ -100,6 +100,7 @@ public:
     tidy_.arm(kTidy);
     apart_.set(loop_, [this] {
       apart_.arm(kApart);
+      lacks_vip_means_ = !vip_obstacle(vip_settings(*config_)).empty();
       if (member_ != nullptr && pgweir_ != nullptr && pgweir_->may_hold_address())
         member_->leave_lead_to_another();
     });
@@ -130,18 +131,39 @@ private:
     return configured && security::knows_roles(*config_) ? table_.primary : -1;
   }
 
-  // The nodes may be others now. For another list of pgweirs this process starts anew, with its
-  // member of the store.
+  // The nodes may be others now. If the number of members or this member's entry has changed,
+  // this process restarts, with its etcd.
   void reload() {
     const auto reloaded = security::reload(*context_.reloads, *config_, *credentials_.settings);
     const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
     if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
-    const bool same = reloaded->config->pgweirs == config_->pgweirs;
+    const auto& members = reloaded->config->pgweirs;
+    const bool same = members == config_->pgweirs;
+    const auto self = static_cast<std::size_t>(context_.pgweir_id);
+    const bool keeps_place =
+        members.size() == config_->pgweirs.size() && members.at(self) == config_->pgweirs.at(self);
     config_ = reloaded->config;
     log::configure(config::log_settings(*config_));
-    if (same) return;
+    if (same || begins_anew_) return;
+    if (keeps_place) return follow_members();
     log::info("watchdog: the member list has changed; restarting the watchdog process");
     begins_anew_ = monotonic_now();
+  }
+
+  void follow_members() {
+    log::info("watchdog: the entry of another member has changed");
+    if (member_ == nullptr) return;
+    member_->move_others(member_settings(*config_, context_.pgweir_id).machines);
+    store_->move_endpoints(member_->endpoints());
+    gate_.use_store(loop_, member_->endpoints());
+    watch_witnesses();
+  }
+
+  void watch_witnesses() {
+    std::vector<Endpoint> places;
+    for (const config::PgweirConfig& pgweir : config_->pgweirs)
+      places.push_back({pgweir.hostname, static_cast<int>(pgweir.wd_port)});
+    witnesses_ = std::make_unique<StoreProbe>(loop_, std::move(places), kWitnessLook);
   }
 
   // Once another may lead, or after a moment.
@@ -151,12 +173,12 @@ private:
                        pgweir_->cluster().leader->member == context_.pgweir_id;
     const bool busy =
         leads || (vip_ != nullptr && (vip_->keeper().held() || vip_->keeper().awaits_successor()));
-    if (busy && monotonic_now() - *begins_anew_ < handover_timeout() + kHandsOver) return;
-    stopping_ = true;
-    if (member_ != nullptr)
-      member_->stop([this] { loop_.stop(); });
-    else
-      loop_.stop();
+    if (!busy || monotonic_now() - *begins_anew_ >= handover_timeout() + kHandsOver) stop();
+  }
+
+  void stop() {
+    if (member_ == nullptr) return loop_.stop();
+    if (!std::exchange(stopping_, true)) member_->stop([this] { loop_.stop(); });
   }
 
   // What is wrong with the configuration of the store is said, and tried again: queries flow
@@ -172,30 +194,22 @@ private:
   Status use_managed() {
     member_ = std::make_unique<EtcdMember>(loop_, member_settings(*config_, context_.pgweir_id));
     WEIR_TRY(member_->start());
-    EtcdClientSettings settings;
-    settings.endpoints = member_->endpoints();
-    settings.credentials = member_->credentials();
-    settings.any_cluster = true;
-    std::vector<StorePlace> places;
-    for (const config::PgweirConfig& pgweir : config_->pgweirs)
-      places.push_back({pgweir.hostname, static_cast<int>(pgweir.wd_port)});
-    witnesses_ = std::make_unique<StoreProbe>(loop_, std::move(places), kWitnessLook);
-    return join(std::move(settings));
+    watch_witnesses();
+    return join({.endpoints = member_->endpoints(),
+                 .credentials = member_->credentials(),
+                 .any_cluster = true});
   }
 
   Status use_external() {
     auto settings = read_external_store(*config_);
     if (!settings) return fail(settings.error());
-    return join(*std::move(settings));
+    return join(*settings);
   }
 
-  Status join(EtcdClientSettings settings) {
-    std::vector<StorePlace> places;
-    for (const Endpoint& endpoint : settings.endpoints)
-      places.push_back({endpoint.host, endpoint.port});
-    auto store = EtcdClient::make(loop_, std::move(settings));
+  Status join(const EtcdClientSettings& settings) {
+    auto store = EtcdClient::make(loop_, settings);
     if (!store) return fail(store.error());
-    gate_.use_store(loop_, std::move(places));
+    gate_.use_store(loop_, settings.endpoints);
     store_ = *std::move(store);
     ParticipantSettings own = participant_settings(*config_, context_.pgweir_id,
                                                    fmt::format("{:x}", secure_random_u64()));
@@ -207,8 +221,10 @@ private:
         CommandRelay::Parent{
             [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); },
             [this](int signal) {
-              log::info("watchdog: another member has requested a {}",
-                        signal == SIGHUP ? "reload" : "stop");
+              log::info("watchdog: another member has requested a {}", signal == SIGHUP ? "reload"
+                                                                       : signal == SIGUSR1
+                                                                           ? "log rotation"
+                                                                           : "stop");
               ::kill(context_.mapping->status().parent_pid, signal);
             },
             [this](const PeerCommand& command, CommandRelay::Reply reply) {
@@ -230,6 +246,7 @@ private:
     if (context_.mapping->node_table().epoch() != table_.epoch)
       context_.mapping->node_table().read(table_);
     pair_ ? gate_.update_pair(table_) : gate_.update(pgweir_.get(), outlook());
+    if (pair_ && member_ != nullptr) reserve_.update(monotonic_now());
     if (pgweir_ != nullptr) take_part();
     publish();
     look_at_beginning_anew();
@@ -258,7 +275,9 @@ private:
   std::string_view unfitness() const {
     if (!surroundings_->reached()) return "its network checks fail";
     if (children_are_frozen()) return "its child processes do not respond";
-    return vip_->keeper().is_unable() ? "it cannot set the virtual IP" : "";
+    // A leader finds out by trying, so a restart of its network does not cost it the lead.
+    const bool is_unable = vip_->keeper().is_unable() || (lacks_vip_means_ && !pgweir_->leads());
+    return is_unable ? "it cannot set the virtual IP" : "";
   }
 
   bool is_old(std::int64_t beat_ms) const {
@@ -391,10 +410,7 @@ private:
     said_ = published_ = next;
     board_.watchdog.publish(next);
     if (is_news) context_.wakes->at(process::RoleContext::kParentWake).notify();
-    if (next.left && !std::exchange(stopping_, true) && member_ != nullptr)
-      member_->stop([this] { loop_.stop(); });
-    else if (next.left && member_ == nullptr)
-      loop_.stop();
+    if (next.left) stop();
   }
 
   void tell_pgweirs(const ClusterState& cluster, WatchdogWord& word) {
@@ -432,6 +448,7 @@ private:
   const Milliseconds grace_; // see LeaseTimes
   WriteGate gate_;
   std::unique_ptr<EtcdMember> member_; // null: the store is somebody else's
+  DiskReserve reserve_{member_settings(*config_, context_.pgweir_id).folder};
   std::unique_ptr<EtcdClient> store_;
   std::unique_ptr<StoreProbe> witnesses_; // by pgweir; null: the store is somebody else's
   std::unique_ptr<Participant> pgweir_;
@@ -447,6 +464,7 @@ private:
   std::string token_;       // under which it lies with the others
   Agreed agreed_;
   shmem::NodeView table_;
+  bool lacks_vip_means_ = !vip_obstacle(vip_settings(*config_)).empty();
   bool stands_aside_ = false;
   bool stopping_ = false;
   std::optional<Monotonic> begins_anew_;
@@ -488,7 +506,8 @@ bool is_pair(const config::Config& config) {
 }
 
 bool is_listed(int id, const config::Config& config) {
-  return own_id(std::to_string(id), config).has_value();
+  return id >= 0 && id < std::ssize(config.pgweirs) &&
+         !config.pgweirs[static_cast<std::size_t>(id)].hostname.empty();
 }
 
 } // namespace weir::watchdog

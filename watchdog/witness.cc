@@ -5,7 +5,7 @@
 #include <csignal>
 #include <memory>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/log.h"
 #include "common/config/log_settings.h"
 #include "watchdog/settings.h"
@@ -13,7 +13,7 @@
 namespace weir::watchdog {
 
 int run_witness(EventLoop& loop, const config::Config& config, int self,
-                const std::function<void()>& reopen_log, const std::function<void(Status)>& begun) {
+                const std::function<void()>& reopen_log, const std::function<bool(Status)>& begun) {
   log::configure(config::log_settings(config));
   log::set_process_name("witness");
   std::signal(SIGPIPE, SIG_IGN);
@@ -21,7 +21,7 @@ int run_witness(EventLoop& loop, const config::Config& config, int self,
   std::signal(SIGUSR2, SIG_IGN);
   EtcdMember member(loop, member_settings(config, self));
   const Status started = member.start();
-  begun(started);
+  const bool may_run = begun(started);
   if (!started) return 1;
   SignalEvent term;
   SignalEvent interrupt;
@@ -38,9 +38,10 @@ int run_witness(EventLoop& loop, const config::Config& config, int self,
   quit.watch(loop, SIGQUIT, stop);
   child.watch(loop, SIGCHLD, [] {});
   reopen.watch(loop, SIGUSR1, reopen_log);
+  if (!may_run) stop();
   loop.run();
   log::info("the witness has stopped");
-  return 0;
+  return may_run ? 0 : 1;
 }
 
 } // namespace weir::watchdog

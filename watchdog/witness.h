@@ -4,7 +4,7 @@
 
 #include <functional>
 
-#include "common/base/event_loop.h"
+#include "common/base/io/event_loop.h"
 #include "common/base/result.h"
 
 namespace weir::config {
@@ -13,8 +13,9 @@ struct Config;
 
 namespace weir::watchdog {
 
-// Until SIGTERM, SIGINT or SIGQUIT; the exit code. SELF: of pgpool_node_id. BEGUN: once it runs.
+// Until SIGTERM, SIGINT or SIGQUIT; the exit code. SELF: of pgpool_node_id. BEGUN: once it runs;
+// if that returns false, the witness stops.
 int run_witness(EventLoop& loop, const config::Config& config, int self,
-                const std::function<void()>& reopen_log, const std::function<void(Status)>& begun);
+                const std::function<void()>& reopen_log, const std::function<bool(Status)>& begun);
 
 } // namespace weir::watchdog

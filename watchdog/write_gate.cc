@@ -28,7 +28,7 @@ std::string_view passage_text(Passage passage) {
 WriteGate::WriteGate(process::RoleContext& context, IsolationMode mode, Milliseconds grace)
     : context_(context), mode_(mode), grace_(grace), last_touch_(lease_clock()) {}
 
-void WriteGate::use_store(EventLoop& loop, std::vector<StorePlace> places) {
+void WriteGate::use_store(EventLoop& loop, std::vector<Endpoint> places) {
   probe_ = std::make_unique<StoreProbe>(loop, std::move(places), kProbeEvery);
 }
 

@@ -16,7 +16,7 @@ public:
   WriteGate(process::RoleContext& context, IsolationMode mode, Milliseconds grace);
 
   // The endpoints of etcd, which are probed while it is silent.
-  void use_store(EventLoop& loop, std::vector<StorePlace> places);
+  void use_store(EventLoop& loop, std::vector<Endpoint> places);
   // For a member that needs a majority. `participant` is null until etcd can be used. `outlook`
   // has the counts of nodes.
   void update(const Participant* participant, Outlook outlook);

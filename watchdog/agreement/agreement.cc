@@ -22,15 +22,6 @@ int nodes_seen(const ClusterState& state) {
   return static_cast<int>(count);
 }
 
-Decision refuse(const Wish& wish, std::string why) {
-  Decision decision;
-  decision.what = What::Refuse;
-  decision.node = wish.node;
-  decision.other = wish.other;
-  decision.why = std::move(why);
-  return decision;
-}
-
 // Promotions are the leader's own: nobody else may run them.
 bool is_for_leaders(What what) {
   return what == What::Fence || what == What::Promote || what == What::Switch ||
@@ -41,35 +32,24 @@ bool lacks_peer(const ClusterState& state, const AgreementRules& rules) {
   return rules.pair && state.members.size() < 2;
 }
 
-Decision answer(const ClusterState& state, int by, int self, const Wish& wish,
-                const AgreementRules& rules) {
-  const Agreed& agreed = state.agreed;
-  const bool is_known = wish.what != What::Down && wish.what != What::Up &&
-                        wish.what != What::Revoke && wish.what != What::Readmit &&
-                        wish.what != What::Refuse;
-  if (!is_known) return refuse(wish, "a member cannot request this kind of decision");
+// Why the wish of member `by` cannot be granted. Empty if it can.
+std::string wish_obstacle(const ClusterState& state, int by, int self, const Wish& wish,
+                          const AgreementRules& rules) {
+  if (!is_for_leaders(wish.what) && wish.what != What::Detach && wish.what != What::Attach)
+    return "a member cannot request this kind of decision";
   if (is_for_leaders(wish.what) && by != self)
-    return refuse(wish, "the member that requested it is no longer the leader");
-  if (wish.node < 0) return refuse(wish, "there is no such node");
-  if ((wish.what == What::Promote || wish.what == What::Switch) && lacks_peer(state, rules))
-    return refuse(wish, "the other member of the pair is absent");
-  if (wish.what == What::Promote && !agreed.node(wish.other).down)
-    return refuse(wish, "the members do not agree that the primary is down");
-  if ((wish.what == What::Promote || wish.what == What::Switch) &&
-      (agreed.node(wish.node).down || agreed.node(wish.node).detached ||
-       agreed.node(wish.node).fenced || wish.node == wish.other)) {
-    return refuse(wish, "the node is down, detached or already the primary");
-  }
-  if (const int lacking = wish.what == What::Switch ? member_without(state, wish.node) : -1;
-      lacking >= 0)
-    return refuse(wish,
-                  fmt::format("member {} does not have this node in its configuration", lacking));
-  Decision decision;
-  decision.what = wish.what;
-  decision.node = wish.node;
-  decision.other = wish.other;
-  decision.why = wish.who;
-  return decision;
+    return "the member that requested it is no longer the leader";
+  if (wish.node < 0) return "there is no such node";
+  if (wish.what != What::Promote && wish.what != What::Switch) return {};
+  if (lacks_peer(state, rules)) return "the other member of the pair is absent";
+  if (wish.what == What::Promote && !state.agreed.node(wish.other).down)
+    return "the members do not agree that the primary is down";
+  const AgreedNode node = state.agreed.node(wish.node);
+  if (node.down || node.detached || node.fenced || wish.node == wish.other)
+    return "the node is down, detached or already the primary";
+  const int lacking = wish.what == What::Switch ? member_without(state, wish.node) : -1;
+  if (lacking < 0) return {};
+  return fmt::format("member {} does not have this node in its configuration", lacking);
 }
 
 AgreedNode& at(Agreed& agreed, int node) {
@@ -114,19 +94,18 @@ std::optional<Decision> next_decision(const ClusterState& state, int self,
     const auto served = state.agreed.served.find(id);
     if (wish.token.empty() || (served != state.agreed.served.end() && served->second == wish.token))
       continue;
-    Decision decision = answer(state, id, self, wish, rules);
-    decision.by = id;
-    decision.token = wish.token;
-    return decision;
+    const std::string obstacle = wish_obstacle(state, id, self, wish, rules);
+    return Decision{.what = obstacle.empty() ? wish.what : What::Refuse,
+                    .node = wish.node,
+                    .other = wish.other,
+                    .by = id,
+                    .token = wish.token,
+                    .why = obstacle.empty() ? wish.who : obstacle};
   }
   for (int node = 0; node < nodes_seen(state); ++node) {
     const std::optional<What> what =
         judge_node(count_votes(state, node, rules), state.agreed.node(node).down, rules);
-    if (!what) continue;
-    Decision decision;
-    decision.what = *what;
-    decision.node = node;
-    return decision;
+    if (what) return Decision{.what = *what, .node = node};
   }
   return std::nullopt;
 }

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "common/base/number.h"
+
 namespace weir::watchdog {
 namespace {
 
@@ -12,11 +14,8 @@ namespace {
 std::optional<int> number_behind(std::string_view key, std::string_view prefix) {
   if (!key.starts_with(prefix)) return std::nullopt;
   key.remove_prefix(prefix.size());
-  int id = -1;
-  const auto [end, error] = std::from_chars(key.data(), key.data() + key.size(), id);
-  const bool plain =
-      error == std::errc{} && end == key.data() + key.size() && std::to_string(id) == key;
-  return plain && id >= 0 && id < kMaxMembers ? std::optional(id) : std::nullopt;
+  const auto id = number_between(key, 0, kMaxMembers - 1);
+  return id && std::to_string(*id) == key ? id : std::nullopt;
 }
 
 class Reader {

@@ -14,23 +14,17 @@ std::optional<Decision> Roster::look(const ClusterState& state, int configured,
   std::optional<Decision> found;
   for (int id = 0; id < configured; ++id) {
     Known& known = known_[id];
-    const bool is_there = state.member(id) != nullptr;
     const bool is_revoked = state.agreed.revoked.contains(id);
-    if (is_there)
+    if (state.member(id) != nullptr) {
       known = {std::nullopt, true};
-    else if (!known.away_since)
-      known.away_since = now;
-    const Milliseconds length =
-        is_there ? Milliseconds::zero()
-                 : std::chrono::duration_cast<Milliseconds>(now - *known.away_since);
-    const Membership is = is_there
-                              ? Membership::Member
-                              : membership_of({length, known.seen, state.left.contains(id)}, rules);
-    if (found || is_revoked == (is != Membership::Member) || (is_revoked && !is_there)) continue;
-    found.emplace();
-    found->what = is_there ? What::Readmit : What::Revoke;
-    found->node = id;
-    found->other = is_there ? -1 : static_cast<int>(is);
+      if (!found && is_revoked) found = Decision{.what = What::Readmit, .node = id};
+      continue;
+    }
+    if (!known.away_since) known.away_since = now;
+    const auto length = std::chrono::duration_cast<Milliseconds>(now - *known.away_since);
+    const Membership is = membership_of({length, known.seen, state.left.contains(id)}, rules);
+    if (!found && !is_revoked && is != Membership::Member)
+      found = Decision{.what = What::Revoke, .node = id, .other = static_cast<int>(is)};
   }
   return found;
 }

@@ -20,6 +20,10 @@ constexpr Milliseconds kFarewellIsRead{1200};
 constexpr Milliseconds kLongDissent{5000};
 constexpr Milliseconds kDissentCounts{60000};
 
+Transaction put_if_unchanged(const Put& put, Revision modified) {
+  return {{{put.key, Compare::What::Modified, modified}}, {put}, {}};
+}
+
 } // namespace
 
 Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
@@ -165,7 +169,10 @@ void Participant::watch() {
 void Participant::deliver() {
   // what was decided counts until there is another
   if (cluster_.agreed_is_damaged || (cluster_.agreed_modified == 0 && delivered_)) return;
-  const auto missed = delivered_ ? decisions_after(cluster_.agreed, agreed_) : std::nullopt;
+  // A new member may see an empty etcd, to which the leader then restores all past decisions.
+  const bool is_history = agreed_.serial == 0 && cluster_.agreed.serial > 1 && wishes_.empty();
+  const auto missed =
+      delivered_ && !is_history ? decisions_after(cluster_.agreed, agreed_) : std::nullopt;
   delivered_ = true;
   agreed_ = cluster_.agreed;
   if (!missed) return owner_.replaced(agreed_);
@@ -248,19 +255,14 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
     return release(settings_.keys, cluster_.leader->term, settings_.self,
                    address_wait_ == Milliseconds::zero());
   if (farewell_) return farewell(now);
-  if (pause_stamp_ > cluster_.pause_stamp) {
-    const std::string key = settings_.keys.pause();
-    return Transaction{{{key, Compare::What::Modified, cluster_.pause_modified}},
-                       {{key, std::to_string(pause_stamp_), 0}},
-                       {}};
-  }
+  if (pause_stamp_ > cluster_.pause_stamp)
+    return put_if_unchanged({settings_.keys.pause(), std::to_string(pause_stamp_)},
+                            cluster_.pause_modified);
   if (auto decided = decision(now)) return decided;
   if (synchronous_.next.view().empty() || synchronous_.expected != cluster_.synchronous)
     return std::nullopt;
-  const std::string key = settings_.keys.synchronous();
-  return Transaction{{{key, Compare::What::Modified, cluster_.synchronous_modified}},
-                     {{key, std::string(synchronous_.next.view()), 0}},
-                     {}};
+  return put_if_unchanged({settings_.keys.synchronous(), std::string(synchronous_.next.view())},
+                          cluster_.synchronous_modified);
 }
 
 std::optional<Transaction> Participant::farewell(Monotonic now) {
@@ -307,9 +309,8 @@ std::optional<Transaction> Participant::own_record() {
   }
   if (mine != nullptr && mine->text == record_text_) return std::nullopt;
   const std::string key = settings_.keys.member(settings_.self);
-  Transaction transaction{{{key, Compare::What::Modified, mine != nullptr ? mine->modified : 0}},
-                          {{key, record_text_, lease_.id()}},
-                          {}};
+  Transaction transaction =
+      put_if_unchanged({key, record_text_, lease_.id()}, mine != nullptr ? mine->modified : 0);
   if (cluster_.left.contains(settings_.self))
     transaction.deletes.push_back({settings_.keys.left(settings_.self), {}});
   return transaction;

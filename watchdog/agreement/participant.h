@@ -117,7 +117,6 @@ public:
   // Until when this pgweir would be told, or waited for, before another server takes the primary's
   // place. Behind that moment it must not let anybody write. {}: it is not.
   Monotonic in_touch_until() const;
-  Revision term() const { return term_; }
   WatchdogState state() const { return step_.state; }
   bool has_quorum() const;
   // There has been no quorum for the deadtime, or never one.

@@ -23,14 +23,6 @@ std::string short_text(std::string_view text) {
   return made;
 }
 
-template <typename E> std::optional<E> enum_value(std::string_view name) {
-  std::optional<E> found;
-  boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>([&](auto d) {
-    if (name == d.name) found = d.value;
-  });
-  return found;
-}
-
 // Takes fields out of an object. One that is missing leaves the value as it is; one of the wrong
 // kind or range spoils the whole.
 class RecordFields {
@@ -70,10 +62,13 @@ public:
   template <typename E> void word(std::string_view name, E& into) {
     std::string text_of_it;
     text(name, text_of_it);
-    if (text_of_it.empty()) return;
-    const std::optional<E> value = enum_value<E>(text_of_it);
-    if (!value) return spoil();
-    into = *value;
+    bool is_known = text_of_it.empty();
+    boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>([&](auto enumerator) {
+      if (text_of_it != enumerator.name) return;
+      into = enumerator.value;
+      is_known = true;
+    });
+    if (!is_known) spoil();
   }
   // Calls TAKE for each element of the array NAME, which has at most MOST.
   template <typename Take> void each(std::string_view name, std::size_t most, Take take) {
@@ -105,12 +100,11 @@ private:
   bool good_;
 };
 
-std::optional<json::value> parse_record(std::string_view text) {
-  if (text.size() > kMaxText) return std::nullopt;
+// Null, which RecordFields rejects, if the text is too long or is not JSON.
+json::value parse_record(std::string_view text) {
+  if (text.size() > kMaxText) return nullptr;
   json::error_code error;
-  json::value value = json::parse(json::string_view(text.data(), text.size()), error);
-  if (error) return std::nullopt;
-  return value;
+  return json::parse(json::string_view(text.data(), text.size()), error);
 }
 
 constexpr std::int64_t kMost = std::numeric_limits<std::int64_t>::max();
@@ -256,19 +250,17 @@ std::string to_text(const Agreed& agreed) {
 }
 
 std::optional<Agreed> agreed_in(std::string_view text) {
-  const std::optional<json::value> value = parse_record(text);
-  if (!value) return std::nullopt;
-  RecordFields fields(*value);
+  const json::value value = parse_record(text);
+  RecordFields fields(value);
   Agreed agreed;
   fields.number("serial", agreed.serial, 0, kMost - 1);
   fields.number("lost", agreed.lost, -1, kMaxNodes - 1);
   fields.number("candidate", agreed.candidate, -1, kMaxNodes - 1);
   fields.each("nodes", kMaxNodes, [&](RecordFields& one) {
-    AgreedNode node;
+    AgreedNode& node = agreed.nodes.emplace_back();
     one.flag("down", node.down);
     one.flag("detached", node.detached);
     one.flag("fenced", node.fenced);
-    agreed.nodes.push_back(node);
   });
   fields.each("served", kMaxMembers, [&](RecordFields& one) {
     int member = 0;
@@ -328,9 +320,8 @@ std::string to_text(const MemberRecord& member) {
 }
 
 std::optional<MemberRecord> member_in(std::string_view text) {
-  const std::optional<json::value> value = parse_record(text);
-  if (!value) return std::nullopt;
-  RecordFields fields(*value);
+  const json::value value = parse_record(text);
+  RecordFields fields(value);
   MemberRecord member;
   fields.text("name", member.name);
   fields.text("host", member.host);
@@ -342,11 +333,10 @@ std::optional<MemberRecord> member_in(std::string_view text) {
   fields.number("primary", member.primary, -1, kMaxNodes - 1);
   fields.number("knows", member.knows, 0, kMost);
   fields.each("nodes", kMaxNodes, [&](RecordFields& one) {
-    NodeSight node;
+    NodeSight& node = member.nodes.emplace_back();
     one.word("sees", node.seen);
     one.number("reports", node.reports, 1, kMaxReports);
     one.text("at", node.address);
-    member.nodes.push_back(node);
   });
   if (const json::value* found = fields.find("wish")) {
     RecordFields wish(*found);
@@ -368,9 +358,8 @@ std::string to_text(const LeaderRecord& leader) {
 }
 
 std::optional<LeaderRecord> leader_in(std::string_view text) {
-  const std::optional<json::value> value = parse_record(text);
-  if (!value) return std::nullopt;
-  RecordFields fields(*value);
+  const json::value value = parse_record(text);
+  RecordFields fields(value);
   LeaderRecord leader;
   fields.number("member", leader.member, 0, kMaxMembers - 1);
   fields.flag("clean", leader.clean);

@@ -8,7 +8,7 @@
 //   purpose
 //
 // PREFIX pause holds the stamp of the last PAUSE or RESUME FAILOVER, in decimal.
-// PREFIX synchronous holds the text of cluster/synchronous_set.h.
+// PREFIX synchronous holds the text of cluster/synchronous/synchronous_set.h.
 // PREFIX vip_clients/all and PREFIX vip_clients/new hold the text of vip/client_list.h.
 // Release 0.1.0 ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
 #pragma once
@@ -86,10 +86,10 @@ struct Decision {
   What what = What::Refuse;
   int node = -1;
   int other = -1;
-  int by = -1;       // the pgweir that has asked for it; -1: what the pgweirs see
-  std::string token; // of its wish
-  std::string why;   // who has asked, or why it was refused
-  Revision term = 0; // of the leader that decided
+  int by = -1;         // the pgweir that has asked for it; -1: what the pgweirs see
+  std::string token{}; // of its wish
+  std::string why{};   // who has asked, or why it was refused
+  Revision term = 0;   // of the leader that decided
   bool operator==(const Decision&) const = default;
 };
 

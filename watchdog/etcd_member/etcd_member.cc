@@ -35,7 +35,6 @@ EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings)
     look();
   });
 }
-EtcdMember::~EtcdMember() = default;
 
 Endpoint EtcdMember::peer(int machine) const {
   const MemberMachine& it = settings_.machines.at(static_cast<std::size_t>(machine));
@@ -57,10 +56,6 @@ std::vector<Endpoint> client_endpoints(const MemberSettings& settings) {
   const auto own = all.begin() + settings.machine;
   std::rotate(all.begin(), own, own + 1);
   return all;
-}
-
-std::vector<Endpoint> EtcdMember::endpoints() const {
-  return client_endpoints(settings_);
 }
 
 Status EtcdMember::start() {
@@ -103,9 +98,7 @@ Status EtcdMember::write_files(const MemberName& name) const {
 
 void EtcdMember::ask(const Endpoint& endpoint, std::string path, std::string body,
                      Milliseconds limit, HttpClient::Done take) {
-  HttpRequest request{std::move(path), std::move(body)};
-  request.limit = limit;
-  http_.call(endpoint, std::move(request),
+  http_.call(endpoint, {std::move(path), std::move(body), {}, limit},
              [this, round = round_, take = std::move(take)](HttpAnswer answer) {
                if (round == round_) take(std::move(answer));
              });

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/command/command.h"
 #include "common/etcd/http_client.h"
@@ -34,7 +34,7 @@ class EtcdMember {
 public:
   EtcdMember(EventLoop& loop, MemberSettings settings);
   // Kills it: it loses nothing by that.
-  ~EtcdMember();
+  ~EtcdMember() = default;
   EtcdMember(const EtcdMember&) = delete;
   EtcdMember& operator=(const EtcdMember&) = delete;
 
@@ -43,10 +43,14 @@ public:
   // Ends it. If it is etcd's leader, it first tries for up to LeadTransfer::kLimit to hand over.
   // DONE is called once, never before this returns.
   void stop(std::function<void()> done);
+  // New addresses of the other machines. Their number and this machine's entry must be the same.
+  void move_others(std::vector<MemberMachine> machines) {
+    settings_.machines = std::move(machines);
+  }
 
   // Where clients of the cluster are served, this machine first, and what they show there. Known
   // after start().
-  std::vector<Endpoint> endpoints() const;
+  std::vector<Endpoint> endpoints() const { return client_endpoints(settings_); }
   const Credentials& credentials() const { return credentials_; }
   bool secure() const { return !settings_.authkey.empty(); }
 
@@ -93,7 +97,7 @@ private:
   void say(std::string state, bool warn = true);
 
   EventLoop& loop_;
-  const MemberSettings settings_;
+  MemberSettings settings_;
   const MemberFolder folder_;
   Credentials credentials_;
   Credentials of_machine_; // what its etcd shows

@@ -4,6 +4,7 @@
 //   data.old   the data directory that was moved aside last
 //   name, url  the member name and peer URL that belong to the data
 //   tls        the certificates that etcd reads
+//   reserve    in a pair: see DiskReserve
 //
 // The folder can be removed at any time, so every function that writes creates it again.
 #pragma once

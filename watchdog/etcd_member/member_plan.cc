@@ -3,8 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "common/base/number.h"
 
 namespace weir::watchdog {
 namespace {
@@ -17,13 +18,6 @@ constexpr Milliseconds kFoundersTurn{1000};
 // A cluster that has worked and does not may only be starting. Longer than a machine takes for
 // that.
 constexpr Milliseconds kRecovery{15000};
-
-std::optional<int> number(std::string_view text) {
-  int value = 0;
-  const auto [read, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || read != text.data() + text.size() || value < 0) return std::nullopt;
-  return value;
-}
 
 bool is_of(const ListedMember& member, const MemberSituation& situation) {
   const auto name = parse_member_name(member.name);
@@ -93,8 +87,8 @@ std::optional<MemberName> parse_member_name(std::string_view name) {
   if (dot == std::string_view::npos || dash == std::string_view::npos || dash < dot)
     return std::nullopt;
   const std::string_view random = name.substr(dash + 1);
-  const auto machine = number(name.substr(0, dot));
-  const auto founder = number(name.substr(dot + 1, dash - dot - 1));
+  const auto machine = number_between(name.substr(0, dot), 0, INT32_MAX);
+  const auto founder = number_between(name.substr(dot + 1, dash - dot - 1), 0, INT32_MAX);
   if (!machine || !founder || random.empty() || random.size() > 32 ||
       random.find_first_not_of("0123456789abcdef") != std::string_view::npos)
     return std::nullopt;

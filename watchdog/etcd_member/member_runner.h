@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/command/command.h"
 #include "watchdog/etcd_member/member_process.h"
 

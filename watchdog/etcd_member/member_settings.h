@@ -26,6 +26,5 @@ struct MemberSettings {
 Status check_member_settings(const MemberSettings& settings);
 // The numeric address on which the member listens. `settings` must have passed the check.
 std::string member_listen_address(const MemberSettings& settings);
-bool is_ip_address(const std::string& text);
 
 } // namespace weir::watchdog

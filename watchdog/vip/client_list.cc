@@ -5,27 +5,15 @@
 #include <netinet/tcp.h>
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <span>
 
+#include "common/base/number.h"
+#include "common/base/text.h"
 #include "common/base/text_lines.h"
 
 namespace weir::watchdog {
 namespace {
-
-std::string_view take_field(std::string_view& line) {
-  const std::string_view field = line.substr(0, line.find(' '));
-  line.remove_prefix(std::min(field.size() + 1, line.size()));
-  return field;
-}
-
-// 0 if it is none.
-std::uint16_t port_in(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  return error == std::errc{} && end == text.data() + text.size() ? port : 0;
-}
 
 bool is_unicast(const InetAddress& address) {
   constexpr unsigned char kFirstMulticast = 224;
@@ -77,12 +65,12 @@ ClientList read_client_list(const InetAddress& vip, std::string_view text) {
   if (lines.empty() || InetAddress::parse(lines.front()) != vip) return {};
   ClientList clients;
   for (std::string_view line : std::span(lines).subspan(1)) {
-    const auto address = InetAddress::parse(take_field(line));
-    const std::uint16_t vip_port = port_in(take_field(line));
+    const auto address = InetAddress::parse(take_until(line, ' '));
+    const std::uint16_t vip_port = parse_number<std::uint16_t>(take_until(line, ' ')).value_or(0);
     const bool can_be_client = address && address->family == vip.family && is_unicast(*address);
     if (!can_be_client || vip_port == 0) return {};
     while (!line.empty()) {
-      const std::uint16_t port = port_in(take_field(line));
+      const std::uint16_t port = parse_number<std::uint16_t>(take_until(line, ' ')).value_or(0);
       if (port == 0 || clients.size() == kMaxVipClients) return {};
       clients.push_back({*address, vip_port, port});
     }

@@ -4,7 +4,7 @@
 
 #include <span>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/base/unique_fd.h"
 #include "watchdog/vip/client_list.h"

@@ -38,14 +38,11 @@ void Escalation::run() {
   done_ = wanted_;
   const std::string& line = done_ ? up_ : down_;
   if (line.empty()) return;
-  command::Order order;
-  order.line = line;
-  command_.run(std::move(order),
-               [this, name = escalation_parameter(done_)](const command::Outcome& outcome) {
-                 if (!outcome.ok()) log::warning("{} {}", name, outcome.problem);
-                 run();
-                 ended_();
-               });
+  command_.run({line}, [this, name = escalation_parameter(done_)](const command::Outcome& outcome) {
+    if (!outcome.ok()) log::warning("{} {}", name, outcome.problem);
+    run();
+    ended_();
+  });
 }
 
 } // namespace weir::watchdog

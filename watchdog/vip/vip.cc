@@ -12,9 +12,11 @@
 #include <bit>
 #include <csignal>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <utility>
 
 #include "common/base/log.h"
@@ -56,8 +58,9 @@ template <typename Look> void each_address(Look look) {
   for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) look(*each);
 }
 
-// Addresses may be set by this process and by what it starts.
-bool is_privileged() {
+} // namespace
+
+bool may_set_addresses() {
   if (geteuid() == 0) return true;
   constexpr unsigned kNetAdmin = 12; // CAP_NET_ADMIN
   std::ifstream status("/proc/self/status");
@@ -68,10 +71,21 @@ bool is_privileged() {
   return false;
 }
 
-} // namespace
-
-bool may_set_addresses() {
-  return is_privileged();
+std::string vip_obstacle(const VipSettings& settings) {
+  if (settings.delegate_ip.empty()) return {};
+  const auto commands = vip_commands(settings, {interface_for(settings.delegate_ip)});
+  if (!commands) return commands.error().message;
+  if (!commands->device.empty() && ::if_nametoindex(commands->device.c_str()) == 0)
+    return fmt::format("if_up_cmd names the interface {}, which does not exist", commands->device);
+  if (commands->program.empty()) return {};
+  const char* path = std::getenv("PATH");
+  std::istringstream folders(fmt::format("{}:{}:/usr/sbin:/usr/bin:/sbin:/bin",
+                                         settings.if_cmd_path, path != nullptr ? path : ""));
+  for (std::string folder; std::getline(folders, folder, ':');) {
+    const std::filesystem::path file = std::filesystem::path(folder) / commands->program;
+    if (::access(file.c_str(), F_OK) == 0) return {};
+  }
+  return fmt::format("the program {} does not exist", commands->program);
 }
 
 std::string interface_for(const std::string& address) {
@@ -119,16 +133,14 @@ Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
 
 void Vip::remove_stale() {
   const auto commands =
-      vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
+      vip_commands(settings_, {interface_for(settings_.delegate_ip), may_set_addresses()});
   if (!commands || commands->removal.empty()) return;
   log::warning("the virtual IP {} is left over from an earlier run; running if_down_cmd",
                settings_.delegate_ip);
-  command::Order order;
-  order.line = commands->removal;
-  order.limit = kLeavingByCommand;
-  holder_.run(std::move(order), [](const command::Outcome& outcome) {
-    if (!outcome.ok()) log::warning("if_down_cmd {}", outcome.problem);
-  });
+  holder_.run({.line = commands->removal, .limit = kLeavingByCommand},
+              [](const command::Outcome& outcome) {
+                if (!outcome.ok()) log::warning("if_down_cmd {}", outcome.problem);
+              });
 }
 
 Vip::~Vip() {
@@ -146,7 +158,8 @@ void Vip::hold(Monotonic until) {
 void Vip::begin() {
   if (monotonic_now() >= until_) return;
   if (holder_.running()) return renewal_.arm(kAgain); // what was left is being removed
-  auto commands = vip_commands(settings_, {interface_for(settings_.delegate_ip), is_privileged()});
+  auto commands =
+      vip_commands(settings_, {interface_for(settings_.delegate_ip), may_set_addresses()});
   std::array<int, 2> ends{};
   if (!commands || ::pipe2(ends.data(), O_CLOEXEC) != 0) {
     complain(commands ? std::strerror(errno) : commands.error().one_line());
@@ -258,7 +271,7 @@ void Vip::release(std::function<void()> done) {
     left_ = monotonic_now();
     return look_.arm(kLook);
   }
-  if (released_ != nullptr) loop_.defer([then = std::exchange(released_, nullptr)] { then(); });
+  if (released_ != nullptr) loop_.defer(std::exchange(released_, nullptr));
 }
 
 void Vip::leave() {
@@ -309,7 +322,7 @@ void Vip::complain(const std::string& problem) {
   failed_at_ = monotonic_now();
   if (complaints_.happened(monotonic_now()))
     log::warning("could not acquire the virtual IP {}: {}{}", settings_.delegate_ip, problem,
-                 settings_.if_up_cmd.empty() && !is_privileged()
+                 settings_.if_up_cmd.empty() && !may_set_addresses()
                      ? " (pgweir tried sudo, because it lacks the capability CAP_NET_ADMIN)"
                      : "");
 }

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "common/base/clock.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/spaced_reports.h"
 #include "common/base/unique_fd.h"
 #include "common/command/command.h"
@@ -84,6 +84,8 @@ private:
   SpacedReports complaints_{std::chrono::seconds(30)};
 };
 
+// Why this machine could not take the VIP, as far as that shows without trying. Otherwise empty.
+std::string vip_obstacle(const VipSettings& settings);
 // The interface that is up and has ADDRESS in its network, the smallest of those; empty: none.
 std::string interface_for(const std::string& address);
 // The interface that has ADDRESS; empty: none.

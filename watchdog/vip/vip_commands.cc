@@ -1,14 +1,12 @@
 #include "watchdog/vip/vip_commands.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <vector>
 
-#include "common/base/sqlstate.h"
+#include "common/base/address.h"
 #include "common/command/placeholders.h"
 
 namespace weir::watchdog {
@@ -16,6 +14,7 @@ namespace {
 
 constexpr std::string_view kPlace = "$_IP_$";
 constexpr std::string_view kLease = "valid_lft 2 preferred_lft 2";
+constexpr std::string_view kShellSyntax = "|&;<>()$`\\\"'*?[]#~%!{}\n";
 constexpr std::string_view kBlank = " \t";
 
 std::string put_address(std::string command, const std::string& address) {
@@ -58,7 +57,7 @@ struct IpAddress {
 
 std::optional<IpAddress> read_ip(const std::string& command, const std::string& address,
                                  bool adding) {
-  if (command.find_first_of("|&;<>()$`\\\"'*?[]#~%!{}\n") != std::string::npos) return std::nullopt;
+  if (command.find_first_of(kShellSyntax) != std::string::npos) return std::nullopt;
   const std::vector<std::string> words = words_of(command);
   std::size_t at = 0;
   IpAddress read;
@@ -83,6 +82,8 @@ std::optional<IpAddress> read_ip(const std::string& command, const std::string& 
 VipCommands lease(const IpAddress& address, const std::string& folder) {
   VipCommands commands;
   commands.leased = true;
+  commands.program = address.program.substr(address.program.rfind(' ') + 1);
+  commands.device = address.target.substr(address.target.rfind(' ') + 1);
   // A service manager may signal every process. SIGTERM stays, because it reports our death.
   commands.holder = with_path(folder, "trap '' HUP INT QUIT USR1 USR2\nexec " + address.program +
                                           " -force -batch -");
@@ -104,6 +105,9 @@ VipCommands guard(const std::string& up, const std::string& down, const std::str
                                        "{{ {}\n}} >/dev/null 2>&1\nexit $code",
                                        up, kVipIsUp, down.empty() ? ":" : down);
   commands.holder = with_path(folder, line);
+  const std::string program = up.substr(0, up.find_first_of(kBlank));
+  if (program.starts_with('/') && program.find_first_of(kShellSyntax) == std::string::npos)
+    commands.program = program;
   if (!down.empty()) commands.removal = with_path(folder, down);
   commands.renewal = "held\n";
   return commands;
@@ -124,12 +128,9 @@ std::string announcement(const VipSettings& settings, const std::string& device,
 } // namespace
 
 Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& place) {
-  std::array<unsigned char, 16> ignored{};
-  const bool four = inet_pton(AF_INET, settings.delegate_ip.c_str(), ignored.data()) == 1;
-  if (!four && inet_pton(AF_INET6, settings.delegate_ip.c_str(), ignored.data()) != 1) {
-    return fail(
-        make_error(sqlstate::kInvalidParameterValue,
-                   fmt::format("delegate_ip is not an IP address: \"{}\"", settings.delegate_ip)));
+  if (!is_ip_literal(settings.delegate_ip)) {
+    return invalid_setting(
+        fmt::format("delegate_ip is not an IP address: \"{}\"", settings.delegate_ip));
   }
   const std::string up = put_address(settings.if_up_cmd, settings.delegate_ip);
   const std::string down = put_address(settings.if_down_cmd, settings.delegate_ip);
@@ -138,11 +139,11 @@ Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& pl
   VipCommands commands;
   if (settings.if_up_cmd.empty()) {
     if (device.empty()) {
-      return fail(make_error(
-          sqlstate::kInvalidParameterValue,
+      return invalid_setting(
           fmt::format("no interface of this machine has {} in its network", settings.delegate_ip),
-          "", "Set if_up_cmd and if_down_cmd to commands that name the interface."));
+          "Set if_up_cmd and if_down_cmd to commands that name the interface.");
     }
+    const bool four = settings.delegate_ip.find(':') == std::string::npos;
     commands = lease({fmt::format("{}ip", sudo),
                       fmt::format("{}/{} dev {}", settings.delegate_ip, four ? 32 : 128, device),
                       four ? "" : " nodad"},
@@ -152,8 +153,8 @@ Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& pl
              (settings.if_down_cmd.empty() || read_ip(down, settings.delegate_ip, false))) {
     if (place.privileged && added->program.find(' ') != std::string::npos)
       added->program = added->program.substr(added->program.find(' ') + 1);
-    device = added->target.substr(added->target.rfind(' ') + 1);
     commands = lease(*added, settings.if_cmd_path);
+    device = commands.device;
   } else {
     commands = guard(up, down, settings.if_cmd_path);
   }

@@ -22,7 +22,6 @@ struct VipSettings {
   std::string if_down_cmd{};
   std::string arping_path = "/usr/sbin";
   std::string arping_cmd{};
-  std::string ping_path = "/bin";
 };
 
 // The line that a guard prints when if_up_cmd has succeeded.
@@ -35,6 +34,9 @@ struct VipCommands {
   std::string goodbye;  // the last one; the holder ends at the end of its input
   std::string removal;  // takes away what a killed holder has left; empty: the kernel does
   std::string announce; // tells the neighbours; empty: nothing to tell them with
+  // What they need of the machine; empty: unknown.
+  std::string program;
+  std::string device;
 };
 
 // What can be done on this machine. DEVICE is the interface in whose network the address lies; it

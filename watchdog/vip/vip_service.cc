@@ -18,10 +18,11 @@ VipService::VipService(EventLoop& loop, process::RoleContext& context, Kv& store
   const config::Config& config = *context.config;
   const auto vip = InetAddress::parse(config.delegate_ip);
   if (!vip || !config.wd_reset_clients) return;
+  std::vector ports{static_cast<std::uint16_t>(config.port),
+                    static_cast<std::uint16_t>(config.pcp_port)};
+  if (config.standby_port != 0) ports.push_back(static_cast<std::uint16_t>(config.standby_port));
   shared_clients_ = std::make_unique<SharedClients>(
-      loop, store, participant.settings().keys, *vip,
-      std::vector{static_cast<std::uint16_t>(config.port),
-                  static_cast<std::uint16_t>(config.pcp_port)},
+      loop, store, participant.settings().keys, *vip, std::move(ports),
       config.wd_etcd == "external" ? SharedClients::Record::AtSecondLook
                                    : SharedClients::Record::AtFirstLook);
 }

@@ -8,7 +8,7 @@
 #include <memory>
 #include <optional>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "test/unit/watchdog/scripted_etcd.h"
 
 namespace weir::etcd {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event_loop.h"
+#include "common/base/io/event_loop.h"
 #include "common/etcd/http_client.h"
 
 namespace weir::etcd {
