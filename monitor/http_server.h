@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 
 namespace weir::monitor {
 

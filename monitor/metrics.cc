@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/admin/causes.h"
 #include "common/admin/pins.h"
 #include "common/base/version.h"
 #include "monitor/problems.h"
@@ -100,10 +101,12 @@ void write_process(const Snapshot& now, MetricsWriter& out) {
   out.family("failover_blocked", "1 if automatic promotion is configured but could not succeed.")
       .add(now.failover_mode == "blocked");
   out.family("failover_lossless", "1 if a failover now would keep every acknowledged commit.")
-      .add(now.failover_data_loss == "none");
+      .add(now.failover.lossless);
   out.family("commits_blocked",
              "1 if commits wait for a synchronous standby that does not confirm them.")
-      .add(!now.blocked_commits.empty());
+      .add(!now.failover.blocked_commits.view().empty());
+  out.family("commits_lost", "1 if a promotion has lost acknowledged commits.")
+      .add(!now.failover.lost_commits.view().empty());
   if (now.members.empty()) return;
   out.family("watchdog_quorum", "1 if this member reaches etcd's majority.").add(now.quorum);
   out.family("watchdog_holds_vip", "1 if this member holds the virtual IP.").add(now.holds_vip);
@@ -125,7 +128,7 @@ void write_health(const Snapshot& now, MetricsWriter& out) {
             {{"level", std::string(urgency_name(urgency))}});
   out.family("warning", "1 while SHOW WARNINGS lists this code.");
   for (std::size_t i = 0; i < now.warnings.size(); ++i)
-    out.add(!now.warnings.at(i).empty(), {{"code", std::string(shmem::kWarningKinds.at(i).code)}});
+    out.add(!now.warnings.at(i).view().empty(), {{"code", std::string(findings::kList[i].code)}});
   out.family("login_failures_total", "Refused client logins.");
   for (std::size_t i = 0; i < kLoginFailureNames.size(); ++i)
     out.add(now.login_failures[i], {{"cause", std::string(kLoginFailureNames[i])}});
@@ -241,6 +244,19 @@ void write_pools(const Snapshot& now, MetricsWriter& out) {
   each("pool_idle_connections", "Server connections not in use.", &PoolState::idle);
 }
 
+void write_events(const shmem::EventTotals& events, MetricsWriter& out) {
+  out.family("server_connections_opened_total", "Attempts to connect to a server.")
+      .add(events.opened);
+  out.family("server_connections_closed_total", "Closed server connections. See SHOW EVENTS.");
+  for (std::size_t i = 0; i < std::size(admin::kCloseCauses); ++i)
+    out.add(events.closed[i], {{"cause", std::string(admin::kCloseCauses[i].name)}});
+  out.family("retries_total", "Requests that pgweir sent or set up again. See SHOW EVENTS.");
+  for (std::size_t i = 0; i < std::size(admin::kRetryCauses); ++i)
+    out.add(events.retried[i], {{"cause", std::string(admin::kRetryCauses[i].name)}});
+  out.family("internal_errors_total", "Failed internal checks. The log names the place.")
+      .add(events.internal_errors);
+}
+
 void write_overload(const Snapshot& now, MetricsWriter& out) {
   out.family("pool_filling_statement_connections",
              "Connections of a statement that fills a pool while its further calls wait.");
@@ -321,6 +337,7 @@ std::string metrics_text(const Snapshot& snapshot, MetricsFormat format) {
   write_routing(snapshot.nodes, out);
   write_split(snapshot, out);
   write_pools(snapshot, out);
+  write_events(snapshot.connection_events, out);
   write_overload(snapshot, out);
   write_budget(snapshot, out);
   write_databases(snapshot, out);

@@ -1,16 +1,22 @@
-// Decides what needs an operator's attention. Pure. The thresholds are those of etc/alerts.yml.
+// Tests a snapshot for the findings of findings.def. Pure.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "common/base/findings.h"
 #include "monitor/snapshot.h"
 
 namespace weir::monitor {
 
-// Critical: clients fail now, data is at risk, or the next failure would not be handled.
-enum class Urgency : std::uint8_t { Warning, Critical };
-std::string_view urgency_name(Urgency urgency);
+using findings::Urgency;
+
+// etc/alerts.yml has the same thresholds.
+inline constexpr double kMaxLagSeconds = 30;
+inline constexpr std::uint64_t kMaxLoginFailures = 10; // within the window
+inline constexpr double kMaxClientRatio = 0.9;
+inline constexpr double kMaxErrorRatio = 0.1;
+inline constexpr double kMaxP99Seconds = 1;
 
 struct Problem {
   Urgency urgency = Urgency::Warning;

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "common/shmem/statement_counts.h"
+#include "common/shmem/counters/statement_counts.h"
 
 namespace weir::monitor {
 

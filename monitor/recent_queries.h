@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "common/shmem/histogram.h"
+#include "common/shmem/counters/histogram.h"
 
 namespace weir::monitor {
 

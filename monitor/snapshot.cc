@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <numeric>
 
-#include "common/admin/console_view.h"
+#include "common/admin/console_names.h"
 #include "common/admin/show_failover.h"
 #include "common/admin/show_watchdog.h"
 #include "common/base/clock.h"
@@ -74,8 +74,11 @@ void add_pooler_state(const config::Config& config, shmem::Mapping& mapping, Sna
 }
 
 // A writable node that is up without being the primary is another address of the same server.
-bool is_second_primary(const shmem::NodeView& view, int id, const shmem::Observation& seen) {
+bool is_second_primary(const shmem::NodeView& view, int id, const shmem::Observation& seen,
+                       const shmem::Observation& primary) {
   const shmem::Node& node = view.at(id);
+  const bool is_closed = node.fenced() && seen.replication.is_closed_for(primary.replication);
+  if (is_closed || node.in_transition) return false;
   const bool is_writable = seen.answer == shmem::Answer::Ok && seen.in_recovery == 0 &&
                            node.role == shmem::NodeRole::Primary;
   return is_writable && view.primary >= 0 && id != view.primary && !node.usable();
@@ -152,6 +155,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.time = epoch_seconds(wall_now());
   for (std::size_t i = 0; i < out.login_failures.size(); ++i)
     out.login_failures[i] = status.failed_logins.count(static_cast<shmem::LoginFailure>(i));
+  out.connection_events = shmem::totals_of(status.events);
   out.started_at = status.started_at;
   out.primary_changes = status.primary_changes;
   out.lookup_failures = status.lookup_failures;
@@ -173,18 +177,9 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   add_nodes(out);
   mapping_.watchdog().watchdog.read(watchdog_);
   if (config.use_watchdog) add_members(config, watchdog_, out);
-  shmem::FailoverStatus failover;
-  status.failover.read(failover);
-  out.failover_mode = admin::failover_mode_name(failover.mode);
-  out.failover_obstacle = valid_utf8(failover.obstacle.view());
-  out.failover_data_loss = admin::failover_data_loss(failover);
-  out.blocked_commits = valid_utf8(failover.blocked_commits.view());
-  out.synchronous_problem = valid_utf8(failover.synchronous_problem.view());
-  out.hang_risk = valid_utf8(failover.hang_risk.view());
-  shmem::Warnings warnings{};
-  status.warnings.read(warnings);
-  std::ranges::transform(warnings, out.warnings.begin(),
-                         [](const auto& text) { return valid_utf8(text.view()); });
+  status.failover.read(out.failover);
+  out.failover_mode = admin::failover_mode_name(out.failover.mode);
+  status.warnings.read(out.warnings);
   add_budget(out);
   add_pooler_state(config, mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
@@ -199,7 +194,11 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
 Snapshot SnapshotReader::read_all(const config::Config& config) {
   Snapshot out = read_cluster(config);
   for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
-  for (const auto& [key, pool] : out.pools) out.waiting_clients += pool.waiting;
+  for (auto& [key, pool] : out.pools) {
+    out.waiting_clients += pool.waiting;
+    pool.route =
+        config::client_route_text(config::effective_client(config, key.first, key.second).route);
+  }
   return out;
 }
 
@@ -230,6 +229,8 @@ void SnapshotReader::add_budget(Snapshot& snapshot) {
 
 void SnapshotReader::add_nodes(Snapshot& snapshot) {
   mapping_.node_table().read(view_);
+  shmem::Observation primary;
+  if (view_.primary >= 0) mapping_.observations().read(view_.primary, primary);
   for (int id = 0; id < view_.count; ++id) {
     const shmem::Node& node = view_.nodes.at(static_cast<std::size_t>(id));
     if (node.port == 0) continue;
@@ -248,13 +249,17 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.drain = node.drain;
     state.not_following = node.not_following();
     state.fenced = node.fenced();
+    state.in_transition = node.in_transition;
+    state.former_primary =
+        !state.primary && !node.usable() && node.role == shmem::NodeRole::Primary;
+    state.unreachable = node.status == shmem::NodeStatus::Down;
     state.saturated = node.saturated;
     if (shmem::Observation seen; mapping_.observations().read(id, seen)) {
       state.failed_queries = seen.failed_queries;
       if (seen.certificate_expires_at != 0)
         snapshot.certificates.push_back(
             {security::kNodeCertificate, state.address, seen.certificate_expires_at});
-      state.second_primary = is_second_primary(view_, id, seen);
+      state.second_primary = is_second_primary(view_, id, seen, primary);
     }
     shmem::InactiveSlots slots;
     mapping_.observations().read_slots(id, slots);

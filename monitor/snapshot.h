@@ -35,6 +35,9 @@ struct NodeState {
   bool not_following = false;
   bool second_primary = false; // it is writable, although another node is the primary
   bool fenced = false;
+  bool former_primary = false; // its last known role
+  bool unreachable = false;
+  bool in_transition = false;
   bool saturated = false;
   shmem::Drain drain;
   std::uint64_t connections = 0;
@@ -52,6 +55,7 @@ struct PoolState {
   std::uint64_t waiting = 0; // of those, for a server connection
   std::uint64_t active = 0;  // server connections
   std::uint64_t idle = 0;
+  std::string_view route = "split";
 };
 
 // A statement that holds a large part of a pool while its further calls wait.
@@ -107,13 +111,8 @@ struct Snapshot {
   bool quorum = false;
   bool holds_vip = false;
   std::string_view failover_mode;
-  std::string failover_obstacle; // why the mode is "blocked"
-  std::string failover_data_loss = "unknown";
-  // As in shmem::FailoverStatus:
-  std::string blocked_commits;
-  std::string synchronous_problem;
-  std::string hang_risk;
-  std::array<std::string, shmem::kWarningKinds.size()> warnings; // see shmem::Warnings
+  shmem::FailoverStatus failover; // these two may have invalid UTF-8
+  shmem::Warnings warnings{};
   std::uint64_t primary_changes = 0;
   std::uint64_t reloads = 0;
   std::uint64_t client_state_bytes = 0;
@@ -129,6 +128,7 @@ struct Snapshot {
   std::int64_t max_clients = 0;
   std::uint64_t waiting_clients = 0; // for a server connection
   std::array<std::uint64_t, shmem::kLoginFailures> login_failures{};
+  shmem::EventTotals connection_events;
   std::vector<security::CertificateExpiry> certificates;
   std::vector<std::string> paused_databases; // an empty name stands for all
   std::vector<std::string> disabled_databases;

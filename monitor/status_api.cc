@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "common/admin/show_failover.h"
 #include "common/base/version.h"
 #include "monitor/primary_reads.h"
 #include "monitor/problems.h"
@@ -45,6 +46,7 @@ json::object node_object(const NodeState& node) {
           {"status", node.status},
           {"reason", text_or_null(node.reason)},
           {"primary", node.primary},
+          {"former_primary", node.former_primary},
           {"weight", node.weight},
           {"connections", node.connections},
           {"lag_bytes", known_or_null(has_lag && node.lag.bytes >= 0, node.lag.bytes)},
@@ -82,6 +84,7 @@ json::object pool_object(const decltype(Snapshot::pools)::value_type& entry) {
   const auto& [key, pool] = entry;
   return {{"database", key.first},
           {"user", key.second},
+          {"route", pool.route},
           {"clients", pool.clients},
           {"waiting_clients", pool.waiting},
           {"active_connections", pool.active},
@@ -169,7 +172,7 @@ std::string status_api(const Snapshot& now, json::object statements) {
                    {"clients", now.clients},
                    {"max_clients", known_or_null(now.max_clients > 0, now.max_clients)},
                    {"failover", now.failover_mode},
-                   {"failover_data_loss", now.failover_data_loss},
+                   {"failover_data_loss", admin::failover_data_loss(now.failover)},
                    {"window_seconds", kWindowSeconds},
                    {"nodes", objects_of(now.nodes, node_object)},
                    {"read_split", read_split_object(now)},

@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 
+#include "common/base/utf8.h"
 #include "monitor/primary_reads.h"
 
 namespace weir::monitor {
@@ -61,21 +62,22 @@ std::string status_json(const Snapshot& now) {
     members.push_back(json::array{one.id, one.host, one.state});
   json::array events;
   for (const auto& [time, text] : now.events) events.push_back(json::array{time, text});
-  return json::serialize(json::object{{"not_ready", now.not_ready},
-                                      {"clients", now.clients},
-                                      {"failover", now.failover_mode},
-                                      {"failover_obstacle", now.failover_obstacle},
-                                      {"holds_vip", now.holds_vip},
-                                      {"nodes", std::move(nodes)},
-                                      {"inactive_slots", inactive_slot_rows(now)},
-                                      {"slot_warning_bytes", now.slot_warning_bytes},
-                                      {"pools", std::move(pools)},
-                                      {"budgets", std::move(budgets)},
-                                      {"tenants", std::move(tenants)},
-                                      {"coordination", now.coordination},
-                                      {"members", std::move(members)},
-                                      {"reasons", primary_read_rows(now)},
-                                      {"events", std::move(events)}});
+  return json::serialize(
+      json::object{{"not_ready", now.not_ready},
+                   {"clients", now.clients},
+                   {"failover", now.failover_mode},
+                   {"failover_obstacle", valid_utf8(now.failover.obstacle.view())},
+                   {"holds_vip", now.holds_vip},
+                   {"nodes", std::move(nodes)},
+                   {"inactive_slots", inactive_slot_rows(now)},
+                   {"slot_warning_bytes", now.slot_warning_bytes},
+                   {"pools", std::move(pools)},
+                   {"budgets", std::move(budgets)},
+                   {"tenants", std::move(tenants)},
+                   {"coordination", now.coordination},
+                   {"members", std::move(members)},
+                   {"reasons", primary_read_rows(now)},
+                   {"events", std::move(events)}});
 }
 
 } // namespace weir::monitor

@@ -39,11 +39,12 @@ ConnectionReport connection_report(const config::Config& config, const shmem::No
   return report;
 }
 
-void ConnectionReporter::look(const config::Config& config, const shmem::NodeView& view) {
+void ConnectionReporter::look(const config::Config& config, shmem::Mapping& mapping,
+                              const shmem::NodeView& view) {
   for (int id = 0; id < view.count; ++id) {
     const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
     shmem::Observation seen;
-    if (node.status != shmem::NodeStatus::Up || !mapping_.observations().read(id, seen) ||
+    if (node.status != shmem::NodeStatus::Up || !mapping.observations().read(id, seen) ||
         seen.max_connections <= 0)
       continue;
     const bool primary = id == view.primary;

@@ -21,12 +21,10 @@ ConnectionReport connection_report(const config::Config& config, const shmem::No
 
 class ConnectionReporter {
 public:
-  explicit ConnectionReporter(shmem::Mapping& mapping) : mapping_(mapping) {}
   // Once a second.
-  void look(const config::Config& config, const shmem::NodeView& view);
+  void look(const config::Config& config, shmem::Mapping& mapping, const shmem::NodeView& view);
 
 private:
-  shmem::Mapping& mapping_;
   std::array<std::string, shmem::kMaxNodes> said_; // of what it was said, by node
 };
 

@@ -13,11 +13,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <memory>
 
+#include "common/base/address.h"
+#include "common/base/io/stream.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
-#include "common/base/stream.h"
 #include "common/process/socket_options.h"
 
 namespace weir::parent {
@@ -39,8 +39,6 @@ bool answers(const sockaddr_un& address) {
 
 } // namespace
 
-ListenSockets::~ListenSockets() = default;
-
 void ListenSockets::inherit(std::vector<process::ListenSocket> sockets) {
   sockets_ = std::move(sockets);
   inherited_ = !sockets_.empty();
@@ -51,6 +49,12 @@ Status ListenSockets::open(const config::Config& config) {
     apply_tcp_parameters(config);
     return {};
   }
+  WEIR_TRY(open_port(config, config.port));
+  return config.standby_port != 0 ? open_port(config, config.standby_port) : Status();
+}
+
+Status ListenSockets::open_port(const config::Config& config, std::int64_t port) {
+  const std::size_t earlier = sockets_.size();
   const int backlog = static_cast<int>(
       config.listen_backlog > 0
           ? config.listen_backlog
@@ -58,15 +62,15 @@ Status ListenSockets::open(const config::Config& config) {
                                      128, 10000));
   Status last;
   for (const std::string& host : config.listen_addresses) {
-    last = open_tcp(host, static_cast<int>(config.port), backlog, &config);
+    last = open_tcp(host, static_cast<int>(port), backlog, &config);
     // PgBouncer starts if any address works, and files list addresses that come and go.
     if (config.dialect != config::Dialect::PgBouncer) WEIR_TRY(last);
     if (!last && config.listen_addresses.size() > 1) log::warning("{}", last.error().message);
   }
-  if (sockets_.empty()) WEIR_TRY(last);
+  if (sockets_.size() == earlier) WEIR_TRY(last);
   apply_tcp_parameters(config);
   for (const std::string& directory : config.unix_socket_directories)
-    WEIR_TRY(open_unix(directory, config.port, config, backlog));
+    WEIR_TRY(open_unix(directory, port, config, backlog));
   return {};
 }
 
@@ -91,17 +95,12 @@ Status ListenSockets::open_http(const config::Config& config) {
 Status ListenSockets::open_tcp(const std::string& host, int port, int backlog,
                                const config::Config* for_clients) {
   const std::string where = fmt::format("{} port {}", host, port);
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  const int result = getaddrinfo(host == "*" ? nullptr : host.c_str(), std::to_string(port).c_str(),
-                                 &hints, &found);
+  const auto [found, result] =
+      find_addresses(host == "*" ? nullptr : host.c_str(), port, AI_PASSIVE);
   if (result != 0) return cannot(where, gai_strerror(result));
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
   int made = 0;
   int last_error = 0;
-  for (const addrinfo* address = found; address != nullptr; address = address->ai_next) {
+  for (const addrinfo* address = found.get(); address != nullptr; address = address->ai_next) {
     UniqueFd fd(::socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     if (!fd.valid()) { // a machine without IPv6
       last_error = errno;

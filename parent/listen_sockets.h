@@ -24,7 +24,6 @@ public:
   Status open_pcp(const config::Config& config);
   // None if http_port is 0. Opens every address that it can, and returns the first failure.
   Status open_http(const config::Config& config);
-  ~ListenSockets();
   std::vector<process::ListenSocket>& sockets() { return sockets_; }
   // Takes the socket files away; the parent only.
   void unlink_files();
@@ -37,6 +36,7 @@ public:
   void apply_tcp_parameters(const config::Config& config);
 
 private:
+  Status open_port(const config::Config& config, std::int64_t port);
   Status open_tcp(const std::string& host, int port, int backlog,
                   const config::Config* for_clients = nullptr);
   Status open_unix(const std::string& directory, std::int64_t port, const config::Config& config,

@@ -76,7 +76,14 @@ void LogRotation::reloaded(const config::Config& config) {
 
 void LogRotation::check(const config::Config& config) {
   struct stat file {};
-  if (!config.logging_collector || ::fstat(log::file_descriptor(), &file) != 0) return;
+  if (::fstat(log::file_descriptor(), &file) != 0) return;
+  if (!config.logging_collector) {
+    // A rotation tool may send no signal, or ask for a reload that fails.
+    struct stat named {};
+    const bool is_renamed = ::stat(path_.c_str(), &named) != 0 || named.st_ino != file.st_ino;
+    if (is_renamed && S_ISREG(file.st_mode)) open_or_warn(config, false);
+    return;
+  }
   const std::tm now = local_now();
   const Rotation due = due_rotation(config, opened_, local_seconds(now), file.st_size);
   // A pattern that gives the same name cannot rotate, and must not empty the current file.

@@ -11,7 +11,7 @@
 #include <deque>
 #include <functional>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
 
 namespace weir::parent {

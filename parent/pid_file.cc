@@ -13,6 +13,16 @@
 #include "common/base/unique_fd.h"
 
 namespace weir::parent {
+namespace {
+
+Status cannot_write_pid(const std::string& file) {
+  return fail(
+      make_fatal(sqlstate::kInternalError,
+                 fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
+                 {}, "Set pid_file_name to a file in a directory that pgweir can write to."));
+}
+
+} // namespace
 
 bool is_alive(pid_t pid) {
   if (::kill(pid, 0) != 0 && errno != EPERM) return false;
@@ -50,12 +60,7 @@ Status pid_file_possible(const std::string& file) {
   if (file.empty()) return {};
   const std::string scratch = file + ".new";
   const UniqueFd fd(::open(scratch.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
-  if (!fd.valid()) {
-    return fail(
-        make_fatal(sqlstate::kInternalError,
-                   fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
-                   {}, "Set pid_file_name to a file in a directory that pgweir can write to."));
-  }
+  if (!fd.valid()) return cannot_write_pid(file);
   ::unlink(scratch.c_str());
   return {};
 }
@@ -67,12 +72,7 @@ Status write_pid_file(const std::string& file, pid_t pid) {
   const std::string text = fmt::format("{}\n", pid);
   const bool written = fd.valid() && ::write(fd.get(), text.data(), text.size()) ==
                                          static_cast<ssize_t>(text.size());
-  if (!written || ::rename(scratch.c_str(), file.c_str()) != 0) {
-    return fail(
-        make_fatal(sqlstate::kInternalError,
-                   fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
-                   {}, "Set pid_file_name to a file in a directory that pgweir can write to."));
-  }
+  if (!written || ::rename(scratch.c_str(), file.c_str()) != 0) return cannot_write_pid(file);
   return {};
 }
 

@@ -24,9 +24,10 @@ constexpr std::string_view kPoolerCommands[] = {"",
                                                 "SET",
                                                 "LIMIT STATEMENT",
                                                 "CANCEL CLIENT",
-                                                "CANCEL STATEMENT"};
+                                                "CANCEL STATEMENT",
+                                                "PAUSE TIMEOUT"};
 static_assert(std::size(kPoolerCommands) ==
-              static_cast<std::size_t>(shmem::PoolerAction::CancelStatement) + 1);
+              static_cast<std::size_t>(shmem::PoolerAction::EnforcePause) + 1);
 
 void log_limit(const shmem::StatementOverride& limit, std::string_view asked_by) {
   std::string value = std::to_string(limit.calls);

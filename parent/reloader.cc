@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/diff.h"
+#include "common/config/environment.h"
 #include "common/config/pgbouncer.h"
 #include "common/config/tenants.h"
 #include "common/security/load.h"
@@ -146,22 +147,19 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
 }
 
 Status Reloader::read_config() {
-  const auto refuse = [](std::string message) {
-    return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
-  };
   const config::Config& running = *context_.config;
   loaded_ = config::load_with(config::reload_request(running, inputs_.console_settings()),
                               inputs_.reader());
   if (loaded_.config == nullptr) {
     for (const config::ConfError& error : loaded_.errors) log::error("{}", conf_error_text(error));
-    return refuse(conf_error_text(loaded_.errors.at(0)));
+    return invalid_setting(conf_error_text(loaded_.errors.at(0)));
   }
   if (const auto error = config::nothing_to_serve(*loaded_.config))
-    return refuse(conf_error_text(*error));
+    return invalid_setting(conf_error_text(*error));
   if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *loaded_.config)) {
-    return refuse(fmt::format("this member (pgpool_node_id {}) is missing from the new "
-                              "member list; stop it before you remove it from the list",
-                              context_.pgweir_id));
+    return invalid_setting(fmt::format("this member (pgpool_node_id {}) is missing from the new "
+                                       "member list; stop it before you remove it from the list",
+                                       context_.pgweir_id));
   }
   if (context_.pgweir_id < 0 || running.wd_etcd != "managed") return {};
   return watchdog::check_member_settings(watchdog::member_settings(
@@ -182,12 +180,51 @@ Result<Accepted> Reloader::publish(const config::Discovered& discovered) {
   return accepted;
 }
 
-Result<Accepted> Reloader::accept_discovered(const config::Discovered& discovered) {
+std::map<std::string, std::string> Reloader::security_files() const {
+  Result<security::Inputs> recorded = context_.reloads->accepted_inputs();
+  if (!recorded) return {};
+  std::map<std::string, std::string> files = recorded->files();
+  const auto variables = config::pgweir_environment();
+  config::load_with(config::reload_request(*context_.config, {}), [&](const std::string& path) {
+    const bool is_secret = std::ranges::any_of(variables, [&path](const auto& variable) {
+      return variable.first.ends_with("_FILE") && variable.second == path;
+    });
+    if (!is_secret) files.erase(path);
+    return recorded->file(path);
+  });
+  return files;
+}
+
+Status Reloader::reread(const std::vector<std::string>& paths) {
+  Result<Accepted> accepted = load_again(discovered_, paths);
+  if (!accepted) return fail(accepted.error());
+  for (const std::string& warning : accepted->security->warnings) log::warning("{}", warning);
+  apply_(*std::move(accepted));
+  return {};
+}
+
+// A reload skips invalid lines with a warning. Unattended, that would lock out their users.
+Status Reloader::check_password_file() {
+  const security::Settings& running = *context_.security;
+  const auto next = security::load(*context_.config, inputs_, running.password_key, &running);
+  if (!next) return fail(next.error());
+  const auto& file = (*next)->passwords;
+  if (file.warnings.size() > running.passwords.warnings.size())
+    return fail(make_error(sqlstate::kConfigFileError, file.warnings.back()));
+  if (file.users.empty() && !running.passwords.users.empty())
+    return fail(make_error(sqlstate::kConfigFileError, file.path + ": the file has no user"));
+  return {};
+}
+
+Result<Accepted> Reloader::load_again(const config::Discovered& discovered,
+                                      const std::vector<std::string>& changed_files) {
   Result<security::Inputs> recorded = context_.reloads->accepted_inputs();
   if (!recorded) return fail(recorded.error());
   inputs_ = *std::move(recorded);
+  for (const std::string& path : changed_files) inputs_.forget_file(path);
   inputs_.allow_fetching();
-  const Status read = read_config();
+  Status read = read_config();
+  if (read && !changed_files.empty()) read = check_password_file();
   Result<Accepted> accepted = read ? publish(discovered) : fail(read.error());
   inputs_ = {};
   loaded_ = {};
@@ -195,7 +232,7 @@ Result<Accepted> Reloader::accept_discovered(const config::Discovered& discovere
 }
 
 Status Reloader::set_discovered(const config::Discovered& discovered) {
-  Result<Accepted> accepted = accept_discovered(discovered);
+  Result<Accepted> accepted = load_again(discovered);
   if (!accepted) return fail(accepted.error());
   apply_(*std::move(accepted));
   return {};
@@ -215,15 +252,13 @@ void Reloader::note_changes() {
   pending_restart_.clear();
   const config::Config next = config::with_discovered(*loaded_.config, discovered_);
   for (const config::Change& change : config::diff(*context_.config, next)) {
+    const std::string name(config::name_in_file(*context_.config, change.name));
     if (change.needs_restart) {
-      pending_restart_ += (pending_restart_.empty() ? "" : ", ") +
-                          std::string(config::name_in_file(*context_.config, change.name));
-      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart",
-                   config::name_in_file(*context_.config, change.name), change.before,
-                   change.after);
+      pending_restart_ += (pending_restart_.empty() ? "" : ", ") + name;
+      log::warning("reload: {} stays \"{}\": a change to \"{}\" needs a restart", name,
+                   change.before, change.after);
     } else {
-      log::info("reload: {} changed to \"{}\" (was \"{}\")",
-                config::name_in_file(*context_.config, change.name), change.after, change.before);
+      log::info("reload: {} changed to \"{}\" (was \"{}\")", name, change.after, change.before);
     }
   }
 }

@@ -6,9 +6,9 @@
 #include <functional>
 #include <memory>
 
-#include "cluster/discovery.h"
-#include "common/base/event.h"
-#include "common/base/event_loop.h"
+#include "cluster/discovery/discovery.h"
+#include "common/base/io/event.h"
+#include "common/base/io/event_loop.h"
 #include "common/command/command.h"
 #include "common/config/loader.h"
 #include "common/process/role_context.h"
@@ -53,20 +53,27 @@ public:
   // Returns a notice for the client, or nothing.
   Result<std::string> set(const std::string& name, const std::string& value);
 
+  // The accepted contents of all files but the configuration's own, by path.
+  std::map<std::string, std::string> security_files() const;
+  // Applies the present contents of these files. The other files and SET are not affected.
+  Status reread(const std::vector<std::string>& paths);
+  // An attempt has begun and has not yet reached the children.
+  bool is_loading() const { return state_.begun != state_.ended && !children_deadline_; }
+
   // Discovered nodes also apply to the accepted files. They survive reloads and SET.
   const config::Discovered& discovered() const override { return discovered_; }
   bool accepts_discovered() const override { return !is_loading(); }
   Status set_discovered(const config::Discovered& discovered) override;
   // The same without APPLY, for the time before the other processes start.
-  Result<Accepted> accept_discovered(const config::Discovered& discovered);
+  Result<Accepted> load_again(const config::Discovered& discovered,
+                              const std::vector<std::string>& changed_files = {});
 
   // The parameters whose values in the files differ from those in effect, separated by commas.
   const std::string& pending_restart() const { return pending_restart_; }
 
 private:
-  // An attempt has begun and has not yet reached the children.
-  bool is_loading() const { return state_.begun != state_.ended && !children_deadline_; }
   Status read_config();
+  Status check_password_file();
   Status accept();
   Result<Accepted> publish(const config::Discovered& discovered);
   void note_changes();

@@ -1,7 +1,6 @@
 #include "parent/replacement.h"
 
 #include <fmt/format.h>
-#include <libpq-fe.h>
 #include <unistd.h>
 
 #include <array>
@@ -11,7 +10,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <memory>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -19,6 +17,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/command/command.h"
+#include "common/pgclient/libpq.h"
 #include "common/process/socket_options.h"
 #include "parent/listen_sockets.h"
 #include "parent/pid_file.h"
@@ -44,13 +43,8 @@ pid_t listening_process(const std::string& directory, std::int64_t port) {
 
 // A process of the same operating system user may log in as "pgbouncer" without a password.
 std::string version_of_console(const std::string& directory, std::int64_t port) {
-  const std::string port_text = std::to_string(port);
-  const std::array<const char*, 6> keywords{"host", "port", "user", "dbname", "connect_timeout",
-                                            nullptr};
-  const std::array<const char*, 6> values{
-      directory.c_str(), port_text.c_str(), "pgbouncer", "pgbouncer", "5", nullptr};
-  const std::unique_ptr<PGconn, decltype(&PQfinish)> console(
-      PQconnectdbParams(keywords.data(), values.data(), 0), &PQfinish);
+  const BlockingConnection console("user=pgbouncer dbname=pgbouncer",
+                                   {{"host", directory}, {"port", std::to_string(port)}});
   const char* version = PQparameterStatus(console.get(), "server_version");
   // The console of a pgweir with another kind of file reports pgweir's own version.
   return version != nullptr && std::string_view(version).ends_with("/bouncer") ? version : "";
@@ -91,7 +85,7 @@ bool listens_on_port(pid_t pid, std::int64_t port) {
 
 // Opens the sockets and closes them again. Port 0 stands in for one that the old instance has.
 Status try_sockets(config::Config config, bool old_has_port) {
-  if (old_has_port) config.port = 0;
+  if (old_has_port) config.port = config.standby_port = 0;
   ListenSockets sockets;
   Status opened = sockets.open(config);
   sockets.unlink_files();

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/wake.h"
+#include "common/base/io/wake.h"
 #include "common/shmem/node_request.h"
 
 namespace weir::parent {

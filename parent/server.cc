@@ -8,12 +8,15 @@
 #include <csignal>
 #include <cstring>
 
+#include "common/admin/event_report.h"
 #include "common/admin/show_version.h"
+#include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
 #include "common/base/version.h"
 #include "common/config/log_settings.h"
+#include "common/config/modes.h"
 #include "common/process/descriptors.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
@@ -124,6 +127,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   auto mapping = shmem::Mapping::create(plan);
   if (!mapping) return fail(mapping.error());
   mapping_ = std::move(*mapping);
+  count_violations_in(&mapping_->status().events.internal_errors);
   ledger_ =
       std::make_unique<ledger::Ledger>(ledger::Ledger::create(mapping_->ledger_region(), leases));
   mapping_->status().started_at = epoch_seconds(wall_now());
@@ -161,7 +165,6 @@ Status Server::prepare(const security::Inputs& inputs) {
   credentials_.tokens = security::TokenSource::of(context_);
   context_.parcels = &parcels_;
   prepare_cluster();
-  connection_reporter_ = std::make_unique<ConnectionReporter>(*mapping_);
   supervisor_ = std::make_unique<Supervisor>(loop_, context_,
                                              [this] { cluster_->coordinator().watchdog_exited(); });
   if (config_->use_watchdog)
@@ -211,6 +214,8 @@ int Server::run() {
     ::unlink(reload_file_path(*config_).c_str());
     if (ready_) ::unlink(pid_file().c_str());
   }
+  const std::string events = admin::summarize_events(shmem::totals_of(mapping_->status().events));
+  if (!events.empty()) log::info("events since the start: {}", events);
   log::info("pgweir has stopped");
   return exit_code_;
 }
@@ -219,7 +224,7 @@ int Server::run() {
 void Server::start_discovery() {
   discovery_ = std::make_unique<cluster::Discovery>(loop_, *reloader_);
   if (config::discovery_mode(*config_) == config::DiscoveryMode::Off) return;
-  Result<Accepted> accepted = reloader_->accept_discovered(
+  Result<Accepted> accepted = reloader_->load_again(
       flags_.discard_status ? config::Discovered{} : cluster::read_discovered(*config_));
   if (!accepted) return log::error("discovery: {}", accepted.error().one_line());
   adopt(*std::move(accepted));
@@ -238,7 +243,7 @@ void Server::watch_signals() {
     on_usr2_.watch(loop_, SIGUSR2, [this] { on_pgbouncer_signal(SIGUSR2); });
     return;
   }
-  on_term_.watch(loop_, SIGTERM, [this] { flags_.drains ? drain() : stop(StopMode::Smart); });
+  on_term_.watch(loop_, SIGTERM, [this] { on_sigterm(); });
   on_int_.watch(loop_, SIGINT, [this] { stop(StopMode::Fast); });
   on_usr1_.watch(loop_, SIGUSR1, [this] { log_rotation_.rotate(*config_); });
   on_usr2_.watch(loop_, SIGUSR2, [] {
@@ -246,9 +251,13 @@ void Server::watch_signals() {
   });
 }
 
-void Server::drain() {
+void Server::on_sigterm() {
+  using enum shmem::PoolerAction;
+  const bool is_gradual = config_->shutdown_drain_time > 0;
+  // Unlike a smart stop, a shutdown command leaves the Unix sockets open for the console.
+  if (!flags_.drains && !is_gradual && !config_->so_reuseport) return stop(StopMode::Smart);
   shmem::PoolerRequest request;
-  request.action = shmem::PoolerAction::WaitForServers;
+  request.action = flags_.drains && !is_gradual ? WaitForServers : WaitForClients;
   if (!pooler_.shutting_down())
     run_pooler_command(request, "SIGTERM", [](const shmem::NodeOutcome&) {});
 }
@@ -295,7 +304,7 @@ void Server::run_pooler_command(const shmem::PoolerRequest& request, std::string
   if (applied && request.action == Shutdown) return stop(StopMode::Immediate);
   if (pooler_.shutting_down() && !was_shutting_down) {
     notify_systemd("STOPPING=1");
-    sockets_.close_tcp();
+    if (!config::listens_while_draining(*config_)) sockets_.close_tcp();
     cluster_->coordinator().hand_over();
     await_shutdown();
   }
@@ -348,12 +357,13 @@ void Server::tick() {
   if (flags_.replaces && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *mapping_);
   orphans_.tick();
+  files_.tick(*config_, context_.config_generation, *reloader_);
   report_warnings();
   cluster_->tick();
   update_cluster();
   discovery_->tick(*config_, cluster_->nodes().view(), cluster_->nodes().observations(),
                    credentials_);
-  connection_reporter_->look(*config_, cluster_->nodes().view());
+  connection_reporter_.look(*config_, *mapping_, cluster_->nodes().view());
   supervisor_->replace_draining();
   supervisor_->watch_beats();
   supervisor_->watch_ledger();
@@ -365,22 +375,21 @@ void Server::tick() {
 }
 
 void Server::report_warnings() {
-  warnings_.look(*config_, *mapping_, reloader_->pending_restart());
+  warnings_.look(*config_, *mapping_, reloader_->pending_restart(), files_.refusal());
 }
 
 void Server::announce_ready() {
   if (ready_ || !supervisor_->ready()) return;
-  ready_ = true;
   if (const Status written = write_pid_file(pid_file(), getpid()); !written) {
     log::error("{}", written.error().one_line());
     if (ready_pipe_ >= 0) {
       const std::string text = written.error().one_line();
       [[maybe_unused]] auto n = ::write(ready_pipe_, text.data(), text.size());
     }
-    ready_ = false;
     exit_code_ = 1;
     return stop(StopMode::Immediate);
   }
+  ready_ = true;
   notify_systemd("READY=1");
   log_start(*config_, descriptor_limit_, sockets_.inherited());
   if (ready_pipe_ >= 0) {

@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "cluster/cluster_controller.h"
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/config/config.h"
 #include "common/ledger/ledger.h"
@@ -14,6 +14,7 @@
 #include "common/security/reload_channel.h"
 #include "common/shmem/mapping.h"
 #include "parent/connection_report.h"
+#include "parent/file_watcher.h"
 #include "parent/listen_sockets.h"
 #include "parent/log_rotation.h"
 #include "parent/orphan_reaper.h"
@@ -50,7 +51,7 @@ private:
   void prepare_cluster();
   void start_discovery();
   void watch_signals();
-  void drain();
+  void on_sigterm();
   void on_pgbouncer_signal(int number);
   void run_pooler_command(const shmem::PoolerRequest& request, std::string_view asked_by,
                           cluster::Answer answer);
@@ -84,10 +85,11 @@ private:
   std::unique_ptr<cluster::ClusterController> cluster_;
   RequestInbox inbox_{std::bind_front(&Server::run_request, this),
                       [this] { update_soon_.arm(Milliseconds::zero()); }};
-  std::unique_ptr<ConnectionReporter> connection_reporter_;
+  ConnectionReporter connection_reporter_;
   const StartFlags flags_;
   PoolerControl pooler_{context_};
   StatsLog stats_log_;
+  FileWatcher files_;
   WarningReporter warnings_;
   OrphanReaper orphans_;
   std::unique_ptr<Supervisor> supervisor_;

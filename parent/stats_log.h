@@ -1,8 +1,9 @@
 // log_stats: one line in each stats_period, and none if that is 0.
 #pragma once
 
-#include "common/admin/console_tables.h"
+#include "common/admin/traffic.h"
 #include "common/base/log.h"
+#include "common/config/config.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::parent {

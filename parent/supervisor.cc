@@ -46,29 +46,26 @@ void Supervisor::start() {
   const process::RoleContext& context = context_;
   const auto add = [this](Role role, const char* title, bool wanted) {
     if (!wanted) return;
-    slots_.push_back(std::make_unique<Slot>());
-    slots_.back()->title = title;
-    slots_.back()->role = role;
+    slots_.emplace_back().title = title;
+    slots_.back().role = role;
   };
 #define ROLE(name, title, main, wanted, sockets) add(Role::name, title, wanted);
 #include "parent/roles.def"
 #undef ROLE
   for (int i = 0; i < context_.mapping->children(); ++i) {
-    auto slot = std::make_unique<Slot>();
-    slot->title = "child " + std::to_string(i);
-    slot->child = i;
-    slots_.push_back(std::move(slot));
+    Slot& slot = slots_.emplace_back();
+    slot.title = "child " + std::to_string(i);
+    slot.child = i;
   }
   wanted_children_ = static_cast<int>(context_.config->num_init_children);
   for (auto& slot : slots_) {
-    if (slot->child < wanted_children_) spawn(*slot);
+    if (slot.child < wanted_children_) spawn(slot);
   }
 }
 
 Supervisor::Slot* Supervisor::spare() {
   for (auto& slot : slots_) {
-    const bool waits = slot->timer != nullptr && slot->timer->armed();
-    if (slot->child >= 0 && slot->pid == 0 && !waits) return slot.get();
+    if (slot.child >= 0 && slot.pid == 0 && !slot.timer.armed()) return &slot;
   }
   return nullptr;
 }
@@ -76,11 +73,11 @@ Supervisor::Slot* Supervisor::spare() {
 void Supervisor::replace_draining() {
   if (stopping_ != StopMode::None) return;
   for (auto& slot : slots_) {
-    if (slot->child < 0 || slot->pid == 0 || slot->replaced) continue;
-    if (context_.mapping->child_row(slot->child).state != shmem::ChildState::Draining) continue;
+    if (slot.child < 0 || slot.pid == 0 || slot.replaced) continue;
+    if (context_.mapping->child_row(slot.child).state != shmem::ChildState::Draining) continue;
     Slot* next = spare();
     if (next == nullptr) return; // when one of those that drain has ended
-    slot->replaced = true;
+    slot.replaced = true;
     spawn(*next);
   }
 }
@@ -148,7 +145,7 @@ void Supervisor::reap() {
   // Of the own process group: external commands have theirs, and are reaped by who runs them.
   while ((pid = ::waitpid(0, &status, WNOHANG)) > 0) {
     for (auto& slot : slots_) {
-      if (slot->pid == pid) ended(*slot, status);
+      if (slot.pid == pid) ended(slot, status);
     }
   }
   look_at_end();
@@ -167,17 +164,14 @@ void Supervisor::ended(Slot& slot, int status) {
     watchdog_ended_();
   }
   if (std::exchange(slot.replaced, false) || stopping_ != StopMode::None) return;
-  const bool asked = WIFEXITED(status) && WEXITSTATUS(status) == 0;
   const auto lived =
       std::chrono::duration_cast<std::chrono::milliseconds>(monotonic_now() - slot.started);
-  if (!asked) {
-    if (WIFSIGNALED(status)) {
-      log::warning("{} (pid {}) was terminated by signal {} ({}); restarting it", slot.title, pid,
-                   WTERMSIG(status), strsignal(WTERMSIG(status)));
-    } else {
-      log::warning("{} (pid {}) exited with code {}; restarting it", slot.title, pid,
-                   WEXITSTATUS(status));
-    }
+  if (WIFSIGNALED(status)) {
+    log::warning("{} (pid {}) was terminated by signal {} ({}); restarting it", slot.title, pid,
+                 WTERMSIG(status), strsignal(WTERMSIG(status)));
+  } else if (WEXITSTATUS(status) != 0) {
+    log::warning("{} (pid {}) exited with code {}; restarting it", slot.title, pid,
+                 WEXITSTATUS(status));
   }
   const auto delay = respawn_delay(slot.history, lived);
   if (delay.count() == 0) return spawn(slot);
@@ -187,9 +181,8 @@ void Supervisor::ended(Slot& slot, int status) {
 }
 
 void Supervisor::spawn_later(Slot& slot, std::chrono::milliseconds delay) {
-  if (slot.timer == nullptr) slot.timer = std::make_unique<Timer>();
-  slot.timer->set(loop_, [this, &slot] { spawn(slot); });
-  slot.timer->arm(delay);
+  slot.timer.set(loop_, [this, &slot] { spawn(slot); });
+  slot.timer.arm(delay);
 }
 
 // What the last process of SLOT held belongs to nobody: health finds out when the servers have
@@ -211,16 +204,16 @@ bool Supervisor::reclaim(Slot& slot) {
 
 void Supervisor::watch_ledger() {
   for (auto& slot : slots_) {
-    if (slot->pid == 0) reclaim(*slot);
+    if (slot.pid == 0) reclaim(slot);
   }
   const pid_t holder =
       context_.ledger->stuck_holder(monotonic_milliseconds(monotonic_now()), kLedgerHeldMs);
   if (holder == 0) return;
   for (auto& slot : slots_) {
-    if (slot->pid != holder) continue;
+    if (slot.pid != holder) continue;
     log::warning("{} (pid {}) is stuck while it holds the lock on the "
                  "shared connection counts; killing and restarting it",
-                 slot->title, holder);
+                 slot.title, holder);
     ::kill(holder, SIGKILL);
   }
 }
@@ -229,24 +222,24 @@ void Supervisor::watch_ledger() {
 void Supervisor::watch_beats() {
   const shmem::ServerStatus& status = context_.mapping->status();
   for (auto& slot : slots_) {
-    if (slot->child >= 0 || slot->role == Role::Watchdog) continue;
-    const bool health = slot->role == Role::Health;
-    const std::uint64_t beat = health                       ? status.health_beat
-                               : slot->role == Role::Pcp    ? status.pcp_beat
-                               : slot->role == Role::Budget ? status.budget_beat
-                                                            : status.http_beat;
-    if (std::exchange(slot->beat, beat) != beat || slot->pid == 0 || stopping_ != StopMode::None)
-      slot->silent_seconds = 0;
-    if (slot->silent_seconds++ < (health ? kHealthSilence : kPcpSilence)) continue;
-    log::warning("{} (pid {}) has not responded for {} s; killing and restarting it", slot->title,
-                 slot->pid, std::exchange(slot->silent_seconds, 0) - 1);
-    ::kill(slot->pid, SIGKILL);
+    if (slot.child >= 0 || slot.role == Role::Watchdog) continue;
+    const bool health = slot.role == Role::Health;
+    const std::uint64_t beat = health                      ? status.health_beat
+                               : slot.role == Role::Pcp    ? status.pcp_beat
+                               : slot.role == Role::Budget ? status.budget_beat
+                                                           : status.http_beat;
+    if (std::exchange(slot.beat, beat) != beat || slot.pid == 0 || stopping_ != StopMode::None)
+      slot.silent_seconds = 0;
+    if (slot.silent_seconds++ < (health ? kHealthSilence : kPcpSilence)) continue;
+    log::warning("{} (pid {}) has not responded for {} s; killing and restarting it", slot.title,
+                 slot.pid, std::exchange(slot.silent_seconds, 0) - 1);
+    ::kill(slot.pid, SIGKILL);
   }
 }
 
 void Supervisor::signal_all(int signal) {
   for (auto& slot : slots_) {
-    if (slot->pid > 0) ::kill(slot->pid, signal);
+    if (slot.pid > 0) ::kill(slot.pid, signal);
   }
 }
 
@@ -257,10 +250,9 @@ void Supervisor::stop(StopMode mode) {
                      : mode == StopMode::Fast ? process::fast_stop_signal()
                                               : SIGKILL;
   for (auto& slot : slots_) {
-    if (slot->timer != nullptr) slot->timer->disarm();
+    slot.timer.disarm();
     // Health goes on while clients do; it ends with the last child.
-    if (slot->pid > 0 && (slot->child >= 0 || mode == StopMode::Immediate))
-      ::kill(slot->pid, signal);
+    if (slot.pid > 0 && (slot.child >= 0 || mode == StopMode::Immediate)) ::kill(slot.pid, signal);
   }
   if (mode == StopMode::Fast) {
     grace_.set(loop_, [this] {
@@ -273,46 +265,37 @@ void Supervisor::stop(StopMode mode) {
 }
 
 void Supervisor::stop_one(pid_t pid, int signal) {
-  const auto slot =
-      std::ranges::find_if(slots_, [pid](const auto& one) { return one->pid == pid; });
+  const auto slot = std::ranges::find(slots_, pid, &Slot::pid);
   if (slot == slots_.end()) return;
   log::info("{} (pid {}) received SIG{}, but the main process did not; stopping only that process",
-            (*slot)->title, pid, sigabbrev_np(signal));
+            slot->title, pid, sigabbrev_np(signal));
   // PgBouncer's SIGINT cuts off no transaction.
   const bool smart = signal == SIGTERM || context_.config->dialect == config::Dialect::PgBouncer;
-  if ((*slot)->child < 0 || signal == SIGQUIT) {
+  if (slot->child < 0 || signal == SIGQUIT) {
     ::kill(pid, SIGKILL);
   } else {
     ::kill(pid, smart ? process::smart_stop_signal() : process::fast_stop_signal());
   }
 }
 
-bool Supervisor::no_children() const {
-  return std::none_of(slots_.begin(), slots_.end(),
-                      [](const auto& slot) { return slot->child >= 0 && slot->pid > 0; });
-}
-
 void Supervisor::look_at_end() {
-  if (stopping_ == StopMode::None || !no_children()) return;
+  const auto has_child = [](const Slot& slot) { return slot.child >= 0 && slot.pid > 0; };
+  if (stopping_ == StopMode::None || std::ranges::any_of(slots_, has_child)) return;
   if (stopping_ == StopMode::Immediate || !last_act_) return end();
   if (!std::exchange(acted_, true)) last_act_([this] { end(); });
 }
 
 void Supervisor::end() {
-  for (const auto& slot : slots_) {
-    if (slot->pid > 0) ::kill(slot->pid, SIGKILL);
-  }
+  signal_all(SIGKILL);
   loop_.stop();
 }
 
 bool Supervisor::ready() const {
-  int running = 0;
-  for (const auto& slot : slots_) {
-    if (slot->child >= 0 &&
-        context_.mapping->child_row(slot->child).state == shmem::ChildState::Running)
-      ++running;
-  }
-  return running >= wanted_children_;
+  const auto runs = [this](const Slot& slot) {
+    return slot.child >= 0 &&
+           context_.mapping->child_row(slot.child).state == shmem::ChildState::Running;
+  };
+  return std::ranges::count_if(slots_, runs) >= wanted_children_;
 }
 
 } // namespace weir::parent

@@ -7,12 +7,11 @@
 
 #include <sys/types.h>
 
+#include <deque>
 #include <functional>
-#include <memory>
 #include <string>
-#include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/process/role_context.h"
 #include "parent/lone_signals.h"
 #include "parent/respawn.h"
@@ -34,7 +33,6 @@ public:
   // It is given what to call then.
   void set_last_act(std::function<void(std::function<void()>)> act) { last_act_ = std::move(act); }
   void signal_all(int signal);
-  bool no_children() const;
   // A child that drains keeps its place until its last client has left: another starts beside it,
   // in a spare row.
   void replace_draining();
@@ -60,7 +58,7 @@ private:
     pid_t pid = 0;
     Monotonic started{};
     RespawnHistory history;
-    std::unique_ptr<Timer> timer;
+    Timer timer;
     bool replaced = false;   // it drains, and another child works in its place
     bool has_leases = false; // its last process is gone, and what that held is not an orphan yet
     std::uint64_t beat = 0;
@@ -81,7 +79,7 @@ private:
   EventLoop& loop_;
   process::RoleContext& context_;
   // health, other roles, then a slot for each row of a child
-  std::vector<std::unique_ptr<Slot>> slots_;
+  std::deque<Slot> slots_;
   int wanted_children_ = 0;
   const std::function<void()> watchdog_ended_;
   LoneSignals lone_signals_;

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/process/role_context.h"
 

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/command/command.h"
 #include "common/config/config.h"

@@ -1,19 +1,19 @@
 #include "parent/warning_reporter.h"
 
-#include <fmt/format.h>
-
 #include <filesystem>
 #include <memory>
 
 #include "common/base/log.h"
+#include "common/base/server_defaults.h"
 #include "common/config/database_route.h"
 #include "watchdog/settings.h"
+#include "watchdog/vip/vip.h"
 
 namespace weir::parent {
 namespace {
 
+using findings::finding;
 using shmem::DiskSpace;
-using shmem::Warning;
 
 struct SpaceLimits {
   std::uint64_t low_megabytes;
@@ -22,6 +22,30 @@ struct SpaceLimits {
 // etcd allocates its log in files of 64 MB.
 constexpr SpaceLimits kWithEtcd{256, 8};
 constexpr SpaceLimits kWithoutEtcd{8, 1};
+
+// Nothing if all nodes have the primary's defaults.
+std::optional<findings::Finding> test_defaults(const WarningFacts& facts) {
+  if (facts.primary < 0) return {};
+  const std::string& primary = facts.defaults.at(static_cast<std::size_t>(facts.primary));
+  for (std::size_t node = 0; node < facts.defaults.size(); ++node) {
+    if (const auto found = find_different_default(facts.defaults[node], primary))
+      return finding<findings::Kind::DefaultsDiffer>(found->parameter, found->first, node,
+                                                     found->second);
+  }
+  return {};
+}
+
+void read_defaults(shmem::Mapping& mapping, WarningFacts& facts) {
+  const auto view = std::make_unique<shmem::NodeView>();
+  if (!mapping.node_table().read(*view) || !view->has(view->primary)) return;
+  facts.primary = view->primary;
+  for (int node = 0; node < view->count; ++node) {
+    shmem::Observation seen;
+    const bool serves =
+        view->at(node).keeps_connections() && mapping.observations().read(node, seen);
+    facts.defaults.emplace_back(serves ? seen.replication.defaults.view() : "");
+  }
+}
 
 } // namespace
 
@@ -47,61 +71,57 @@ DiskSpace StateDisk::space() const {
   return megabytes < limits.low_megabytes ? DiskSpace::Low : DiskSpace::Enough;
 }
 
-std::string StateDisk::shortage() const {
-  return fmt::format("The disk of \"{}\" has {} MB free. On a full disk, {}", directory,
-                     free_bytes >> 20U,
-                     has_etcd ? "etcd fails, and no standby is promoted"
-                              : "pgweir cannot record which server must not be written to");
+std::optional<findings::Finding> StateDisk::shortage() const {
+  if (space() == DiskSpace::Enough) return std::nullopt;
+  const char* effect = has_etcd ? "etcd fails, and no standby is promoted"
+                                : "pgweir cannot record which server must not be written to";
+  return space() == DiskSpace::Full
+             ? finding<findings::Kind::DiskFull>(directory, free_bytes >> 20U, effect)
+             : finding<findings::Kind::DiskLow>(directory, free_bytes >> 20U, effect);
 }
 
 shmem::Warnings find_warnings(const WarningFacts& facts) {
+  using enum findings::Kind;
+  static_assert(std::tuple_size_v<shmem::Warnings> == static_cast<std::size_t>(NotReady));
   shmem::Warnings found{};
-  const auto add = [&found](Warning kind, const std::string& text) {
-    found.at(static_cast<std::size_t>(kind)).assign(text);
+  const auto add = [&found](const std::optional<findings::Finding>& one) {
+    if (one) found.at(static_cast<std::size_t>(one->kind)).assign(one->message());
   };
   const shmem::ClusterFindings& cluster = facts.cluster;
-  if (facts.disk && facts.disk->space() != DiskSpace::Enough)
-    add(facts.disk->space() == DiskSpace::Full ? Warning::DiskFull : Warning::DiskLow,
-        facts.disk->shortage() + '.');
+  if (facts.disk) add(facts.disk->shortage());
   if (cluster.full_disk_member >= 0) {
-    add(Warning::MemberDiskFull,
-        fmt::format("The disk of member {} is full.", cluster.full_disk_member));
+    add(finding<MemberDiskFull>(cluster.full_disk_member));
   } else if (cluster.low_disk_member >= 0) {
-    add(Warning::MemberDiskLow,
-        fmt::format("The disk of member {} is nearly full.", cluster.low_disk_member));
+    add(finding<MemberDiskLow>(cluster.low_disk_member));
   }
-  if (cluster.etcd_is_full)
-    add(Warning::EtcdFull,
-        "etcd has reached its space quota and refuses writes, so no standby is promoted and no "
-        "member can join. Compact and defragment it, then run \"etcdctl alarm disarm\".");
-  if (cluster.no_vip_holder)
-    add(Warning::NoVipHolder,
-        fmt::format("No member holds the virtual IP {}. The members' logs have the reason.",
-                    facts.vip));
+  if (cluster.etcd_is_full) add(finding<EtcdFull>());
+  if (cluster.no_vip_holder) add(finding<NoVipHolder>(facts.vip));
+  if (!facts.vip_obstacle.empty()) add(finding<VipUnusable>(facts.vip_obstacle));
   if (!cluster.node_list_difference.view().empty())
-    add(Warning::NodeListsDiffer,
-        fmt::format("The members have different nodes: {}. Give them the same list, and reload.",
-                    cluster.node_list_difference.view()));
-  if (!facts.pending_restart.empty())
-    add(Warning::RestartPending,
-        fmt::format("These changed parameters need a restart: {}.", facts.pending_restart));
+    add(finding<NodeListsDiffer>(cluster.node_list_difference.view()));
+  if (!facts.pending_restart.empty()) add(finding<RestartPending>(facts.pending_restart));
+  if (!facts.file_refusal.empty()) add(finding<FileRefused>(facts.file_refusal));
+  add(test_defaults(facts));
   return found;
 }
 
 void WarningReporter::look(const config::Config& config, shmem::Mapping& mapping,
-                           std::string pending_restart) {
+                           std::string pending_restart, std::string file_refusal) {
   WarningFacts facts{StateDisk::of(config), {}, config.delegate_ip, std::move(pending_restart)};
   if (config.use_watchdog) {
     const auto word = std::make_unique<shmem::WatchdogWord>();
     if (mapping.watchdog().watchdog.read(*word)) facts.cluster = word->findings;
+    facts.vip_obstacle = watchdog::vip_obstacle(watchdog::vip_settings(config));
   }
+  facts.file_refusal = std::move(file_refusal);
+  read_defaults(mapping, facts);
   mapping.status().disk_space = facts.disk ? facts.disk->space() : DiskSpace::Enough;
   const shmem::Warnings now = find_warnings(facts);
   for (std::size_t i = 0; i < now.size(); ++i) {
     const std::string_view text = now.at(i).view();
-    const bool is_logged_by_reload = static_cast<Warning>(i) == Warning::RestartPending;
+    const bool is_logged_by_reload = i == static_cast<std::size_t>(findings::Kind::RestartPending);
     if (text.empty() == last_.at(i).view().empty() || is_logged_by_reload) continue;
-    text.empty() ? log::info("the warning {} has ended", shmem::kWarningKinds.at(i).code)
+    text.empty() ? log::info("the warning {} has ended", findings::kList[i].code)
                  : log::warning("{}", text);
   }
   mapping.status().warnings.publish(last_ = now);

@@ -4,7 +4,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "common/base/findings.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 
@@ -19,8 +21,7 @@ struct StateDisk {
   // Nothing if this instance stores no state, or the directory cannot be examined.
   static std::optional<StateDisk> of(const config::Config& config);
   shmem::DiskSpace space() const;
-  // Unless there is enough space. It has no final period.
-  std::string shortage() const;
+  std::optional<findings::Finding> shortage() const;
 };
 
 struct WarningFacts {
@@ -28,6 +29,11 @@ struct WarningFacts {
   shmem::ClusterFindings cluster;
   std::string vip;
   std::string pending_restart; // the parameters' names
+  // See server_defaults.h. By node; empty for a node that is out of service.
+  std::vector<std::string> defaults{};
+  int primary = -1;
+  std::string file_refusal{}; // FileWatcher::refusal()
+  std::string vip_obstacle{};
 };
 // Pure.
 shmem::Warnings find_warnings(const WarningFacts& facts);
@@ -35,7 +41,8 @@ shmem::Warnings find_warnings(const WarningFacts& facts);
 class WarningReporter {
 public:
   // Call it about once a second.
-  void look(const config::Config& config, shmem::Mapping& mapping, std::string pending_restart);
+  void look(const config::Config& config, shmem::Mapping& mapping, std::string pending_restart,
+            std::string file_refusal);
 
 private:
   shmem::Warnings last_{};

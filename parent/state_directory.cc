@@ -1,4 +1,4 @@
-#include "cli/state_directory.h"
+#include "parent/state_directory.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>

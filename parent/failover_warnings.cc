@@ -1,10 +1,11 @@
-#include "cli/failover_warnings.h"
+#include "parent/failover_warnings.h"
 
+#include <algorithm>
 #include <fmt/format.h>
 
-#include "cli/state_directory.h"
-#include "cluster/node_commands.h"
+#include "cluster/scripts/node_commands.h"
 #include "common/pgclient/service_login.h"
+#include "parent/state_directory.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::cli {
@@ -14,9 +15,12 @@ std::vector<std::string> failover_warnings(const config::Config& config,
   std::vector<std::string> warnings;
   const bool has_standbys = security::knows_roles(config) && config.backends.size() > 1;
   const bool by_command = cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
+  const bool any_is_exempt = std::ranges::any_of(
+      config.backends, [](const auto& node) { return !node.allow_to_failover; });
   if (has_standbys && config.auto_promote && !by_command &&
       !config.sources.contains("auto_promote"))
     warnings.emplace_back(
+        std::string(any_is_exempt ? "unless the primary has DISALLOW_TO_FAILOVER, " : "") +
         "automatic promotion is armed, because auto_promote is not set and defaults to on. Unlike "
         "Pgpool-II, pgweir promotes a standby without a failover_command. Set auto_promote to on or off");
   const bool fences = has_standbys && (config.auto_promote || by_command);

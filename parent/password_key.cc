@@ -1,4 +1,4 @@
-#include "cli/password_key.h"
+#include "parent/password_key.h"
 
 #include <unistd.h>
 
@@ -7,7 +7,6 @@
 #include <cstring>
 #include <fstream>
 
-#include "common/base/sqlstate.h"
 #include "common/base/text_lines.h"
 
 namespace weir::cli {
@@ -21,8 +20,7 @@ Result<std::string> first_line(const std::string& file) {
   in.read(line.data(), static_cast<std::streamsize>(line.size()));
   if (in.bad() || (!in.is_open() && errno != ENOENT)) {
     const std::string cause = std::strerror(errno);
-    return fail(make_error(sqlstate::kInvalidParameterValue,
-                           "could not read key file \"" + file + "\": " + cause));
+    return invalid_setting("could not read key file \"" + file + "\": " + cause);
   }
   line.resize(static_cast<std::size_t>(in.gcount()));
   line = line.substr(0, line.find('\n'));
