@@ -1,5 +1,4 @@
-weir_library(weir_cli RECURSE USES weir_parent CLI11::CLI11 PkgConfig::LIBPQ EXCLUDE main.cc)
+weir_library(weir_cli USES weir_tools EXCLUDE main.cc)
 add_executable(pgweir main.cc)
 target_link_libraries(pgweir PRIVATE weir_cli weir_warnings)
 use_precompiled(pgweir weir_headers)
-embed_file(weir_cli ${PROJECT_SOURCE_DIR}/etc/auth_query.sql auth_query_sql)

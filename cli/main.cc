@@ -6,35 +6,36 @@
 #include <filesystem>
 #include <system_error>
 
-#include "cli/console/console.h"
-#include "cli/console/instance.h"
-#include "cli/console/options.h"
 #include "cli/control.h"
 #include "cli/daemonize.h"
-#include "cli/doctor.h"
-#include "cli/failover_warnings.h"
-#include "cli/init.h"
 #include "cli/options.h"
-#include "cli/password_key.h"
 #include "cli/pgbouncer_start.h"
-#include "cli/pgpool_paths.h"
-#include "cli/rejoin/rejoin.h"
-#include "cli/setup/commands.h"
-#include "cli/state_directory.h"
 #include "common/base/cpu_count.h"
 #include "common/base/journal.h"
 #include "common/base/log.h"
 #include "common/base/log_file.h"
 #include "common/config/environment.h"
-#include "common/config/listing.h"
 #include "common/config/loader.h"
 #include "common/config/log_settings.h"
+#include "common/config/reference/listing.h"
+#include "parent/failover_warnings.h"
 #include "parent/passphrase.h"
+#include "parent/password_key.h"
+#include "parent/pgpool_paths.h"
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
 #include "parent/server.h"
+#include "parent/state_directory.h"
 #include "parent/systemd.h"
+#include "tools/console_client/console.h"
+#include "tools/console_client/instance.h"
+#include "tools/console_client/options.h"
+#include "tools/deploy/commands.h"
+#include "tools/doctor/doctor.h"
+#include "tools/init/init.h"
+#include "tools/rejoin/rejoin.h"
 #include "watchdog/settings.h"
+#include "watchdog/vip/vip.h"
 #include "watchdog/watchdog_main.h"
 #include "watchdog/witness.h"
 
@@ -60,10 +61,6 @@ int show_config(const weir::config::Config& config) {
 
 void print_error(std::string_view text) {
   weir::log::write_stderr(weir::log::Level::Error, text);
-}
-
-void print_errors(const weir::config::LoadOutcome& outcome) {
-  for (const auto& error : outcome.errors) print_error(weir::parent::conf_error_text(error));
 }
 
 int exit_status(const weir::Status& status) {
@@ -118,7 +115,7 @@ std::vector<std::string> failover_warnings(const weir::config::Config& config) {
   return weir::cli::failover_warnings(config, config.resolve_path(config.work_dir));
 }
 
-int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inputs,
+int check_config(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
                  const Options& options) {
   for (const std::string& notice : outcome.notices)
     std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
@@ -126,8 +123,7 @@ int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inpu
     std::fprintf(stderr, "warning: %s\n", weir::parent::conf_error_text(warning).c_str());
   if (is_witness(*outcome.config)) return 0;
   if (const auto error = weir::config::nothing_to_serve(*outcome.config)) {
-    outcome.errors.push_back(*error);
-    print_errors(outcome);
+    print_error(weir::parent::conf_error_text(*error));
     return 1;
   }
   const auto accepted = load_security(outcome, inputs, options);
@@ -139,6 +135,10 @@ int check_config(weir::config::LoadOutcome outcome, weir::security::Inputs& inpu
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
   for (const std::string& warning : failover_warnings(*outcome.config))
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
+  const std::string obstacle =
+      weir::watchdog::vip_obstacle(weir::watchdog::vip_settings(*outcome.config));
+  if (outcome.config->use_watchdog && !obstacle.empty())
+    fmt::print(stderr, "warning: this machine cannot take the virtual IP: {}\n", obstacle);
   return 0;
 }
 
@@ -205,6 +205,12 @@ int run_witness(const weir::config::Config& config, const Options& options) {
   systemd_watchdog.start(loop, watchdog_limit);
   weir::parent::LogRotation log_rotation([] {});
   const auto reopen_log = [&] { log_rotation.rotate(config); };
+  weir::Timer log_check;
+  log_check.set(loop, [&] {
+    log_rotation.check(config);
+    log_check.arm(std::chrono::seconds(1));
+  });
+  log_check.arm(std::chrono::seconds(1));
   const int code =
       weir::watchdog::run_witness(loop, config, *self, reopen_log, [&](weir::Status begun) {
         if (begun) begun = log_rotation.start(config);
@@ -212,10 +218,11 @@ int run_witness(const weir::config::Config& config, const Options& options) {
         if (begun) weir::parent::notify_systemd("READY=1");
         if (!begun) print_error("pgweir: " + begun.error().one_line());
         if (!options.foreground) detach_log(config);
-        if (ready_pipe < 0) return;
+        if (ready_pipe < 0) return begun.has_value();
         if (begun) [[maybe_unused]]
           const auto written = ::write(ready_pipe, "", 1);
         ::close(ready_pipe);
+        return begun.has_value();
       });
   ::unlink(file.c_str());
   return code;
@@ -231,8 +238,10 @@ int main(int argc, char** argv, char** envp) {
     setproctitle("rejoin"); // an argument may hold a password
     return weir::rejoin::run_rejoin({arguments.begin() + 1, arguments.end()});
   }
-  if (argc > 1 && weir::setup::is_setup_command(arguments.front()))
+  if (argc > 1 && weir::setup::is_setup_command(arguments.front())) {
+    setproctitle("%s", arguments.front().c_str()); // likewise
     return weir::setup::run_setup_command(arguments);
+  }
   if (weir::console_command::is_console_command(arguments)) {
     setproctitle("console"); // SET may hold a password
     return weir::console_command::run_console(arguments);
@@ -253,7 +262,7 @@ int main(int argc, char** argv, char** envp) {
   weir::security::Inputs inputs;
   auto outcome = weir::config::load_with(load_request(options), inputs.reader());
   if (outcome.config == nullptr) {
-    print_errors(outcome);
+    for (const auto& error : outcome.errors) print_error(weir::parent::conf_error_text(error));
     return 1;
   }
   const bool starts = options.action == Options::Action::Run;

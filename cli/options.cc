@@ -1,5 +1,6 @@
 #include "cli/options.h"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -7,14 +8,14 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "cli/password_key.h"
 #include "cli/pgbouncer_options.h"
-#include "cli/pgpool_paths.h"
-#include "cli/rejoin/options.h"
-#include "cli/setup/commands.h"
 #include "common/base/version.h"
 #include "common/config/environment.h"
+#include "parent/password_key.h"
+#include "parent/pgpool_paths.h"
 #include "parser/pg_version.h"
+#include "tools/deploy/commands.h"
+#include "tools/rejoin/options.h"
 
 namespace weir::cli {
 namespace {
@@ -91,9 +92,10 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->delimiter(',');
   app.add_flag("-v,--version", words.version, "print the version, and the SQL grammar on stderr");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
-  app.add_option("command", words.commands,
-                 "stop, reload, doctor or init CONNINFO; or, with their own --help, console, "
-                 "rejoin, export, install, prepare, add-node or remove-node")
+  app.add_option(
+         "command", words.commands,
+         "stop, reload, doctor or init CONNINFO; or, with their own --help, console, "
+         "rejoin, export, install, prepare, add-node, remove-node, replace-member or uninstall")
       ->type_name("");
 }
 
@@ -176,6 +178,8 @@ std::string options_manual() {
       ".TP\n.B prepare\nPrepares a database machine with the output of export \\-\\-server.\n"
       "Both show their changes, stop there with \\-\\-dry\\-run, and replace a file only with \\-\\-overwrite.\n"
       ".TP\n.B add\\-node HOST[:PORT], remove\\-node ID\nEdit the nodes in the configuration and in rejoin.conf.\n"
+      ".TP\n.B replace\\-member ID HOST\nGives a stopped member another address in the configuration and the certificate.\n"
+      ".TP\n.B uninstall CONNINFO, uninstall \\-\\-server\nUndo init on the servers, and prepare on this machine. They change nothing without \\-\\-apply.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n" +
       std::string(kConsoleManual) + rejoin_manual() +
@@ -221,6 +225,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
   if (!given.dialect.empty())
     options.dialect =
         given.dialect == "pgpool" ? config::Dialect::Native : config::Dialect::PgBouncer;
+  const std::string command = given.commands.empty() ? "" : given.commands[0];
   if (given.manual) {
     options.action = Options::Action::Help;
     parsed.text = options_manual();
@@ -234,31 +239,28 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
   } else if (app.get_option("--show-config")->count() > 0) {
     options.action = Options::Action::ShowConfig;
     if (!given.show.empty()) options.config_file = given.show;
-  } else if (!given.commands.empty() && given.commands[0] == "init") {
+  } else if (command == "init") {
     options.action = Options::Action::Init;
     options.conninfo = given.commands.back();
     if (given.commands.size() != 2)
       parsed.error = "init needs one connection string for the primary";
     if (app.get_option("-f")->count() == 0 && ::access("/etc/pgweir", F_OK) != 0)
       options.config_file = "pgweir.conf";
-  } else if (!given.commands.empty() &&
-             (given.commands[0] == "rejoin" || setup::is_setup_command(given.commands[0]))) {
-    parsed.error = given.commands[0] + " must be the first argument";
-  } else if (!given.commands.empty() && given.commands[0] == "console") {
+  } else if (command == "rejoin" || setup::is_setup_command(command)) {
+    parsed.error = command + " must be the first argument";
+  } else if (command == "console") {
     parsed.error = "only -f FILE may precede console";
   } else if (given.commands.size() > 1) {
     parsed.error = "too many arguments: give only one command";
+  } else if (command == "stop") {
+    options.action = Options::Action::Stop;
+  } else if (command == "reload") {
+    options.action = Options::Action::Reload;
+  } else if (command == "doctor") {
+    options.action = Options::Action::Doctor;
   } else if (!given.commands.empty()) {
-    if (given.commands[0] == "stop") {
-      options.action = Options::Action::Stop;
-    } else if (given.commands[0] == "reload") {
-      options.action = Options::Action::Reload;
-    } else if (given.commands[0] == "doctor") {
-      options.action = Options::Action::Doctor;
-    } else {
-      parsed.error = "unknown command \"" + given.commands[0] +
-                     "\": use stop, reload, console, init, doctor or rejoin";
-    }
+    parsed.error =
+        "unknown command \"" + command + "\": use stop, reload, console, init, doctor or rejoin";
   }
   const bool names_file = app.get_option("-f")->count() > 0 || !given.check.empty() ||
                           !given.show.empty() || options.action == Options::Action::Init;

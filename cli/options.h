@@ -6,10 +6,11 @@
 #include <vector>
 
 #include "common/config/config.h"
+#include "tools/init/init.h"
 
 namespace weir::cli {
 
-struct Options {
+struct Options : InitOptions {
   enum class Action {
     Run,
     Stop,
@@ -21,17 +22,9 @@ struct Options {
     Version,
     Help
   } action = Action::Run;
-  std::string config_file;
   std::string hba_file;
   std::string pcp_file;
   std::string key_file;
-  std::string pool_passwd;
-  std::string conninfo; // of init
-  bool auto_promote = false;
-  bool apply = false;
-  std::vector<std::string> members;
-  std::string vip;
-  std::vector<std::string> vip_names;
   bool foreground = false;
   bool drain = false; // SIGTERM means SHUTDOWN WAIT_FOR_SERVERS
   bool discard_status = false;

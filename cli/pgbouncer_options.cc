@@ -10,8 +10,8 @@
 
 #include "common/admin/show_version.h"
 #include "common/base/version.h"
-#include "common/config/ini_lexer.h"
 #include "common/config/loader.h"
+#include "common/config/syntax/ini_lexer.h"
 
 namespace weir::cli {
 namespace {

@@ -1,4 +1,4 @@
-#include "cli/setup/bundle.h"
+#include "tools/deploy/bundle.h"
 
 #include <gtest/gtest.h>
 

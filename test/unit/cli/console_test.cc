@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "cli/console/options.h"
-#include "cli/console/output.h"
+#include "tools/console_client/options.h"
+#include "tools/console_client/output.h"
 
 namespace weir::console_command {
 namespace {

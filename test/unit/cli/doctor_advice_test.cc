@@ -1,4 +1,4 @@
-#include "cli/doctor_advice.h"
+#include "tools/doctor/doctor_advice.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cli/init_files.h"
+#include "tools/init/init_files.h"
 
 #include <gtest/gtest.h>
 

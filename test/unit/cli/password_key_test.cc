@@ -1,4 +1,4 @@
-#include "cli/password_key.h"
+#include "parent/password_key.h"
 
 #include <gtest/gtest.h>
 

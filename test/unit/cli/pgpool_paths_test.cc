@@ -1,4 +1,4 @@
-#include "cli/pgpool_paths.h"
+#include "parent/pgpool_paths.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
 #include <gtest/gtest.h>
 
-#include "cli/init_rejoin.h"
-#include "cli/rejoin/data_names.h"
-#include "cli/rejoin/disk_space.h"
-#include "cli/rejoin/formats.h"
-#include "cli/rejoin/wal_files.h"
+#include "tools/init/init_rejoin.h"
+#include "tools/rejoin/data_names.h"
+#include "tools/rejoin/disk_space.h"
+#include "tools/rejoin/formats.h"
+#include "tools/rejoin/wal_files.h"
 
 namespace weir::rejoin {
 namespace {

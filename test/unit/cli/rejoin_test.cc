@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
-#include "cli/rejoin/decision.h"
-#include "cli/rejoin/formats.h"
-#include "cli/rejoin/standby_names.h"
+#include "tools/rejoin/decision.h"
+#include "tools/rejoin/formats.h"
+#include "tools/rejoin/standby_names.h"
 
 namespace weir::rejoin {
 namespace {
@@ -175,12 +175,14 @@ TEST(RejoinDecisionTest, AnUnattendedPrimaryFollowsOnlyAMark) {
     Kind unattended;
     Kind attended;
     std::uint64_t own_mark = 0;
+    std::uint64_t checkpoint = 500;
   };
   using enum Verdict::Kind;
   const Peer rejected = with(&Peer::is_rejected, writable(kSecond, 1));
   const std::vector<Case> cases{
       {"marked", {marked(writable(kSecond))}, Follow, Follow},
       {"unmarked", {writable(kSecond)}, Unconfirmed, Follow},
+      {"unmarked, and this one stopped at the fork", {writable(kSecond)}, Refuse, Follow, 0, 90},
       {"marked in an earlier term", {marked(writable(kThird), 2)}, Unconfirmed, Follow},
       {"the standby stayed", {writable(kSecond), standby(kFirst, 120)}, Unconfirmed, Refuse},
       {"the standby left", {writable(kSecond, 1), standby(kSecond)}, Refuse, Follow},
@@ -195,8 +197,8 @@ TEST(RejoinDecisionTest, AnUnattendedPrimaryFollowsOnlyAMark) {
   };
   for (const Case& one : cases) {
     for (const bool unattended : {true, false}) {
-      const Verdict verdict =
-          choose_primary({Role::Primary, "42", kFirst, one.own_mark, unattended}, one.peers);
+      const Verdict verdict = choose_primary(
+          {Role::Primary, "42", kFirst, one.own_mark, unattended, one.checkpoint}, one.peers);
       EXPECT_EQ(verdict.kind, unattended ? one.unattended : one.attended) << one.name << unattended;
       EXPECT_EQ(verdict.primary, 0U) << one.name;
     }

@@ -1,4 +1,4 @@
-#include "cli/state_directory.h"
+#include "parent/state_directory.h"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,497 @@
+#include "tools/doctor/doctor.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <set>
+
+#include "cluster/failover/rights.h"
+#include "common/base/findings.h"
+#include "common/base/sqlstate.h"
+#include "common/pgclient/service_login.h"
+#include "common/process/descriptors.h"
+#include "common/security/certificate_expiry.h"
+#include "health/check_queries.h"
+#include "parent/connection_report.h"
+#include "parent/failover_warnings.h"
+#include "parent/listen_sockets.h"
+#include "parent/log_rotation.h"
+#include "parent/pid_file.h"
+#include "parser/pg_version.h"
+#include "tools/deploy/member_certificate.h"
+#include "tools/doctor/doctor_advice.h"
+#include "tools/doctor/doctor_catalog.h"
+#include "tools/doctor/doctor_failover.h"
+#include "tools/doctor/doctor_instance.h"
+#include "tools/doctor/doctor_logins.h"
+#include "tools/doctor/doctor_rejoin.h"
+#include "tools/doctor/doctor_replication.h"
+#include "tools/setup_connection.h"
+#include "watchdog/settings.h"
+#include "watchdog/vip/vip.h"
+#include "watchdog/watchdog_main.h"
+
+namespace weir::cli {
+namespace {
+
+bool has_program(const std::string& name) {
+  return std::ranges::any_of(
+      std::array{"/usr/bin/", "/usr/sbin/", "/usr/local/bin/", "/sbin/"},
+      [&](const char* dir) { return ::access((dir + name).c_str(), X_OK) == 0; });
+}
+
+// Leaves out base backups and logical replication.
+constexpr const char* kStreamingStandbys =
+    "SELECT host(r.client_addr) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) "
+    "WHERE r.state = 'streaming' AND r.replay_lsn IS NOT NULL AND a.datid IS NULL";
+
+bool matches_certificate_names(const config::Config& config, const security::Settings& settings) {
+  if (!settings.hba) return config.auth_type == "cert";
+  return std::ranges::any_of(settings.hba->entries, [](const auth::HbaEntry& entry) {
+    return entry.rule.client_cert == auth::ClientCert::VerifyFull &&
+           entry.rule.client_name == auth::ClientName::CommonName;
+  });
+}
+
+class Doctor {
+public:
+  explicit Doctor(const parent::Accepted& accepted)
+      : config_(*accepted.config), credentials_{accepted.security, accepted.libpq_tls} {}
+
+  int run() {
+    check_machine();
+    if (config_.use_watchdog) check_watchdog();
+    for (const std::string& text : credentials_.settings->warnings) warn(text);
+    check_certificate_names();
+    check_certificate_files();
+    if (exposes_passwords(config_))
+      DoctorReport::warn(
+          "allow_clear_text_frontend_auth is on, and clients on other machines can connect without TLS, so their passwords cross the network in clear text",
+          "set client_tls_sslmode = require, client_tls_cert_file and client_tls_key_file");
+    if (const std::string text = stale_reads_warning(config_); !text.empty())
+      DoctorReport::warn(
+          text,
+          "set causal_reads = strict on all proxies, or global if all writes pass through one");
+    for (const std::string& text :
+         failover_warnings(config_, config_.resolve_path(config_.work_dir)))
+      warn(text);
+    for (int id = 0; id < std::ssize(config_.backends); ++id) {
+      if (config_.backends[static_cast<std::size_t>(id)].port != 0) check_node(id);
+    }
+    if (streams() && config::has_nodes(config_)) check_primaries();
+    logins_.check_direct_entries();
+    logins_.check_token_command();
+    check_instance(config_, report_);
+    fmt::print("problems: {}\n", report_.problems());
+    return report_.problems() > 0 ? 1 : 0;
+  }
+
+private:
+  bool streams() const { return config_.backend_clustering_mode == "streaming_replication"; }
+  static void warn(const std::string& text) { DoctorReport::warn(text); }
+  bool check(bool passed, const std::string& subject, const std::string& fix) {
+    return report_.check(passed, subject, fix);
+  }
+
+  // A query that pgweir also runs has failed. The checks that need its answer are left out.
+  void query_failed(int id, const char* what, const Error& error) {
+    report_.problem(fmt::format("node {}: could not read {}: {}", id, what, error.message),
+                    "run that query on the server as the same role. The server's log has its text");
+  }
+
+  // A pgbouncer.ini keeps PgBouncer's behaviour.
+  void check_certificate_names() const {
+    if (config_.ssl_cert_match_dns_names && config_.dialect != config::Dialect::PgBouncer &&
+        matches_certificate_names(config_, *credentials_.settings))
+      warn("a client certificate logs in as any user that one of its DNS names matches. Set "
+           "ssl_cert_match_dns_names = off, so that only its common name counts, as in PostgreSQL");
+  }
+
+  void check_certificate_files() {
+    security::Inputs inputs;
+    check_expiry(security::certificate_expiries(config_, *credentials_.settings, inputs, now_));
+    check_expiry(security::etcd_certificate_expiries(config_, now_));
+  }
+
+  void check_expiry(const std::vector<security::CertificateExpiry>& certificates) {
+    for (const security::CertificateExpiry& one : certificates) {
+      if (one.needs_renewal(now_) && expiring_.insert(one.file).second)
+        DoctorReport::warn(one.warning(now_), std::string(one.fix()));
+    }
+  }
+
+  // pgweir creates some directories itself, so the parent of those may do.
+  void check_directory(const char* purpose, const std::filesystem::path& path, bool created) {
+    std::filesystem::path tested = path;
+    while (created && ::access(tested.c_str(), F_OK) != 0 && tested != tested.root_path())
+      tested = tested.parent_path();
+    check(::access((tested / ".").c_str(), W_OK) == 0,
+          fmt::format("write access to {} ({})", path.string(), purpose),
+          fmt::format("install -d -o pgweir {}, with the user that runs pgweir", path.string()));
+  }
+
+  void check_machine() {
+    if (::geteuid() == 0) warn("root can access any file; run doctor as the user that runs pgweir");
+    const std::filesystem::path pid_file = config_.resolve_path(config_.pid_file_name);
+    if (!config_.pid_file_name.empty())
+      check_directory("pid_file_name", pid_file.parent_path(), false);
+    check_directory("work_dir", config_.resolve_path(config_.work_dir),
+                    !config_.sources.contains("work_dir"));
+    for (const std::string& directory : config_.unix_socket_directories)
+      check_directory("unix_socket_directories", directory, false);
+    for (const std::string& directory : config_.pcp_socket_dir)
+      check_directory("pcp_socket_dir", directory, false);
+    if (const std::string directory = parent::log_directory(config_); !directory.empty())
+      check_directory("log files", directory, config_.logging_collector);
+    if (parent::running_pid(pid_file, false) == 0) check_ports();
+    const std::int64_t limit = process::raise_descriptor_limit();
+    const std::string shortage =
+        process::descriptor_warning(limit, config_.num_init_children, config_.max_client_conn,
+                                    process::connections_per_client(config_));
+    check(shortage.empty(), fmt::format("open-file limit {}", limit), shortage);
+  }
+
+  void check_ports() {
+    config::Config tcp = config_;
+    tcp.unix_socket_directories = tcp.pcp_socket_dir = {};
+    parent::ListenSockets sockets;
+    Status opened = sockets.open(tcp);
+    if (opened) opened = sockets.open_pcp(tcp);
+    if (opened) opened = sockets.open_http(tcp);
+    const bool may_be_pgweir = !opened && config_.pid_file_name.empty() &&
+                               opened.error().message.ends_with(std::strerror(EADDRINUSE));
+    if (may_be_pgweir)
+      return warn("a port is in use. That is expected if pgweir is running, which doctor cannot "
+                  "check without a pid file: " +
+                  opened.error().message);
+    check(opened.has_value(), opened ? "the ports are free" : opened.error().message,
+          "stop the program that uses it, or change port, pcp_port or http_port");
+  }
+
+  void check_watchdog() {
+    // The others may be witnesses, which have no clients.
+    const auto self = static_cast<std::size_t>(watchdog::read_own_id(config_).value_or(0));
+    for (const std::string& host : setup::members_missing_in_certificate(config_)) {
+      if (host == config_.pgweirs.at(self).hostname)
+        DoctorReport::warn("the certificate for clients does not name this member, " + host,
+                           "replace it if clients connect to that address with verify-full");
+    }
+    if (config_.wd_etcd == "managed")
+      check(has_program("etcd"), "the program etcd",
+            "install etcd 3.4 or later (Debian: etcd-server; RHEL: see doc/installation.md)");
+    if (config_.delegate_ip.empty()) return;
+    if (config_.sources.contains("if_up_cmd")) {
+      const std::string obstacle = watchdog::vip_obstacle(watchdog::vip_settings(config_));
+      const auto unusable = findings::finding<findings::Kind::VipUnusable>(obstacle);
+      if (!obstacle.empty()) report_.problem(unusable.cause, unusable.fix);
+      return;
+    }
+    check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
+    check(!watchdog::interface_for(config_.delegate_ip).empty(),
+          "an interface in the network of " + config_.delegate_ip,
+          "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
+    if (!watchdog::may_set_addresses())
+      warn(
+          "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
+  }
+
+  security::ServiceLogin login_to(int id, security::ServiceRole role) const {
+    const auto view = std::make_unique<shmem::NodeView>();
+    const config::BackendConfig& backend = config_.backends[static_cast<std::size_t>(id)];
+    auto login = security::service_login(config_, *view, id, credentials_, role);
+    login.port = static_cast<int>(backend.port);
+    login.address = backend.hostname.empty() ? "/tmp" : backend.hostname;
+    return login;
+  }
+  static std::string node_label(int id) { return fmt::format("node {}", id); }
+
+  void check_primaries() {
+    if (primaries_.size() > 1)
+      check(false, fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
+            "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
+    if (primaries_.empty() && unreached_ == 0)
+      check(false, "every node is a standby", "add the primary as a node, or promote a standby");
+    if (primaries_.size() == 1) failover_.conclude();
+    if (primaries_.size() == 1 && !has_shared_address_ && config_.backend_discovery == "off" &&
+        std::ssize(streaming_) > standbys_ + unreached_)
+      warn(fmt::format(
+          "{} standbys stream from the primary ({}), but the configuration has {}. "
+          "Add backend_hostnameN, backend_portN and backend_weightN for each one that should serve "
+          "reads or be promoted",
+          streaming_.size(), fmt::join(streaming_, ", "), standbys_ + unreached_));
+  }
+
+  void check_node(int id) {
+    ++unreached_;
+    const auto login = login_to(id, security::ServiceRole::Monitor);
+    if (!has_check_role(id, login)) return check_node_without_role(id, login);
+    const auto server = logins_.connect(node_label(id), login);
+    if (!server) return;
+    if (const std::int64_t end = security::server_certificate_end(server->get()); end != 0)
+      check_expiry(
+          {{security::kNodeCertificate, fmt::format("{}:{}", login.address, login.port), end}});
+    const bool monitors = check_monitor_role(id, *server, login.user);
+    const Result<bool> is_standby = server->is_standby();
+    if (!is_standby) return query_failed(id, "its role", is_standby.error());
+    const bool standby = *is_standby;
+    --unreached_;
+    if (check_one_server(id, login) && !check_distinct(id, *server)) return;
+    standby ? void(++standbys_) : primaries_.push_back(id);
+    if (!standby && monitors) read_streaming_standbys(id, *server);
+    // A service without WAL positions shares the storage, and its standbys stream nothing.
+    const bool has_positions = streams() && check_wal_position(id, *server, standby);
+    if (has_positions && standby && monitors) check_wal_receiver(id, *server);
+    if (streams()) check_cluster(id, *server);
+    if (streams()) check_weight(config_, id, standby);
+    if (has_positions) {
+      check_inactive_slots(config_, id, *server, standby);
+      rejoin_.check_node(id, login, *server);
+      failover_.add_node(id, *server, standby, login_to(id, security::ServiceRole::Admin).user);
+    }
+    check_health_queries(id, *server, standby);
+    check_connections(id, *server, !standby);
+    if (!standby) check_primary(id, login, *server);
+    if (standby && config_.auto_promote && config_.failover_command.empty() &&
+        config_.primary_failover_command.empty())
+      check_promotion(id);
+  }
+
+  void check_primary(int id, const security::ServiceLogin& login, const SetupConnection& server) {
+    check_grammar(id, server);
+    check_catalogs(login, server);
+    if (!config_.auth_user.empty()) check_auth_query(id, login);
+  }
+
+  // A newer server is no problem: few statements use the syntax that a version adds.
+  static void check_grammar(int id, const SetupConnection& server) {
+    const int version = PQserverVersion(server.get()) / 10000;
+    DoctorReport::ok(fmt::format(
+        "node {} runs PostgreSQL {}, and pgweir has the SQL grammar of {}{}", id, version,
+        parser::kGrammarVersion,
+        version > parser::kGrammarVersion ? ", so statements with newer syntax run on the primary"
+                                          : ""));
+  }
+
+  // Pgpool-II's samples for managed services turn both checks off, and name a role that does not
+  // exist.
+  bool has_check_role(int id, const security::ServiceLogin& login) {
+    if (login.user.empty()) return false;
+    const bool checks_are_off =
+        config_.sr_check_period == 0 &&
+        config_.backends[static_cast<std::size_t>(id)].health_check_period == 0;
+    return !checks_are_off || !connector_.resolve(login.address) ||
+           SetupConnection(connector_.conninfo(login)).ok();
+  }
+
+  void check_node_without_role(int id, security::ServiceLogin login) {
+    const bool has_standbys = streams() && config_.backends.size() > 1;
+    if (has_standbys && !std::exchange(lacks_check_role_, true))
+      DoctorReport::warn(
+          fmt::format(
+              "sr_check_user {}. Reads are still balanced, because pgweir learns the nodes' roles from clients' connections. "
+              "It cannot measure replication lag or promote a standby.",
+              login.user.empty() ? "is not set" : "cannot log in"),
+          "for monitoring and failover, set sr_check_user to a role that can log in");
+    login.database = config_.sr_check_database;
+    if (!logins_.answers(node_label(id), login)) return;
+    if (!config_.auth_user.empty()) check_auth_query(id, login);
+    const auto client = logins_.connect_as_client(login);
+    if (!client) return;
+    check_one_server(id, login);
+    if (!client->is_standby().value_or(true))
+      check_catalog("database " + login.database, *client, "its reads stay on the primary");
+  }
+
+  // Whether the role is known to have pg_monitor, without which some views hide their values.
+  bool check_monitor_role(int id, const SetupConnection& server, const std::string& user) {
+    const auto member = server.value("SELECT pg_has_role('pg_monitor', 'USAGE')");
+    if (!member) {
+      DoctorReport::not_checked(id, "the membership in pg_monitor", member.error());
+      return false;
+    }
+    if (*member == "t") {
+      DoctorReport::ok(fmt::format("node {}: {} is a member of pg_monitor", id, user));
+    } else {
+      DoctorReport::warn(
+          fmt::format(
+              "node {}: {} is not a member of pg_monitor, so pgweir cannot show the state of replication",
+              id, user),
+          fmt::format("GRANT pg_monitor TO {};", double_quoted(user)));
+    }
+    return *member == "t";
+  }
+
+  // False if the node's host is known to lead to several servers.
+  bool check_one_server(int id, const security::ServiceLogin& login) {
+    const auto [primaries, standbys] = connector_.servers_behind(login);
+    if (primaries + standbys <= 1) return true;
+    const std::string subject =
+        fmt::format("node {}: {}:{} leads to several servers", id, login.address, login.port);
+    const std::string fix = "give each server its own node, with the address of that instance";
+    if (primaries > 0) {
+      report_.problem(subject + ", and one of them is a primary", fix);
+    } else {
+      DoctorReport::warn(
+          subject + ", so a read that must see a recent write needs another round trip", fix);
+      has_shared_address_ = true;
+    }
+    return false;
+  }
+
+  bool check_wal_position(int id, const SetupConnection& server, bool standby) const {
+    const Status position = server.test_wal_position(standby);
+    if (position) return true;
+    const bool is_revoked = position.error().sqlstate == sqlstate::kInsufficientPrivilege;
+    DoctorReport::warn(
+        fmt::format("node {}: WAL positions are unavailable: {}. {}", id, position.error().message,
+                    reads_without_positions(config_)),
+        is_revoked
+            ? fmt::format(
+                  "GRANT EXECUTE ON FUNCTION pg_current_wal_lsn(), pg_current_wal_insert_lsn(), "
+                  "pg_current_wal_flush_lsn(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() TO {};",
+                  double_quoted(PQuser(server.get())))
+            : "none, if the service does not support these functions, as Aurora does not");
+    return false;
+  }
+
+  // The standbys have the same catalogs and privileges.
+  void check_catalogs(security::ServiceLogin login, const SetupConnection& primary) {
+    for (const std::string& database : application_databases(primary)) {
+      login.database = database;
+      const std::string label = "database " + database;
+      const SetupConnection server(connector_.conninfo(login));
+      if (server.ok()) {
+        failover_.check_database(database, server);
+        check_catalog(label, server,
+                      "reads stay on the primary, unless the clients' own roles can read it");
+      } else {
+        DoctorReport::warn(
+            fmt::format("{}: {} cannot log in, so pgweir reads the catalog on clients' "
+                        "connections. Reads are still balanced: {}",
+                        label, login.user, server.error()),
+            login_fix(server.error(), login.user));
+      }
+    }
+  }
+
+  // False if an earlier node is known to be the same server.
+  bool check_distinct(int id, const SetupConnection& server) {
+    const auto identity =
+        server.value("SELECT concat(pg_postmaster_start_time(), current_setting('port'))");
+    if (!identity) {
+      DoctorReport::not_checked(id, "whether another node is the same server", identity.error());
+      return true;
+    }
+    const auto [first, distinct] = servers_.emplace(*identity, id);
+    if (!distinct)
+      report_.problem(
+          fmt::format("node {} is the same server as node {}", id, first->second),
+          fmt::format("correct backend_hostname{0} and backend_port{0}. If it is a reader "
+                      "endpoint, the service has no replica at present",
+                      id));
+    return distinct;
+  }
+
+  void read_streaming_standbys(int id, const SetupConnection& primary) {
+    const auto rows = primary.rows(kStreamingStandbys);
+    if (!rows) return DoctorReport::not_checked(id, "its standbys", rows.error());
+    streaming_.clear();
+    for (const SqlRow& row : *rows) streaming_.push_back(row.at(0).value_or("local"));
+  }
+
+  void check_wal_receiver(int id, const SetupConnection& standby) {
+    const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
+    if (!status) return DoctorReport::not_checked(id, "whether it streams WAL", status.error());
+    check(*status == "streaming", fmt::format("node {}: streams WAL", id),
+          "see primary_conninfo and the log of that standby");
+  }
+
+  void check_cluster(int id, const SetupConnection& server) {
+    const auto cluster = server.cluster();
+    if (!cluster) return DoctorReport::not_checked(id, "its system identifier", cluster.error());
+    if (cluster_.empty()) cluster_ = *cluster;
+    if (*cluster != cluster_)
+      report_.problem(fmt::format("node {}: belongs to the same cluster", id),
+                      "correct its host and port, or rebuild it if the primary was upgraded");
+  }
+
+  // pgweir works without any of them, but knows less about the node.
+  static void check_health_queries(int id, const SetupConnection& server, bool standby) {
+    const auto run = [&server](const std::string& sql) {
+      return server.rows(sql).map([](auto&&) {});
+    };
+    for (const std::string& error : health::try_check_queries(standby, run))
+      warn(fmt::format("node {}: {}", id, error));
+  }
+
+  void check_connections(int id, const SetupConnection& server, bool primary) {
+    const auto rows =
+        server.rows("SELECT current_setting('max_connections')::int, "
+                    "current_setting('superuser_reserved_connections')::int + "
+                    "coalesce(current_setting('reserved_connections', true)::int, 0)");
+    if (!rows) return query_failed(id, "max_connections", rows.error());
+    shmem::Observation seen;
+    seen.max_connections = std::stoi(rows->at(0).at(0).value_or("0"));
+    seen.reserved_connections = std::stoi(rows->at(0).at(1).value_or("0"));
+    shmem::Node node;
+    node.hostname.assign(config_.backends[static_cast<std::size_t>(id)].hostname);
+    node.port = static_cast<int>(config_.backends[static_cast<std::size_t>(id)].port);
+    const parent::ConnectionReport report =
+        parent::connection_report(config_, node, id, primary, seen);
+    if (report.short_of)
+      return warn(report.text + ". Lower the pool size or raise max_connections");
+    DoctorReport::ok(report.text);
+  }
+
+  void check_auth_query(int id, security::ServiceLogin login) {
+    if (!config_.auth_dbname.empty()) {
+      const auto route = config::database_route(config_, config_.auth_dbname);
+      if (route && route->direct()) return; // the lookup does not run on the nodes
+      login.database = route ? route->dbname : config_.auth_dbname;
+    }
+    logins_.check_auth_query(node_label(id), login,
+                             {config_.auth_user, config_.auth_query, login.database});
+  }
+
+  void check_promotion(int id) {
+    const auto server = logins_.connect(node_label(id), login_to(id, security::ServiceRole::Admin));
+    if (!server) return;
+    const auto rows = server->rows(cluster::rights_query());
+    if (!rows) return query_failed(id, "the privileges for auto_promote", rows.error());
+    const auto rights = cluster::rights_in(*rows);
+    if (rights && rights->managed)
+      return warn("Patroni manages the servers, so pgweir promotes none");
+    const std::string missing =
+        rights ? cluster::missing_rights(*rights) : "the server's answer is malformed";
+    check(missing.empty(), fmt::format("node {}: privileges for auto_promote", id), missing);
+  }
+
+  const config::Config& config_;
+  security::ServiceCredentials credentials_;
+  DoctorReport report_;
+  DoctorConnector connector_{config_};
+  DoctorLogins logins_{config_, credentials_, connector_, report_};
+  DoctorRejoin rejoin_{config_, connector_};
+  DoctorFailover failover_{config_, report_};
+  std::int64_t now_ = epoch_seconds(wall_now());
+  std::set<std::string> expiring_; // one file can have several uses
+  std::string cluster_;
+  std::map<std::string, int> servers_; // node by start time and port
+  std::vector<int> primaries_;
+  std::vector<std::string> streaming_; // addresses of the primary's standbys
+  int standbys_ = 0;
+  int unreached_ = 0;
+  bool lacks_check_role_ = false;
+  bool has_shared_address_ = false; // a node stands for an unknown number of standbys
+};
+
+} // namespace
+
+int run_doctor(const parent::Accepted& accepted) {
+  return Doctor(accepted).run();
+}
+
+} // namespace weir::cli

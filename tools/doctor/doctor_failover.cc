@@ -1,0 +1,135 @@
+#include "tools/doctor/doctor_failover.h"
+
+#include <algorithm>
+
+#include "cluster/failover/switchover_survey.h"
+#include "cluster/nodes/primary_mark.h"
+#include "cluster/scripts/node_commands.h"
+#include "cluster/synchronous/synchronous_list.h"
+#include "common/base/sql_literal.h"
+#include "health/check_queries.h"
+
+namespace weir::cli {
+
+namespace {
+
+// The grants of init that a failover works without. Before PostgreSQL 15, the role is a superuser.
+void check_switchover_grants(const SetupConnection& primary, const std::string& admin) {
+  constexpr std::pair<const char*, const char*> kGrants[] = {
+      {"pg_has_role($1, 'pg_signal_backend', 'USAGE')", "pg_signal_backend"},
+      {"has_function_privilege($1, 'pg_switch_wal()', 'EXECUTE')",
+       "EXECUTE ON FUNCTION pg_switch_wal()"},
+      {"has_parameter_privilege($1, 'default_transaction_read_only', 'ALTER SYSTEM')",
+       "ALTER SYSTEM ON PARAMETER default_transaction_read_only"}};
+  for (const auto& [test, grant] : kGrants) {
+    const auto granted = primary.rows(fmt::format("SELECT {}", test), admin.c_str());
+    if (granted && granted->at(0).at(0) == "f")
+      DoctorReport::warn(fmt::format("{} lacks a privilege for a switchover", admin),
+                         fmt::format("GRANT {} TO {};", grant, double_quoted(admin)));
+  }
+}
+
+} // namespace
+
+DoctorFailover::DoctorFailover(const config::Config& config, DoctorReport& report)
+    : config_(config),
+      report_(report), layout_{cluster::synchronous_mode_of(config.synchronous_mode), {}, {}} {}
+
+void DoctorFailover::add_node(int id, const SetupConnection& server, bool standby,
+                              const std::string& admin) {
+  const shmem::ReplicationFacts facts = health::read_replication_facts(server.get());
+  if (layout_.mode != cluster::SynchronousMode::Off) check_mode(id, server, admin);
+  if (layout_.mode != cluster::SynchronousMode::Off && !facts.allows_alter_system)
+    report_.problem(fmt::format("node {}: synchronous_mode needs ALTER SYSTEM", id),
+                    "set allow_alter_system = on");
+  if (promotes() && !facts.has_patroni) check_mark(id, server, admin);
+  const std::string_view list = facts.synchronous_list.view();
+  const bool has_unmanaged_list = layout_.mode == cluster::SynchronousMode::Off && !list.empty() &&
+                                  cluster::is_managed_list(list);
+  if (has_unmanaged_list && promotes())
+    DoctorReport::warn(fmt::format("node {}: has the list of synchronous_mode, which is off", id),
+                       "run ALTER SYSTEM RESET synchronous_standby_names there, and reload it");
+  if (!standby && config_.auto_promote && !facts.has_patroni)
+    check_switchover_grants(server, admin);
+  if (!standby) {
+    layout_.primary = facts;
+    return;
+  }
+  const config::BackendConfig& backend = config_.backends.at(static_cast<std::size_t>(id));
+  layout_.replicas.push_back(
+      {id, true, backend.promote_priority > 0 && facts.may_be_promoted(), facts});
+  if (facts.is_delayed() && backend.weight > 0)
+    DoctorReport::warn(
+        fmt::format(
+            "node {}: is delayed by recovery_min_apply_delay, so its data is old and it is never promoted automatically",
+            id),
+        fmt::format("set backend_weight{} = 0", id));
+}
+
+void DoctorFailover::check_mode(int id, const SetupConnection& server, const std::string& admin) {
+  const bool has_grants = PQserverVersion(server.get()) >= 150000;
+  const auto may_alter = server.value(fmt::format(
+      "SELECT {} FROM pg_roles WHERE rolname = {}",
+      has_grants ? "has_parameter_privilege(oid, 'synchronous_standby_names', 'ALTER SYSTEM')"
+                 : "rolsuper",
+      sql_literal(admin)));
+  report_.check(
+      may_alter.value_or("") == "t", fmt::format("node {}: privileges for synchronous_mode", id),
+      has_grants ? fmt::format("GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names TO {};",
+                               double_quoted(admin))
+                 : "set recovery_user to a superuser");
+}
+
+bool DoctorFailover::promotes() const {
+  return config_.auto_promote ||
+         cluster::NodeCommands::has(config_, cluster::NodeEvent::PrimaryLost);
+}
+
+void DoctorFailover::check_mark(int id, const SetupConnection& server,
+                                const std::string& admin) const {
+  const auto nodes =
+      std::ranges::count_if(config_.backends, [](auto& node) { return node.port != 0; });
+  const std::string obstacle =
+      server.value(cluster::mark_obstacle_sql(sql_literal(admin), static_cast<int>(nodes) - 1))
+          .value_or("");
+  if (nodes < 2 || obstacle.empty()) return;
+  DoctorReport::warn(
+      fmt::format("node {}: cannot keep the mark of a new primary, because {}. "
+                  "pgweir rejoin --before-start can then make a standby only while pgweir runs",
+                  id, obstacle),
+      fmt::format("ALTER ROLE {} REPLICATION; and leave a replication slot free",
+                  double_quoted(admin)));
+}
+
+void DoctorFailover::check_database(const std::string& name, const SetupConnection& primary) const {
+  if (config_.backends.size() < 2) return;
+  const std::string tables = primary.value(cluster::kUnloggedTablesQuery).value_or("");
+  if (!tables.empty())
+    DoctorReport::warn(cluster::unlogged_tables_text(name, tables),
+                       "ALTER TABLE ... SET LOGGED, if their rows must survive");
+}
+
+void DoctorFailover::conclude() {
+  const bool is_managed = layout_.mode != cluster::SynchronousMode::Off;
+  if (cluster::lacks_confirmers(layout_.primary))
+    report_.problem("the primary lacks a synchronous standby",
+                    cluster::blocked_commits_text(layout_));
+  if (layout_.primary.has_patroni) {
+    if (is_managed)
+      report_.problem("synchronous_mode is refused, because Patroni manages the servers",
+                      "turn it off, and use Patroni's synchronous_mode");
+    return;
+  }
+  const cluster::FailoverRisks risks = cluster::failover_risks(layout_);
+  if (!risks.hang.empty()) DoctorReport::warn(risks.hang);
+  for (const std::string& loss : risks.losses) DoctorReport::warn(loss);
+  if (!promotes() || layout_.replicas.empty()) return;
+  cluster::StandbyNames candidates; // pgweir may not be running yet
+  for (const cluster::Replica& standby : layout_.replicas) {
+    if (standby.candidate) candidates.insert(standby.name());
+  }
+  const std::string cause = cluster::data_loss_cause(layout_, candidates);
+  if (!cause.empty()) DoctorReport::warn("a failover can lose acknowledged commits: " + cause);
+}
+
+} // namespace weir::cli

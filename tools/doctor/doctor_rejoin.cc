@@ -1,0 +1,195 @@
+#include "tools/doctor/doctor_rejoin.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <sstream>
+
+#include "cluster/standbys/conninfo.h"
+#include "common/base/sql_literal.h"
+#include "common/config/loader.h"
+#include "tools/doctor/doctor_report.h"
+#include "tools/init/init_rejoin.h"
+#include "tools/rejoin/formats.h"
+
+namespace weir::cli {
+namespace {
+
+constexpr const char* kRejoinSetupFix =
+    "follow \"Prepare the database machines\" in /usr/share/doc/pgweir/doc/installation.md";
+
+long configured_nodes(const config::Config& config) {
+  return std::ranges::count_if(config.backends, [](const auto& node) { return node.port != 0; });
+}
+
+bool needs_rejoin(const config::Config& config, const SetupConnection& server) {
+  const bool has_own_scripts = !config.failover_command.empty() ||
+                               !config.primary_failover_command.empty() ||
+                               !config.recovery_1st_stage_command.empty();
+  if (!config.auto_promote || has_own_scripts || configured_nodes(config) < 2) return false;
+  return server.value("SELECT 1 FROM pg_stat_activity WHERE application_name ILIKE 'patroni%'")
+      .value_or("")
+      .empty();
+}
+
+// pg_rewind needs them on the old primary and on the new one. Without them, rejoin copies all data.
+void check_rewind_settings(int id, const SetupConnection& server) {
+  const auto is = [&](const char* name, const char* value) {
+    return server.value(fmt::format("SELECT current_setting('{}')", name)).value_or("") == value;
+  };
+  std::string missing;
+  if (is("wal_log_hints", "off") && is("data_checksums", "off"))
+    missing += "wal_log_hints = on (needs a restart), ";
+  if (is("full_page_writes", "off")) missing += "full_page_writes = on, ";
+  if (is("wal_keep_size", "0")) missing += "wal_keep_size = 1GB, ";
+  if (missing.empty()) return DoctorReport::ok(fmt::format("node {}: settings for pg_rewind", id));
+  DoctorReport::warn(
+      fmt::format("node {}: pg_rewind may not work, so pgweir rejoin would copy all data", id),
+      "set " + missing + "in that server's postgresql.conf");
+}
+
+// As the primary, the node serves every other node. A base backup uses two WAL senders, and a
+// temporary slot in the worst case.
+void check_replication_room(int id, const SetupConnection& server, long nodes) {
+  const auto rows = server.rows(fmt::format(
+      "SELECT name, needed FROM pg_settings JOIN (VALUES "
+      "('max_wal_senders', greatest({0}, (SELECT count(*) FROM pg_stat_replication) + 2)), "
+      "('max_replication_slots', greatest({0}, (SELECT count(*) FROM pg_replication_slots) + 1))"
+      ") AS t (name, needed) USING (name) WHERE setting::int < needed",
+      nodes));
+  if (!rows) return DoctorReport::not_checked(id, "its free WAL senders", rows.error());
+  for (const SqlRow& row : *rows)
+    DoctorReport::warn(
+        fmt::format(
+            "node {}: {} is too low for the replication connection and slot of pgweir rejoin", id,
+            row.at(0).value_or("")),
+        fmt::format("raise it to {} or more on all servers, and restart them, the standbys first",
+                    row.at(1).value_or("")));
+}
+
+// Empty if the server admits the login. Without a password, a request for one is enough.
+std::string refusal_of(const std::string& conninfo, bool has_password) {
+  const BlockingConnection server(conninfo);
+  if (server.is_connected()) return {};
+  if (!has_password && PQconnectionNeedsPassword(server.get()) != 0) return {};
+  return server.brief_error();
+}
+
+} // namespace
+
+void DoctorRejoin::check_node(int id, const security::ServiceLogin& login,
+                              const SetupConnection& server) {
+  if (stage_ == Stage::Unchecked) {
+    stage_ = check_cluster(server);
+    if (stage_ == Stage::CheckingNodes) check_grants(login);
+  }
+  if (stage_ == Stage::Skipped) return;
+  check_logins(id, login);
+  check_rewind_settings(id, server);
+  check_replication_room(id, server, configured_nodes(config_));
+}
+
+DoctorRejoin::Stage DoctorRejoin::check_cluster(const SetupConnection& server) {
+  const std::string path = config_.resolve_path(kRejoinFile);
+  std::error_code ignored;
+  const bool has_file = std::filesystem::exists(path, ignored);
+  if (!has_file && !needs_rejoin(config_, server)) return Stage::Skipped;
+  options_ = {{"user", kRejoinRole}, {"dbname", has_file ? "postgres" : PQdb(server.get())}};
+  if (has_file) read_file(path);
+  return check_role(server) ? Stage::CheckingNodes : Stage::Skipped;
+}
+
+void DoctorRejoin::read_file(const std::string& path) {
+  const auto text = config::read_file(path);
+  if (!text) return DoctorReport::warn("could not read " + path + ": " + text.error().message);
+  const auto parsed = rejoin::parse_conninfo(*text);
+  if (!parsed)
+    return DoctorReport::warn(path + " is not a libpq connection string", kRejoinSetupFix);
+  for (const auto& [keyword, value] : *parsed) options_[keyword] = value;
+  check_listed_servers(path);
+  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey"}) {
+    const std::string tls_file = rejoin::value_of(*parsed, keyword);
+    if (tls_file.starts_with('/') && on_database_machine(keyword, tls_file) != tls_file)
+      DoctorReport::warn(
+          fmt::format("{} names {}, which PostgreSQL may be unable to read", path, tls_file),
+          fmt::format("set {}={} in it, and run for each database machine: "
+                      "pgweir export --server | ssh root@SERVER pgweir prepare --overwrite",
+                      keyword, on_database_machine(keyword, tls_file)));
+  }
+}
+
+// The file may name a server differently from the configuration, so only the counts are compared.
+void DoctorRejoin::check_listed_servers(const std::string& path) const {
+  const auto list = options_.find(options_.contains("host") ? "host" : "hostaddr");
+  std::istringstream text(list == options_.end() ? "" : list->second);
+  std::vector<std::string> hosts;
+  for (std::string host; std::getline(text, host, ',');) hosts.push_back(host);
+  const char* fix = "list the network address and port of every server in it, here and on every "
+                    "database machine";
+  if (std::ssize(hosts) < configured_nodes(config_))
+    DoctorReport::warn(fmt::format("{} lists {} servers, but the configuration has {}", path,
+                                   hosts.size(), configured_nodes(config_)),
+                       fix);
+  if (std::ranges::any_of(hosts, cluster::is_local_host) &&
+      !std::ranges::all_of(hosts, cluster::is_local_host))
+    DoctorReport::warn(path + " has a local address, which the other machines cannot reach", fix);
+}
+
+bool DoctorRejoin::check_role(const SetupConnection& server) const {
+  const auto replicates = server.value(
+      "SELECT rolcanlogin AND (rolreplication OR rolsuper) FROM pg_roles WHERE rolname = " +
+      sql_literal(role()));
+  if (!replicates) {
+    DoctorReport::warn("could not check the role for pgweir rejoin: " + replicates.error().message);
+  } else if (replicates->empty()) {
+    DoctorReport::warn(fmt::format("the role {} does not exist, so pgweir rejoin cannot make a "
+                                   "replaced primary a standby",
+                                   role()),
+                       kRejoinSetupFix);
+  } else if (*replicates == "f") {
+    DoctorReport::warn(fmt::format("the role {} may not replicate", role()),
+                       fmt::format("ALTER ROLE {} LOGIN REPLICATION;", double_quoted(role())));
+  }
+  return replicates == "t";
+}
+
+// Privileges on functions are per database.
+void DoctorRejoin::check_grants(security::ServiceLogin login) {
+  login.database = database();
+  const auto may_rewind = SetupConnection(connector_.conninfo(login))
+                              .value("SELECT " + may_rewind_sql(sql_literal(role())));
+  if (!may_rewind)
+    return DoctorReport::warn("could not check the privileges for pg_rewind: " +
+                              may_rewind.error().message);
+  if (*may_rewind == "t") return DoctorReport::ok(role() + ": privileges for pgweir rejoin");
+  DoctorReport::warn(
+      fmt::format("{} may not use pg_rewind, so pgweir rejoin would copy all data", role()),
+      fmt::format("in the database {}: {}", database(), rewind_grant_sql(double_quoted(role()))));
+}
+
+// Only a superuser can read pg_hba.conf, so the logins are tried from this machine.
+void DoctorRejoin::check_logins(int id, security::ServiceLogin login) {
+  login.user = role();
+  login.database = database();
+  const bool has_password = options_.contains("password");
+  login.password = has_password ? options_.at("password") : "";
+  const std::string conninfo = connector_.conninfo(login);
+  std::string refusal = refusal_of(conninfo, has_password);
+  if (refusal.empty()) refusal = refusal_of(conninfo + " replication=true", has_password);
+  if (refusal.empty())
+    return DoctorReport::ok(
+        fmt::format("node {}: pg_hba.conf admits {} from this machine", id, role()));
+  const std::string subject =
+      fmt::format("node {}: {} cannot log in from this machine: {}", id, role(), refusal);
+  if (refusal.find("password authentication failed") != std::string::npos)
+    return DoctorReport::warn(subject, "correct the password in rejoin.conf on all machines");
+  DoctorReport::warn(
+      subject,
+      fmt::format(
+          "add \"{}\" to that server's pg_hba.conf, and reload it. If a rule admits only the "
+          "database machines, run pgweir rejoin --dry-run on them to test it",
+          rejoin_hba_line(role(), database())));
+}
+
+} // namespace weir::cli

@@ -1,0 +1,42 @@
+// The checks of "pgweir doctor" for "pgweir rejoin". All results are warnings, because the proxy
+// works without it. They apply if rejoin.conf is beside the configuration, or if pgweir promotes
+// standbys itself and has no recovery script.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "common/config/config.h"
+#include "tools/doctor/doctor_connector.h"
+#include "tools/setup_connection.h"
+
+namespace weir::cli {
+
+class DoctorRejoin {
+public:
+  DoctorRejoin(const config::Config& config, DoctorConnector& connector)
+      : config_(config), connector_(connector) {}
+
+  // Every node can become the primary, and then a former primary, so all get the same checks.
+  // `server` is connected with `login`.
+  void check_node(int id, const security::ServiceLogin& login, const SetupConnection& server);
+
+private:
+  enum class Stage { Unchecked, Skipped, CheckingNodes };
+
+  Stage check_cluster(const SetupConnection& server);
+  void read_file(const std::string& path);
+  void check_listed_servers(const std::string& path) const;
+  bool check_role(const SetupConnection& server) const;
+  void check_logins(int id, security::ServiceLogin login);
+  void check_grants(security::ServiceLogin login);
+  std::string role() const { return options_.at("user"); }
+  std::string database() const { return options_.at("dbname"); }
+
+  const config::Config& config_;
+  DoctorConnector& connector_;
+  Stage stage_ = Stage::Unchecked;
+  std::map<std::string, std::string> options_; // of rejoin.conf, or their defaults
+};
+
+} // namespace weir::cli

@@ -1,0 +1,38 @@
+// The output of "pgweir doctor": one line for each result, and the count of problems.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <string>
+
+#include "common/base/error.h"
+
+namespace weir::cli {
+
+class DoctorReport {
+public:
+  // Returns `passed`.
+  bool check(bool passed, const std::string& subject, const std::string& fix) {
+    passed ? ok(subject) : problem(subject, fix);
+    return passed;
+  }
+  void problem(const std::string& subject, const std::string& fix) {
+    fmt::print("PROBLEM  {}\n         fix: {}\n", subject, fix);
+    ++problems_;
+  }
+  static void ok(const std::string& subject) { fmt::print("ok       {}\n", subject); }
+  static void warn(const std::string& text) { fmt::print("warning  {}\n", text); }
+  static void warn(const std::string& text, const std::string& fix) {
+    warn(fmt::format("{}\n         fix: {}", text, fix));
+  }
+  // A query that only doctor runs has failed.
+  static void not_checked(int node, const char* what, const Error& error) {
+    warn(fmt::format("node {}: could not check {}: {}", node, what, error.message));
+  }
+  int problems() const { return problems_; }
+
+private:
+  int problems_ = 0;
+};
+
+} // namespace weir::cli

@@ -1,0 +1,189 @@
+#include "tools/init/init.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstring>
+#include <filesystem>
+
+#include "common/base/cpu_count.h"
+#include "common/base/unique_fd.h"
+#include "health/check_queries.h"
+#include "tools/init/init_files.h"
+#include "tools/init/init_members.h"
+#include "tools/init/init_privileges.h"
+#include "tools/init/init_rejoin.h"
+#include "tools/init/init_servers.h"
+#include "tools/rejoin/report.h"
+
+namespace weir::cli {
+namespace {
+
+Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& primary,
+                          const InitOptions& options) {
+  if (!primary.ok()) return rejoin::failure(primary.error());
+  const auto is_standby = primary.is_standby();
+  if (!is_standby) return fail(is_standby.error());
+  if (*is_standby)
+    return rejoin::failure("that server is a standby; give the connection string of the primary");
+  const auto existing = find_existing_objects(primary);
+  if (!existing) return fail(existing.error());
+  const auto privileges = test_privileges(primary, options.auto_promote);
+  if (!privileges) return fail(privileges.error());
+  InitPlan plan;
+  plan.nodes = find_nodes(conninfo, primary);
+  plan.existing = *existing;
+  plan.privileges = *privileges;
+  plan.tls = conninfo.tls_of(primary);
+  plan.user = PQuser(primary.get());
+  plan.database = PQdb(primary.get());
+  plan.server_version = PQserverVersion(primary.get());
+  plan.children = static_cast<unsigned>(std::min(usable_cpus(), 8));
+  plan.public_may_connect =
+      primary.value("SELECT has_database_privilege('public', current_database(), 'CONNECT')")
+          .value_or("") != "f";
+  plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
+  plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
+  plan.wants_promotion = options.auto_promote;
+  const shmem::ReplicationFacts replication = health::read_replication_facts(primary.get());
+  plan.has_patroni = replication.has_patroni;
+  plan.synchronous_list = replication.synchronous_list.view();
+  return plan;
+}
+
+// The group may read the files only in the package's directory, where it is pgweir's.
+Status write_new(const std::string& path, const std::string& text, bool packaged) {
+  const UniqueFd file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, packaged ? 0640 : 0600));
+  if (file.valid() && ::write(file.get(), text.data(), text.size()) == std::ssize(text)) return {};
+  const std::string cause = std::strerror(errno);
+  if (file.valid()) ::unlink(path.c_str());
+  return rejoin::failure(
+      fmt::format("cannot create \"{}\": {}; choose another place with -f", path, cause));
+}
+
+std::vector<std::string> paths_of(const NewFiles& files) {
+  std::vector<std::string> paths;
+  for (const auto& [path, text] : files) paths.push_back(path);
+  return paths;
+}
+
+Status write_all_or_none(const NewFiles& files, bool packaged) {
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    Status written = write_new(files[i].first, files[i].second, packaged);
+    if (written) continue;
+    while (i > 0) ::unlink(files[--i].first.c_str());
+    return written;
+  }
+  return {};
+}
+
+// Removes the files if the server rolls the transaction back.
+Status apply_sql(const SetupConnection& primary, const std::string& sql, const NewFiles& files) {
+  const Status ran = primary.run(sql.substr(sql.find('\n') + 1)); // the first line is for psql
+  if (ran) return {};
+  if (!primary.is_connected())
+    return rejoin::failure("the connection was lost, so the roles may exist; the files are kept");
+  for (const auto& [path, text] : files) ::unlink(path.c_str());
+  return rejoin::failure("the SQL failed, and nothing was changed: " + ran.error().one_line());
+}
+
+// The quoted form takes any name, and gives the prefixes AES and TEXT no meaning.
+std::string own_password_line(const SetupConnection& server) {
+  if (PQconnectionUsedPassword(server.get()) == 0) return {};
+  return fmt::format("{} {}\n", double_quoted(PQuser(server.get())),
+                     double_quoted(PQpass(server.get())));
+}
+
+void print_nodes(const InitPlan& plan) {
+  const InitNode& primary = plan.nodes.front();
+  for (const InitNode& node : plan.nodes)
+    fmt::print(stderr, "{} {} port {}{}{}\n", &node == &primary ? "primary" : "standby", node.host,
+               node.port,
+               node.verified ? "" : ": not reachable at this address, correct it in the file",
+               node.problem.empty() ? "" : " (" + node.problem + ")");
+  if (uses_unix_socket(primary) && !std::ranges::all_of(plan.nodes, uses_unix_socket))
+    fmt::print(stderr, "Standbys on other hosts cannot follow a Unix socket. For failover, set "
+                       "backend_hostname0 to the primary's network address.\n");
+}
+
+void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
+  const ExistingObjects& existing = plan.existing;
+  const bool keeps_lookup_role = existing.lookup_role && plan.has_lookup();
+  if (!existing.monitor_role && !keeps_lookup_role) return;
+  if (existing.monitor_role && keeps_lookup_role) {
+    fmt::print(stderr,
+               "The roles pgweir and pgweir_auth already exist, and keep their passwords.\n"
+               "Copy pool_passwd from the first proxy to {}.\n",
+               passwords);
+  } else {
+    fmt::print(stderr,
+               "The role {} already exists, and keeps its password.\n"
+               "Copy its line in pool_passwd from the first proxy to {}.\n",
+               existing.monitor_role ? "pgweir" : "pgweir_auth", passwords);
+  }
+  fmt::print(stderr, "If there is no other proxy, set a new password with \\password ROLE in psql, "
+                     "and add ROLE:PASSWORD to that file.\n");
+  if (plan.has_wal_positions)
+    fmt::print(stderr, "With several proxies, set causal_reads = strict in each of them.\n");
+  if (plan.promotes())
+    fmt::print(
+        stderr,
+        "Without use_watchdog, set auto_promote = off in all proxies but one, and synchronous_mode too.\n");
+}
+
+} // namespace
+
+Status run_init(const InitOptions& options) {
+  WEIR_TRY(check_member_options(options));
+  const auto conninfo = InitConninfo::create(options.conninfo);
+  if (!conninfo) return fail(conninfo.error());
+  const SetupConnection primary = conninfo->connect();
+  Result<InitPlan> plan = discover(*conninfo, primary, options);
+  if (!plan) return fail(plan.error());
+  const auto file = std::filesystem::absolute(options.config_file).lexically_normal();
+  plan->packaged = file.parent_path() == "/etc/pgweir";
+  const Result<NewFiles> member_files = add_members(options, file.parent_path(), *plan);
+  if (!member_files) return fail(member_files.error());
+  const RoleSecrets secrets{new_role_password(), new_role_password(), new_role_password()};
+  const std::string passwords = file.parent_path() / "pool_passwd";
+  const std::string servers = file.parent_path() / kRejoinFile;
+  std::string entries;
+  if (plan->creates_monitor_role()) entries += fmt::format("pgweir:{}\n", secrets.monitor);
+  if (plan->creates_lookup_role()) entries += fmt::format("pgweir_auth:{}\n", secrets.lookup);
+  if (!plan->has_monitor_role()) entries += own_password_line(primary);
+  NewFiles files{{file, init_config(*plan)}};
+  if (!entries.empty()) files.emplace_back(passwords, entries);
+  if (plan->creates_rejoin_role()) files.emplace_back(servers, rejoin_file(*plan, secrets.rejoin));
+  files.insert(files.end(), member_files->begin(), member_files->end());
+  const auto secret = [&](const std::string& password) {
+    return plan->privileges.set_verifiers ? scram_verifier_of(primary, password) : password;
+  };
+  const std::string sql =
+      init_sql(*plan, {secret(secrets.monitor), secret(secrets.lookup), secret(secrets.rejoin)});
+  WEIR_TRY(write_all_or_none(files, plan->packaged));
+  if (options.apply) WEIR_TRY(apply_sql(primary, sql, files));
+  print_nodes(*plan);
+  fmt::print(stderr, "Wrote {}.\n",
+             fmt::join(paths_of(files), files.size() > 3 ? ",\n      " : " and "));
+  for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
+  print_existing_roles(*plan, passwords);
+  const std::string option = file == "/etc/pgweir/pgweir.conf" ? "" : " -f " + file.string();
+  if (plan->has_members())
+    fmt::print(stderr, "\n{}", member_steps(*plan, file.parent_path(), option));
+  if (plan->prepares_rejoin()) fmt::print(stderr, "\n{}\n", rejoin_steps(*plan, servers, option));
+  fmt::print(stderr, "{}: pgweir doctor -f {}\n",
+             options.apply ? "The SQL has run on the primary. To check the setup"
+                           : "Run the SQL on the primary, then",
+             file.string());
+  fmt::print(stderr, "Once pgweir runs, see its nodes with: {} SHOW POOL_NODES\n",
+             file == "/etc/pgweir/pgweir.conf" ? "sudo pgweir console"
+                                               : "pgweir console -f " + file.string());
+  if (!options.apply) fmt::print("{}", sql);
+  return {};
+}
+
+} // namespace weir::cli

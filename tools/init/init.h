@@ -1,0 +1,26 @@
+// "pgweir init": writes a configuration and a password file for an existing cluster, and prints the
+// SQL for its roles on standard output. It uses only the privileges that its role has, changes no
+// server and overwrites no file. Roles that exist keep their passwords, so a second proxy does not
+// lock out the first.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+
+namespace weir::cli {
+
+struct InitOptions {
+  std::string config_file;
+  std::string conninfo;
+  bool auto_promote = false;
+  bool apply = false;
+  std::vector<std::string> members;
+  std::string vip;
+  std::vector<std::string> vip_names;
+};
+
+Status run_init(const InitOptions& options);
+
+} // namespace weir::cli

@@ -1,0 +1,283 @@
+#include "tools/init/init_files.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "cluster/synchronous/synchronous_list.h"
+#include "common/base/sql_literal.h"
+#include "tools/init/init_rejoin.h"
+#include "tools/setup_connection.h"
+
+namespace weir {
+std::string_view auth_query_sql(); // etc/auth_query.sql, embedded by the build
+}
+
+namespace weir::cli {
+namespace {
+
+// Names come from a server, and must not end their line.
+std::string conf_value(std::string_view text) {
+  std::string out = "'";
+  for (const char c : text) {
+    if (c == '\'' || c == '\\') out += '\\';
+    out += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
+  }
+  return out + '\'';
+}
+
+std::string node_lines(const InitPlan& plan) {
+  std::string out;
+  for (std::size_t id = 0; id < plan.nodes.size(); ++id) {
+    const InitNode& node = plan.nodes[id];
+    if (!node.verified)
+      out += "# This standby did not answer. Correct its address and enable it.\n";
+    out += fmt::format("{0}backend_hostname{1} = {2}\n{0}backend_port{1} = {3}\n"
+                       "{0}backend_weight{1} = 1\n",
+                       node.verified ? "" : "#", id, conf_value(node.host), node.port);
+    const auto namesakes =
+        std::ranges::count(plan.nodes, node.application_name, &InitNode::application_name);
+    if (!node.application_name.empty() && namesakes == 1)
+      out += fmt::format("{}backend_application_name{} = {}\n", node.verified ? "" : "#", id,
+                         conf_value(node.application_name));
+  }
+  return out;
+}
+
+// The statements of etc/auth_query.sql that follow CREATE ROLE.
+std::string_view lookup_function_sql() {
+  const std::string_view file = auth_query_sql();
+  const std::size_t begin = file.find("CREATE SCHEMA");
+  return file.substr(begin, file.rfind("COMMIT;") - begin);
+}
+
+std::string authentication_lines(const InitPlan& plan) {
+  if (plan.has_lookup())
+    return fmt::format("auth_user = 'pgweir_auth'         # looks up the passwords of clients\n"
+                       "auth_dbname = {}\nauth_query = 'SELECT * FROM pgweir_auth.lookup($1)'\n"
+                       "auth_type = scram-sha-256\n",
+                       conf_value(plan.database));
+  if (plan.has_members())
+    return "allow_clear_text_frontend_auth = on   # inside TLS; the server checks the passwords\n";
+  return R"(
+# Clients send their passwords to pgweir in clear text, and the server checks them.
+# Enable the three client_tls lines before you listen on another address than localhost.
+allow_clear_text_frontend_auth = on
+#client_tls_sslmode = require
+#client_tls_cert_file = 'pgweir.crt'
+#client_tls_key_file = 'pgweir.key'
+)";
+}
+
+std::string member_lines(const InitMembers& members) {
+  if (members.hosts.empty()) return {};
+  std::string out = fmt::format(R"(
+# The proxies share a virtual IP. Their files differ only in pgpool_node_id.
+use_watchdog = on
+delegate_ip = {}
+wd_authkey = {}
+wd_handover_timeout = 5s          # how long open transactions may delay a planned move of the virtual IP
+)",
+                                conf_value(members.vip), conf_value(members.authkey));
+  for (std::size_t id = 0; id < members.hosts.size(); ++id)
+    out += fmt::format("hostname{} = {}\n", id, conf_value(members.hosts[id]));
+  return out + fmt::format("\nclient_tls_sslmode = require\nclient_tls_cert_file = '{}'\n"
+                           "client_tls_key_file = '{}'\n",
+                           kCertificateFile, kKeyFile);
+}
+
+// Without WAL positions, global would keep every read on the primary.
+const char* causal_reads_lines(const InitPlan& plan) {
+  if (!plan.has_wal_positions)
+    return "causal_reads = session            # a client that has written reads on the primary";
+  if (plan.has_members())
+    return "causal_reads = strict             # a read sees every earlier write, through any proxy\n"
+           "#causal_reads = global            # faster, and enough if all writes go through the virtual IP";
+  return "causal_reads = global             # a read sees every earlier write through this pgweir\n"
+         "#causal_reads = strict            # also those through other proxies, and direct ones";
+}
+
+std::string server_tls_lines(const InitTls& tls) {
+  std::string out = tls.sslmode.empty() ? "" : "server_tls_sslmode = " + tls.sslmode + '\n';
+  for (const auto& [name, value] : {std::pair{"ca_file", tls.ca_file},
+                                    {"cert_file", tls.cert_file},
+                                    {"key_file", tls.key_file}}) {
+    if (!value.empty()) out += fmt::format("server_tls_{} = {}\n", name, conf_value(value));
+  }
+  return out;
+}
+
+std::string monitor_role_sql(const InitPlan& plan, std::string_view secret) {
+  if (plan.existing.monitor_role) return "-- The role pgweir exists and keeps its password.\n";
+  if (!plan.has_monitor_role())
+    return "-- No role is created: pgweir uses the role that ran init.\n";
+  return fmt::format("CREATE ROLE pgweir LOGIN PASSWORD {}{};\n", sql_literal(secret),
+                     plan.privileges.grant_monitor ? " IN ROLE pg_monitor" : "");
+}
+
+std::string lookup_sql(const InitPlan& plan, std::string_view secret) {
+  std::string out =
+      plan.existing.lookup_role
+          ? "-- The role pgweir_auth exists and keeps its password.\n"
+          : fmt::format("CREATE ROLE pgweir_auth LOGIN PASSWORD {};\n", sql_literal(secret));
+  if (!plan.existing.lookup_function) {
+    out += lookup_function_sql();
+  } else if (!plan.existing.lookup_role) {
+    out += "GRANT USAGE ON SCHEMA pgweir_auth TO pgweir_auth;\n"
+           "GRANT EXECUTE ON FUNCTION pgweir_auth.lookup(name) TO pgweir_auth;\n";
+  }
+  return out;
+}
+
+} // namespace
+
+bool InitPlan::has_monitor_role() const {
+  return existing.monitor_role || privileges.create_roles;
+}
+
+bool InitPlan::has_lookup() const {
+  if (existing.superuser_lookup && existing.lookup_role) return true; // nothing is left to create
+  // The function runs with the privileges of the role that creates it.
+  const bool has_function = existing.lookup_function || privileges.create_schema;
+  const bool has_role = existing.lookup_role || privileges.create_roles;
+  return privileges.read_passwords && has_function && has_role;
+}
+
+bool InitPlan::promotes() const {
+  // Without WAL positions a failover cannot choose the standby that has lost nothing.
+  const bool is_possible =
+      privileges.grant_promotion && privileges.grant_monitor && has_wal_positions;
+  return wants_promotion && is_possible && !has_patroni;
+}
+
+bool InitPlan::manages_standbys() const {
+  return promotes() && cluster::parse_synchronous_list(synchronous_list).required <= 1;
+}
+
+std::string promotion_sql(int server_version, std::string_view role) {
+  if (server_version < 150000)
+    return fmt::format(
+        "-- Before PostgreSQL 15, only a superuser can point a standby to a new primary.\n"
+        "ALTER ROLE {} SUPERUSER;\n",
+        role);
+  return fmt::format(
+      "ALTER ROLE {0} REPLICATION;\nGRANT pg_signal_backend TO {0};\n"
+      "GRANT EXECUTE ON FUNCTION pg_promote(boolean, integer), pg_reload_conf(), pg_switch_wal() TO {0};\n"
+      "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo, wal_receiver_timeout, default_transaction_read_only TO {0};\n"
+      "GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names{1} TO {0};\n",
+      role, server_version >= 170000 ? ", synchronized_standby_slots" : "");
+}
+
+std::string init_config(const InitPlan& plan) {
+  std::string out = fmt::format(
+      R"(# Written by "pgweir init". Check it with "pgweir doctor". All parameters: pgweir.conf(5).
+
+listen_addresses = {listen}
+port = 9999
+http_port = 9797                  # status page and metrics, on loopback
+http_allowed_hosts = 'localhost'  # the names in its URLs
+num_init_children = {}             # one for each core
+pool_mode = transaction
+default_pool_size = 20            # server connections per database, user and node
+{causal_reads}
+#load_balance_repeatable_read = on  # also balance READ ONLY transactions that are REPEATABLE READ
+server_loss_action = disconnect   # a transaction that loses its server ends as on a direct connection
+auto_promote = {}                # on: promote a standby when the primary fails
+synchronous_mode = {}            # on: commits wait for a standby, so a failover loses none
+health_check_timeout = 3          # a server that is silent for this many seconds is down
+
+# The passwords of pgweir's own roles are in the file pool_passwd.
+sr_check_user = {:<17} # health checks and catalog lookups
+sr_check_database = {database}
+recovery_database = {database}
+{authentication}ssl_cert_match_dns_names = off    # only the common name of a client certificate names its user
+
+)",
+      plan.children, plan.promotes() ? "on " : "off", plan.manages_standbys() ? "on " : "off",
+      conf_value(plan.has_monitor_role() ? "pgweir" : plan.user),
+      fmt::arg("listen",
+               plan.has_members() ? "'*'" : "'localhost'    # '*' for all; set up TLS first"),
+      fmt::arg("causal_reads", causal_reads_lines(plan)),
+      fmt::arg("database", conf_value(plan.database)),
+      fmt::arg("authentication", authentication_lines(plan)));
+  out += plan.packaged ? "pid_file_name = '/run/pgweir/pgweir.pid'\n"
+                         "unix_socket_directories = '/run/pgweir'\npcp_socket_dir = '/run/pgweir'\n"
+                         "work_dir = '/var/lib/pgweir'\nlogfile = '/var/log/pgweir/pgweir.log'\n"
+                       : "pid_file_name = 'pgweir.pid'\nlogfile = 'pgweir.log'\n";
+  return out + server_tls_lines(plan.tls) + member_lines(plan.members) +
+         "\n# Reads are spread by weight. Writes go to whichever node is the primary.\n"
+         "primary_weight = 0                # replaces the weight of the current primary\n" +
+         node_lines(plan);
+}
+
+std::string init_sql(const InitPlan& plan, const RoleSecrets& secrets) {
+  // Without the first line, psql would exit with 0 after a rollback.
+  std::string out = "\\set ON_ERROR_STOP on\n"
+                    "-- Run this on the primary, as the role and in the database that init used.\n"
+                    "BEGIN;\nSET LOCAL search_path = pg_catalog, pg_temp;\n\n";
+  out += monitor_role_sql(plan, secrets.monitor);
+  if (plan.has_lookup()) out += lookup_sql(plan, secrets.lookup);
+  if (!plan.public_may_connect && plan.creates_monitor_role())
+    out += fmt::format("GRANT CONNECT ON DATABASE {} TO pgweir{};\n", double_quoted(plan.database),
+                       plan.has_lookup() ? ", pgweir_auth" : "");
+  if (plan.promotes()) out += promotion_sql(plan.server_version, "pgweir");
+  if (plan.prepares_rejoin()) out += rejoin_role_sql(plan, secrets.rejoin);
+  return out + "COMMIT;\n";
+}
+
+std::vector<std::string> init_notes(const InitPlan& plan) {
+  std::vector<std::string> notes;
+  const auto note = [&](bool applies, std::string_view text) {
+    if (applies) notes.push_back(fmt::format(fmt::runtime(text), fmt::arg("user", plan.user)));
+  };
+  note(std::ranges::count_if(plan.nodes, &InitNode::verified) == 1,
+       "No standby was found. Managed services hide theirs, so name them after the primary:\n"
+       "remove the files and run init with host=PRIMARY,STANDBY,STANDBY.");
+  note(!plan.has_monitor_role(),
+       "The role {user} may not create roles, so pgweir checks the servers as {user}.\n"
+       "Its password, if it has one, is in pool_passwd.");
+  note(
+      plan.creates_monitor_role() && !plan.privileges.grant_monitor,
+      "The role {user} may not grant pg_monitor. pgweir works without it, but shows less about replication.");
+  note(
+      !plan.has_lookup(),
+      "The role {user} cannot install a password lookup in pg_authid, so the server checks the passwords of clients.\n"
+      "They reach pgweir in clear text: set up client TLS before you change listen_addresses.");
+  note(
+      !plan.has_lookup() && !plan.asks_for_password,
+      "The server asked {user} for no password. A role that it admits in that way needs none at pgweir either.");
+  note(
+      (plan.creates_monitor_role() || plan.creates_lookup_role()) && !plan.privileges.set_verifiers,
+      "The server refuses hashed passwords, so the SQL contains them in clear text. Delete it after use.");
+  note(
+      !plan.has_wal_positions,
+      "The server does not report WAL positions, so causal_reads is session: a client that has written\n"
+      "reads on the primary from then on. Other clients may miss its write while a standby lags.");
+  note(
+      plan.manages_standbys(),
+      "synchronous_mode is on, so a failover loses no acknowledged commit. pgweir will set synchronous_standby_names.\n"
+      "The cost: each commit waits for a round trip to a standby and for its disk, and up to 10 s when the last standby fails.");
+  note(
+      plan.manages_standbys() && !plan.synchronous_list.empty(),
+      "That replaces the primary's present list. If commits must wait while no standby is left, set synchronous_mode = strict.");
+  note(
+      plan.promotes() && !plan.manages_standbys(),
+      "synchronous_mode is off, because your synchronous_standby_names requires more than one standby.");
+  note(
+      plan.has_members() && !plan.tls.sslmode.starts_with("verify"),
+      "pgweir will not verify the servers' certificates. To change that, remove the files and run init\n"
+      "with sslmode=verify-full sslrootcert=FILE in the connection string.");
+  note(plan.has_patroni,
+       "Patroni manages the servers, so auto_promote is off. pgweir follows Patroni's leader.");
+  note(plan.wants_promotion && !plan.promotes() && !plan.has_patroni,
+       plan.has_wal_positions
+           ? "auto_promote is off, because the role {user} may not grant the privileges for it.\n"
+             "A managed service promotes standbys itself, and pgweir follows the new primary."
+           : "auto_promote is off, because a failover needs WAL positions.");
+  note(
+      plan.promotes() && !plan.prepares_rejoin(),
+      "The role {user} may not grant the privileges for pgweir rejoin, so init does not prepare it.");
+  return notes;
+}
+
+} // namespace weir::cli

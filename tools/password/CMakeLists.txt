@@ -1,0 +1,7 @@
+weir_library(weir_password_tools USES weir_auth weir_config EXCLUDE pg_enc.cc pg_md5.cc)
+foreach(tool pg_enc pg_md5)
+  add_executable(${tool} ${tool}.cc)
+  target_link_libraries(${tool} PRIVATE weir_password_tools weir_warnings)
+  target_link_options(${tool} PRIVATE LINKER:--as-needed)
+  use_precompiled(${tool} weir_headers)
+endforeach()

@@ -1,0 +1,157 @@
+#include "tools/rejoin/local_data.h"
+
+#include <algorithm>
+
+#include "common/base/lsn.h"
+#include "tools/rejoin/report.h"
+
+namespace weir::rejoin {
+namespace {
+
+// The control file lags behind a promotion or a timeline switch until the next checkpoint.
+std::uint32_t latest_timeline(const Settings& control, const fs::path& wal) {
+  constexpr std::size_t kSegmentNameLength = 24;
+  std::uint64_t latest =
+      std::max(number_in(value_of(control, "Latest checkpoint's TimeLineID")),
+               number_in(value_of(control, "Min recovery ending loc's timeline")));
+  for (const fs::path& file : entries_of(wal)) {
+    const std::string name = file.filename();
+    if (name.size() == kSegmentNameLength &&
+        name.find_first_not_of("0123456789ABCDEF") == std::string::npos)
+      latest = std::max<std::uint64_t>(latest, std::stoul(name.substr(0, 8), nullptr, 16));
+  }
+  return static_cast<std::uint32_t>(latest);
+}
+
+} // namespace
+
+LocalData::LocalData(const LocalServer& server)
+    : server_(server), has_backup_label_(fs::exists(server.directory() / "backup_label")) {
+  const fs::path wal = server.directory() / "pg_wal";
+  // A running server may be writing the file, and the checksum then fails.
+  for (int attempt = 0; attempt < 2 && control_.empty(); ++attempt) {
+    control_ = parse_control_data(
+        run_program({.argv = {server.program("pg_controldata"), "-D", server.directory()}}).output);
+  }
+  const std::uint32_t id = latest_timeline(control_, wal);
+  const auto history = parse_history(id, read_text(wal / fmt::format("{:08X}.history", id)));
+  if (history) history_ = *history;
+  if (!history || segment_size() == 0) control_.clear();
+}
+
+std::uint64_t LocalData::position(const char* label) const {
+  return parse_lsn(value_of(control_, label)).value_or(0);
+}
+
+std::uint64_t LocalData::segment_size() const {
+  return number_in(value_of(control_, "Bytes per WAL segment"));
+}
+
+std::vector<std::string> LocalData::logical_slots() const {
+  std::vector<std::string> names;
+  for (const fs::path& slot : entries_of(server_.directory() / "pg_replslot")) {
+    if (!slot.has_extension() && is_logical_slot(read_text(slot / "state")))
+      names.push_back(slot.filename());
+  }
+  return names;
+}
+
+std::uint64_t LocalData::chosen_up_to() const {
+  std::uint64_t timeline = 0;
+  for (const fs::path& slot : entries_of(server_.directory() / "pg_replslot"))
+    timeline = std::max(timeline, mark_timeline(slot.filename().string(), "primary"));
+  return timeline;
+}
+
+bool LocalData::ran_as_primary() const {
+  // A base backup has the control file of its source until it is first started.
+  return readable() && !has_backup_label_ && state() != "in archive recovery" &&
+         state() != "shut down in recovery";
+}
+
+std::string LocalData::rewind_obstacle() const {
+  if (has_backup_label_) return "pg_rewind cannot work on a backup that was never started";
+  const bool logs_hints = value_of(control_, "wal_log_hints setting") == "on" ||
+                          number_in(value_of(control_, "Data page checksum version")) != 0;
+  return logs_hints ? "" : "pg_rewind needs wal_log_hints or data checksums on this server";
+}
+
+std::string LocalData::private_configuration() const {
+  std::string text = "listen_addresses = ''\nport = 5432\nmax_replication_slots = 1000\n"
+                     "min_wal_size = 2GB\nmax_wal_size = 4GB\nautovacuum = off\n";
+  const Settings recorded{{"wal_level", "wal_level"},
+                          {"wal_log_hints", "wal_log_hints"},
+                          {"max_connections", "max_connections"},
+                          {"max_worker_processes", "max_worker_processes"},
+                          {"max_wal_senders", "max_wal_senders"},
+                          {"max_prepared_transactions", "max_prepared_xacts"},
+                          {"max_locks_per_transaction", "max_locks_per_xact"},
+                          {"track_commit_timestamp", "track_commit_timestamp"}};
+  for (const auto& [name, label] : recorded) {
+    const std::string value = value_of(control_, label + " setting");
+    if (!value.empty()) text += setting_line(name, value);
+  }
+  return text + setting_line("wal_keep_size", kKeepAllWal);
+}
+
+LocalData::Scan LocalData::scan_wal(std::uint64_t from, Until until) const {
+  Scan scan;
+  const fs::path wal = server_.directory() / "pg_wal";
+  const std::uint32_t timeline = timeline_at(history_, from);
+  const auto segment = [&](std::uint64_t lsn) {
+    return segment_name(timeline, lsn, segment_size());
+  };
+  if (!fs::exists(wal / segment(from))) return scan;
+  // Without named segments, pg_waldump takes their size from any file, and fails on an unused one.
+  std::uint64_t last = from;
+  while (fs::exists(wal / segment(last + segment_size()))) last += segment_size();
+  scan.failed = true;
+  const auto on_line = [&scan, until](std::string_view line) {
+    if (line.find("could not find a valid record after") != std::string_view::npos)
+      scan.failed = false;
+    const std::size_t at = line.find("lsn: ");
+    if (!line.starts_with("rmgr: ") || at == std::string_view::npos) return true;
+    scan.failed = false;
+    scan.last_record = parse_lsn(line.substr(at + 5, line.find(',', at) - at - 5));
+    const bool commits = line.find("desc: COMMIT") != std::string_view::npos ||
+                         line.find("desc: PREPARE") != std::string_view::npos;
+    if (line.starts_with("rmgr: Transaction") && commits) scan.has_commit = true;
+    return until == Until::End || !scan.has_commit;
+  };
+  run_program({.argv = {server_.program("pg_waldump"), "-p", wal, "-s", format_lsn(from),
+                        segment(from), segment(last)},
+               .on_line = on_line});
+  return scan;
+}
+
+LocalData::Comparison LocalData::compare_with(const Peer& primary) const {
+  if (!readable()) return {};
+  const std::uint64_t checkpoint = this->checkpoint();
+  const std::uint64_t replayed = position("Minimum recovery ending location");
+  const auto fork = fork_point(history_, primary.history);
+  if (fork) {
+    const Scan scan = scan_wal(*fork, Until::Commit);
+    const bool on_last_timeline = timeline_at(history_, *fork) == history_.back().id;
+    // WAL that cannot be read may hold records.
+    const bool may_have_later_records = scan.failed || scan.last_record;
+    // The WAL at the fork may have been removed since. `checkpoint` is the start of a record, and
+    // `replayed` the end of one.
+    const bool control_file_is_later = checkpoint >= *fork || replayed > *fork;
+    const bool has_own_timeline = history_.back().begin >= *fork;
+    const bool diverged = may_have_later_records || control_file_is_later || has_own_timeline;
+    // The scan proves that there is no commit only if it has reached the last checkpoint.
+    const bool scanned_all =
+        on_last_timeline && scan.last_record && *scan.last_record >= checkpoint;
+    if (diverged)
+      return {scanned_all && !scan.has_commit ? Divergence::NoCommits : Divergence::Commits, *fork};
+  } else if (ran_as_primary()) {
+    return {};
+  }
+  const std::uint64_t known = std::max({checkpoint, replayed, history_.back().begin});
+  const std::uint64_t end = scan_wal(known, Until::End).last_record.value_or(known);
+  // A running standby may have received more since the primary was queried.
+  if (!fork && end > primary.lsn && server_.pid() == 0) return {};
+  return {Divergence::None, std::min(end, primary.lsn)};
+}
+
+} // namespace weir::rejoin

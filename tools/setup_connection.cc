@@ -1,0 +1,56 @@
+#include "tools/setup_connection.h"
+
+namespace weir::cli {
+
+SetupConnection::SetupConnection(const std::string& conninfo,
+                                 const std::map<std::string, std::string>& overrides,
+                                 ServiceSearchPath search_path)
+    : BlockingConnection(conninfo, overrides) {
+  if (!is_connected()) return;
+  const std::string settings = service_settings_sql({.server_version = PQserverVersion(get()),
+                                                     .statement_timeout = std::chrono::seconds(10),
+                                                     .search_path = search_path});
+  set_up_ = run(settings).has_value();
+}
+
+Result<SqlRows> SetupConnection::rows_in(const LibpqResult& result) const {
+  Result<SqlRows> found = result_rows(result.get());
+  // A lost connection may have no result.
+  if (!found && PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY) == nullptr)
+    found.error().message = error();
+  return found;
+}
+
+Status SetupConnection::run(const std::string& sql) const {
+  WEIR_TRY(rows_in(execute(sql)));
+  return {};
+}
+
+Result<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
+  return rows_in(LibpqResult(PQexecParams(get(), sql.c_str(), parameter != nullptr ? 1 : 0, nullptr,
+                                          &parameter, nullptr, nullptr, 0)));
+}
+
+Result<std::string> SetupConnection::value(const std::string& sql) const {
+  const auto found = rows(sql);
+  if (!found) return fail(found.error());
+  return first_row_text(found);
+}
+
+Status SetupConnection::test_wal_position(bool standby) const {
+  return run(standby ? "SELECT pg_catalog.pg_last_wal_replay_lsn()"
+                     : "SELECT pg_catalog.pg_current_wal_insert_lsn(), "
+                       "pg_catalog.pg_current_wal_flush_lsn()");
+}
+
+Result<std::string> SetupConnection::cluster() const {
+  return value("SELECT system_identifier FROM pg_catalog.pg_control_system()");
+}
+
+Result<bool> SetupConnection::is_standby() const {
+  const auto answer = value("SELECT pg_catalog.pg_is_in_recovery()");
+  if (!answer) return fail(answer.error());
+  return *answer == "t";
+}
+
+} // namespace weir::cli

@@ -1,0 +1,38 @@
+// A command's connection to a server, with the settings of pgweir's own connections.
+#pragma once
+
+#include <map>
+
+#include "common/base/service_settings.h"
+#include "common/pgclient/server_query.h"
+
+namespace weir::cli {
+
+using weir::double_quoted;
+
+class SetupConnection : public BlockingConnection {
+public:
+  explicit SetupConnection(const std::string& conninfo,
+                           const std::map<std::string, std::string>& overrides = {},
+                           ServiceSearchPath search_path = ServiceSearchPath::Catalog);
+
+  bool ok() const { return is_connected() && set_up_; }
+  // The rows, or the server's error.
+  Result<SqlRows> rows(const std::string& sql, const char* parameter = nullptr) const;
+  // Runs any number of statements.
+  Status run(const std::string& sql) const;
+  // The first cell, or the server's error. Empty for NULL and for a result without rows.
+  Result<std::string> value(const std::string& sql) const;
+  // The system identifier, which a primary and its standbys share.
+  Result<std::string> cluster() const;
+  Result<bool> is_standby() const;
+  // Calls the function with which causal reads sample a standby, or a primary.
+  Status test_wal_position(bool standby) const;
+
+private:
+  Result<SqlRows> rows_in(const LibpqResult& result) const;
+
+  bool set_up_ = false; // service_settings_sql() has succeeded
+};
+
+} // namespace weir::cli
