@@ -59,11 +59,12 @@ class ChartTest(unittest.TestCase):
                 Path(folder + mount["mountPath"]).mkdir(parents=True)
             etc = Path(folder, "etc/pgweir")
             (etc / "secret/users").write_text("pgweir:one\napp:two\n")
-            if (etc / "tls").exists():
-                subprocess.run(
-                    "openssl req -x509 -newkey ed25519 -nodes -subj /CN=db "
-                    "-keyout tls.key -out tls.crt".split(),
-                    cwd=etc / "tls", check=True, capture_output=True)
+            for mount, name in ("tls", "tls"), ("server-ca", "ca"):
+                if (etc / mount).exists():
+                    subprocess.run(
+                        "openssl req -x509 -newkey ed25519 -nodes -subj /CN=db"
+                        f" -keyout {name}.key -out {name}.crt".split(),
+                        cwd=etc / mount, check=True, capture_output=True)
             file = Path(folder + self.container["args"][-1])
             file.write_text(text.replace("/etc/pgweir", str(etc)))
             result = subprocess.run([PGWEIR, option, file], env=env,
@@ -118,6 +119,33 @@ class ChartTest(unittest.TestCase):
              and wanted <= one["metadata"]["labels"].items()],
             ["shop-pgweir-metrics"])
 
+    def test_replicas_find_each_other_and_drain_in_time(self):
+        self.render()
+        peers = self.objects["Service", "shop-pgweir-peers"]["spec"]
+        self.assertEqual(peers["clusterIP"], "None")
+        self.assertTrue(peers["publishNotReadyAddresses"])
+        for line in ("peer_host = 'shop-pgweir-peers.default.svc'",
+                     "reload_security_files = '?on",
+                     "shutdown_drain_time = '?45"):
+            self.assertRegex(self.pgweir("--show-config"), "\n" + line)
+        self.render(parameters={"shutdown_drain_time": 7})
+        self.assertRegex(self.pgweir("--show-config"),
+                         "\nshutdown_drain_time = '?7")
+
+    def test_the_examples(self):
+        for name, discovery, mode in (("cloudnative-pg", "off", "verify-full"),
+                                      ("patroni", "dns", "verify-ca")):
+            text = (CHART / f"examples/{name}.yaml").read_text()
+            self.render(**{"backends": []} | yaml.safe_load(text))
+            self.pgweir("--check-config")
+            service = self.objects["Service", "shop-pgweir"]["spec"]
+            [port] = [one["containerPort"] for one in self.container["ports"]
+                      if one["name"] == service["ports"][1]["targetPort"]]
+            for line in (f"backend_discovery = '?{discovery}",
+                         f"server_tls_sslmode = '?{mode}",
+                         f"standby_port = '?{port}"):
+                self.assertRegex(self.pgweir("--show-config"), "\n" + line)
+
     def test_a_cpu_limit_decides_the_number_of_children(self):
         self.render(resources={"limits": {"cpu": 4}})
         self.assertNotIn("num_init_children", self.objects[
@@ -135,7 +163,7 @@ class ChartTest(unittest.TestCase):
         variable = {"name": "PGWEIR_CAUSAL_READS", "value": "session"}
         for values, mode in (
                 ({}, "strict"),
-                ({"replicas": 1}, "global"),
+                ({"replicas": 1}, "strict"),
                 ({"replicas": None}, "strict"),
                 ({"image": {"tag": "0.5.0"}}, "global"),
                 ({"image": {"tag": "v0.10.1"}}, "strict"),

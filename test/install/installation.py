@@ -5,7 +5,7 @@ import time
 from collections import Counter
 from contextlib import closing
 
-import psycopg2.errors
+import psycopg2
 
 from machines import Machine, wait_for
 
@@ -175,6 +175,11 @@ class Installation:
                 print(server.run(f"journalctl -n 40 -u {server.unit}").stdout)
 
 
+def messages(connection, error):
+    """After a FATAL error, psycopg2 may raise only the closed socket."""
+    return f"{error} {connection.info.error_message} {connection.notices}"
+
+
 class Load:
     """Four clients that write each row once, and four that read rows back."""
 
@@ -202,18 +207,27 @@ class Load:
         return longest
 
     def work(self, step, client):
-        """An unexpected error ends the client."""
+        """Connects again after a lost server. Any other error is final."""
         try:
-            with closing(psycopg2.connect(PROXY)) as connection:
-                connection.autocommit = True
-                while not self.stopping:
-                    began = time.monotonic()
-                    step(connection.cursor(), client)
-                    self.longest[step.__name__] = max(
-                        self.longest[step.__name__], time.monotonic() - began)
-                    time.sleep(0.02)
+            while not self.stopping:
+                with closing(psycopg2.connect(PROXY)) as connection:
+                    connection.autocommit = True
+                    while not self.stopping and not connection.closed:
+                        self.run(step, connection, client)
         except psycopg2.Error as error:
             self.errors.append(f"{step.__name__}: {error.pgcode} {error}")
+
+    def run(self, step, connection, client):
+        began = time.monotonic()
+        try:
+            step(connection.cursor(), client)
+        except psycopg2.Error as error:
+            if "server connection was lost" not in messages(connection, error):
+                raise
+            connection.close()
+        self.longest[step.__name__] = max(self.longest[step.__name__],
+                                          time.monotonic() - began)
+        time.sleep(0.02)
 
     def write(self, cursor, client):
         row, in_transaction = str(next(self.ids)), client % 2 == 1
@@ -225,18 +239,13 @@ class Load:
                 cursor.execute("COMMIT")
             self.acknowledged.append(row)
         except psycopg2.Error as error:
-            if error.pgcode not in ("40001", "40003"):
-                raise
-            if error.pgcode == "40001":
+            if "Retry the transaction" in messages(cursor.connection, error):
                 self.refused.append(row)
-            cursor.execute("ROLLBACK")
+            raise
 
     def read(self, cursor, client):
         for row in self.acknowledged[-1:]:
-            try:
-                cursor.execute("SELECT id FROM written WHERE id = %s", [row])
-            except psycopg2.errors.SerializationFailure:
-                return  # 40001: the read was running on the lost primary
+            cursor.execute("SELECT id FROM written WHERE id = %s", [row])
             if cursor.rowcount != 1:
                 self.errors.append(f"read {row} {cursor.rowcount} times")
 

@@ -1,4 +1,4 @@
-"""The commands of doc/secure-pair.md, on four machines with systemd.
+"""The commands of secure-pair.md and the removal, on machines with systemd.
 
     pair_test.py ROOT [UNITTEST-ARGUMENT...]    ROOT is from build_root.sh
 """
@@ -17,7 +17,7 @@ import psycopg2
 from installation import OBJECTS, PSQL, Server
 from machines import Machine, run_isolated, wait_for
 
-PAGE = Path(__file__).resolve().parents[2] / "doc/secure-pair.md"
+DOC = Path(__file__).resolve().parents[2] / "doc"
 # What the cluster has before pgweir is installed.
 HBA = """hostssl postgres postgres 10.0.0.2/32 scram-sha-256
 host replication replicator samenet scram-sha-256
@@ -33,8 +33,9 @@ CERTIFICATE = ("openssl req -x509 -newkey ec -noenc -days 365 -subj /CN=db "
                "-addext subjectAltName=IP:10.0.0.10,IP:10.0.0.11,IP:10.0.0.12")
 
 
-def commands_of(heading):
-    section = PAGE.read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
+def commands_of(heading, page="secure-pair.md"):
+    text = (DOC / page).read_text()
+    section = text.split(f"## {heading}\n")[1].split("\n## ")[0]
     lines = re.findall(r"^    (.*)$", section.replace("\\\n", " "), re.M)
     return [line for line in lines if not line.startswith("#")]
 
@@ -44,7 +45,7 @@ class SecurePairTest(unittest.TestCase):
 
     def setUp(self):
         self.proxies = [Machine(self.root, self.scratch, f"proxy{n}",
-                                f"10.0.0.{n + 2}") for n in range(2)]
+                                f"10.0.0.{n + 2}") for n in range(3)]
         self.servers = [Server(self.root, self.scratch, f"db{n}",
                                f"10.0.0.1{n}") for n in range(3)]
         self.by_address = {}
@@ -85,10 +86,10 @@ class SecurePairTest(unittest.TestCase):
         print(f"# {command}\n{text}")
         return text
 
-    def connect(self):
+    def connect(self, host="10.0.0.100"):
         ca = self.proxies[0].root / "etc/pgweir/pgweir-ca.crt"
         connection = psycopg2.connect(
-            "host=10.0.0.100 port=9999 user=app password=app dbname=app "
+            f"host={host} port=9999 user=app password=app dbname=app "
             f"sslmode=verify-full sslrootcert={ca} keepalives=0 "
             "connect_timeout=3")
         connection.autocommit = True
@@ -127,6 +128,9 @@ class SecurePairTest(unittest.TestCase):
         self.systemd_restarts_a_killed_holder()
         self.the_primary_fails_and_rejoins()
         self.a_standby_is_added_and_removed()
+        self.a_dead_proxy_is_replaced()
+        self.the_log_is_rotated_without_a_debian_program()
+        self.pgweir_is_removed()
         self.assertGreaterEqual(int(self.servers[1].sql(
             "SELECT count(*) FROM written", "app")), self.rows)
 
@@ -172,12 +176,14 @@ class SecurePairTest(unittest.TestCase):
         old.power_off()
         wait_for("a write", self.write)
         old.power_on()
-        wait_for("the old primary", lambda: old.sql("SELECT 1"))
-        self.assertIn("pg_rewind", old.must("pgweir rejoin"))
+        self.assertEqual(wait_for("the old primary", lambda: old.sql(
+            "SELECT pg_is_in_recovery()")), "t")
+        self.assertRegex(old.must("journalctl -b -u 'postgresql*'"),
+                         "method: (pg_rewind|no copy)")
+        self.expect_healthy()
         self.assertEqual(self.servers[1].sql(
             "SELECT ssl FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)"
         ), "t")
-        self.expect_healthy()
 
     def a_standby_is_added_and_removed(self):
         self.type("ssh root@10.0.0.12 apt install")
@@ -187,10 +193,59 @@ class SecurePairTest(unittest.TestCase):
             r"10.0.0.12,5432,up,up,.*,standby,standby",
             self.console("SHOW POOL_NODES")))
         self.expect_healthy()
+        for_primary = commands_of("Remove a standby")[0].replace("2", "1")
+        self.assertIn("SWITCHOVER", self.proxies[0].run(for_primary).stdout)
+        self.assertTrue(self.write())
         for command in commands_of("Remove a standby"):
             self.type(command)
         self.assertNotIn("10.0.0.12", self.console("SHOW POOL_NODES"))
         self.expect_healthy()
+        self.servers[2].systemctl("stop")
+
+    def a_dead_proxy_is_replaced(self):
+        self.proxies[1].power_off()
+        wait_for("a write", self.write)
+        wait_for("the loss",
+                 lambda: "LOST" in self.console("SHOW POOL_WATCHDOG"))
+        with closing(self.connect()) as kept:
+            for command in commands_of("Replace a proxy"):
+                self.type(command)
+                kept.cursor().execute("INSERT INTO written VALUES ('x')")
+            self.expect_healthy()
+            kept.cursor().execute("INSERT INTO written VALUES ('x')")
+        self.connect("10.0.0.4").close()
+        self.assertNotIn("to replace node", self.proxies[2].must(
+            "cat /var/log/pgweir/pgweir.log"))
+
+    def the_log_is_rotated_without_a_debian_program(self):
+        rule = self.type("cat /etc/logrotate.d/pgweir")
+        script = rule.split("postrotate")[1].split("endscript")[0]
+        log = self.proxies[0].root / "var/log/pgweir/pgweir.log"
+        log.rename(log.with_suffix(".1"))
+        self.proxies[0].must("PATH=/usr/bin sh -e", script)
+        wait_for("a new log", log.exists)
+
+    def pgweir_is_removed(self):
+        standby, primary = self.servers[:2]
+        prerm = "/var/lib/dpkg/info/pgweir.prerm remove"
+        for machine in primary, self.proxies[2]:
+            self.assertIn("commits hang", machine.must(prerm))
+        commands = commands_of("Remove it", "installation.md")
+        self.assertEqual(self.proxies[0].run(commands[-1].replace(
+            "SECRET", "secret")).returncode, 1)
+        for command in commands:
+            self.type(command.replace("10.0.0.3", "10.0.0.4"))
+        for server in standby, primary:
+            self.assertNotIn("WARNING", server.must("dpkg --purge pgweir"))
+            server.systemctl("stop")
+        primary.systemctl("start")
+        primary.sql("INSERT INTO written VALUES ('last')", "app")
+        standby.systemctl("start")
+        wait_for("replication", lambda: standby.sql(
+            "SELECT 1 FROM written w WHERE w::text ~ 'last'", "app"))
+        self.assertEqual(primary.sql("SELECT rolname FROM pg_roles "
+                                     "WHERE rolname ~ 'pgweir'"),
+                         "pgweir_rejoin")
 
 
 if __name__ == "__main__":

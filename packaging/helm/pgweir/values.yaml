@@ -5,15 +5,15 @@ image:
 imagePullSecrets: []
 replicas: 2
 
-# Required: the servers, as HOST or HOST:PORT. If there are several, the current primary gets no reads;
-# parameters.primary_weight changes that.
+# The servers, as HOST or HOST:PORT. If there are several, the current primary gets no reads;
+# parameters.primary_weight changes that. Without any, parameters.backend_discovery_host must name a headless Service.
 backends: []
 
 # Required: a Secret with the key "users", which has one line USER:PASSWORD for each role that logs in
 # and for sr_check_user. All of its keys are mounted in /etc/pgweir/secret.
 existingSecret: ""
 
-# Any parameter of pgweir.conf, except port and http_port. null removes a line.
+# Any parameter of pgweir.conf, except port, standby_port and http_port. null removes a line.
 # server_tls_sslmode is prefer by default. For a Service or an endpoint in backends, set backend_flagN; see doc/containers.md.
 parameters:
   sr_check_user: pgweir
@@ -21,7 +21,7 @@ parameters:
   ssl_cert_match_dns_names: false
   pool_mode: transaction
   default_pool_size: 20 # in each replica
-  # auto is global for one replica, and otherwise strict, so that reads see the writes of the other replicas.
+  # auto is strict, so that reads see the writes of the other replicas, and of a successor during a rollout.
   # Images before 0.6 do not start with strict. Set global for such an image, unless its tag is its version.
   causal_reads: auto
   # The replicas do not coordinate and keep no state, so the cluster's operator must do the failover.
@@ -31,10 +31,13 @@ extraConfig: ""
 
 # A kubernetes.io/tls Secret. With it, clients must use TLS.
 tlsSecret: ""
+# A Secret with the servers' CA in the key ca.crt. With it, server_tls_sslmode is verify-full by default.
+serverCaSecret: ""
 
 service:
   type: ClusterIP
   port: 5432
+  readerPort: null      # such as 5433: its clients use only standbys
   annotations: {}
 
 serviceMonitor:
@@ -44,7 +47,7 @@ serviceMonitor:
 
 # A stopping pod accepts clients for this long, while Kubernetes removes it from the Service.
 preStopSeconds: 5
-# Open transactions may use the rest of this time.
+# It then disconnects its clients gradually. The last 10 s of this time are left to open transactions.
 terminationGracePeriodSeconds: 60
 
 # Set runAsUser, runAsGroup and fsGroup to null where the platform assigns them.

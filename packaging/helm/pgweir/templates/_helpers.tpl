@@ -33,17 +33,37 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end }}
 
-{{/* The meaning of causal_reads: auto. If replicas is null or 0, an autoscaler may start several. */}}
+{{/* The meaning of causal_reads: auto. Even a single replica runs beside its successor during a rollout. */}}
 {{- define "pgweir.causalReads" -}}
-{{- $isSingle := eq (int .Values.replicas) 1 -}}
 {{- $predatesStrict := regexMatch "^v?0[.][1-5]([^0-9]|$)" (include "pgweir.tag" .) -}}
-{{- ternary "global" "strict" (or $isSingle $predatesStrict) -}}
+{{- ternary "global" "strict" $predatesStrict -}}
+{{- end }}
+
+{{/* All of the user's own settings, to search for a parameter's name. */}}
+{{- define "pgweir.ownSettings" -}}
+{{- toJson (list .Values.parameters .Values.extraConfig .Values.extraEnv) | lower -}}
+{{- end }}
+
+{{/* These are variables, because an image before 0.11 ignores them but would refuse the parameters. */}}
+{{- define "pgweir.env" -}}
+{{- $own := include "pgweir.ownSettings" . -}}
+{{- $drain := max 0 (sub (int .Values.terminationGracePeriodSeconds) (add (int .Values.preStopSeconds) 10)) -}}
+{{- $peers := printf "%s-peers.%s.svc" (include "pgweir.name" .) .Release.Namespace -}}
+{{- range $name, $value := dict "peer_host" $peers "reload_security_files" "on" "shutdown_drain_time" $drain }}
+{{- if not (contains $name $own) }}
+- {name: PGWEIR_{{ upper $name }}, value: {{ quote $value }}}
+{{- end }}
+{{- end }}
+{{- if or .Values.backends (not (contains "backend_discovery_host" $own)) }}
+- name: PGWEIR_BACKENDS
+  value: {{ join "," .Values.backends | required "backends is required, or parameters.backend_discovery_host" | quote }}
+{{- end }}
 {{- end }}
 
 {{- define "pgweir.conf" -}}
-{{- range $name := list "port" "listen_port" "http_port" -}}
+{{- range $name := list "port" "listen_port" "http_port" "standby_port" -}}
 {{- if hasKey $.Values.parameters $name -}}
-{{- fail (printf "parameters.%s cannot be set: the pod's ports are fixed. Clients connect to service.port" $name) -}}
+{{- fail (printf "parameters.%s cannot be set: the pod's ports are fixed. Clients connect to service.port and service.readerPort" $name) -}}
 {{- end -}}
 {{- end -}}
 listen_addresses = '*'
@@ -56,11 +76,21 @@ pcp_socket_dir = ''
 pid_file_name = '/tmp/pgweir.pid'
 work_dir = '/tmp'
 pool_passwd = '/etc/pgweir/secret/users'
+{{- if .Values.service.readerPort }}
+standby_port = 9998
+{{- end }}
+{{- if not .Values.backends }}
+backend_discovery = dns
+primary_weight = 0
+{{- end }}
 {{- if not (or (dig "limits" "cpu" "" (.Values.resources | default dict)) .Values.parameters.num_init_children) }}
 num_init_children = 2
 {{- end }}
 {{- /* A CA file implies prefer by itself, or verify-full if it is "system". */}}
-{{- if not (regexMatch "(?i)server_tls_(sslmode|ca_file)" (toJson (list .Values.parameters .Values.extraConfig .Values.extraEnv))) }}
+{{- if .Values.serverCaSecret }}
+server_tls_sslmode = verify-full
+server_tls_ca_file = '/etc/pgweir/server-ca/ca.crt'
+{{- else if not (regexMatch "server_tls_(sslmode|ca_file)" (include "pgweir.ownSettings" .)) }}
 server_tls_sslmode = prefer
 {{- end }}
 {{- if .Values.tlsSecret }}

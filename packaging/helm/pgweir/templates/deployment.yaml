@@ -49,12 +49,14 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: [pgweir, -n, --drain, -f, /etc/pgweir/config/pgweir.conf]
           env:
-            - name: PGWEIR_BACKENDS
-              value: {{ join "," .Values.backends | required "backends is required" | quote }}
+            {{- include "pgweir.env" . | trim | nindent 12 }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: postgresql, containerPort: 9999}
             - {name: http, containerPort: 9797}
+            {{- if .Values.service.readerPort }}
+            - {name: reader, containerPort: 9998}
+            {{- end }}
           startupProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 1
@@ -79,6 +81,9 @@ spec:
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /etc/pgweir/tls, readOnly: true}
             {{- end }}
+            {{- if .Values.serverCaSecret }}
+            - {name: pgweir-server-ca, mountPath: /etc/pgweir/server-ca, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
@@ -95,5 +100,11 @@ spec:
           secret:
             secretName: {{ quote . }}
             defaultMode: 288
+        {{- end }}
+        {{- with .Values.serverCaSecret }}
+        - name: pgweir-server-ca
+          secret:
+            secretName: {{ quote . }}
+            items: [{key: ca.crt, path: ca.crt}] # the Secret may also have the CA's key
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
