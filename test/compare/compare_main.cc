@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 
+#include <gtest/gtest.h>
 #include <unistd.h>
 
 #include "test/compare/script.h"
@@ -226,7 +227,8 @@ private:
 
 int compare(const Options& options) {
   test::Cluster& cluster = test::Cluster::shared();
-  World world(cluster, "cmp" + std::to_string(::getpid()), {{"num_init_children", "1"}});
+  World world(cluster, "cmp" + std::to_string(::getpid()), {{"num_init_children", "1"}},
+              options.seed);
   std::vector<BuiltIn> functions;
   {
     test::Connection connection(cluster.conninfo(0, "app", world.database()));
@@ -256,7 +258,8 @@ int main(int argc, char** argv) {
     return 2;
   }
   try {
-    return weir::compare::compare(options);
+    const int status = weir::compare::compare(options);
+    return testing::UnitTest::GetInstance()->Failed() ? 1 : status; // by the checks of Pgweir
   } catch (const std::exception& error) {
     std::fprintf(stderr, "compare: %s\n", error.what());
     return 2;

@@ -54,7 +54,8 @@ std::vector<std::string> LogTail::lines() {
   return found;
 }
 
-World::World(test::Cluster& cluster, const std::string& name, const test::Settings& settings)
+World::World(test::Cluster& cluster, const std::string& name, const test::Settings& settings,
+             std::uint64_t seed)
     : cluster_(cluster), databases_{name + "_a", name + "_b"} {
   drop();
   Connection super(cluster.conninfo(0, "postgres", "postgres"));
@@ -78,8 +79,8 @@ World::World(test::Cluster& cluster, const std::string& name, const test::Settin
       must(super, "ALTER DATABASE " + each + " SET " + setting + " = ''");
   }
   cluster.wait_replayed();
-  pgweir_ = std::make_unique<test::Pgweir>(cluster, settings);
-  log_ = std::make_unique<LogTail>(pgweir_->folder() + "/log");
+  pgweir_ = std::make_unique<test::CutPgweir>(cluster, settings, seed);
+  log_ = std::make_unique<LogTail>(pgweir().folder() + "/log");
   for (std::size_t i = 0; i < 2; ++i)
     owners_[i] = std::make_unique<Connection>(cluster.conninfo(0, "app", databases_[i]));
   clean_ = digest(*owners_[0]);

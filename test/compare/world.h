@@ -9,7 +9,7 @@
 
 #include "test/compare/say.h"
 #include "test/support/cluster.h"
-#include "test/support/pgweir.h"
+#include "test/support/stream_cutter.h"
 
 namespace weir::compare {
 
@@ -30,7 +30,9 @@ private:
 class World {
 public:
   // NAME tells the databases of this process from those of others. SETTINGS are pgweir's.
-  World(test::Cluster& cluster, const std::string& name, const test::Settings& settings);
+  // `seed` decides where the streams on both sides of pgweir are cut.
+  World(test::Cluster& cluster, const std::string& name, const test::Settings& settings,
+        std::uint64_t seed = 1);
   ~World();
   World(const World&) = delete;
   World& operator=(const World&) = delete;
@@ -47,7 +49,7 @@ public:
   // MARK, where the text had one, is taken out too.
   void neutral(Heard& heard, const std::string& mark = {}) const;
 
-  test::Pgweir& pgweir() { return *pgweir_; }
+  test::Pgweir& pgweir() { return pgweir_->pgweir(); }
   LogTail& log() { return *log_; }
   const std::string& database() const { return databases_[0]; }
 
@@ -57,7 +59,7 @@ private:
 
   test::Cluster& cluster_;
   std::array<std::string, 2> databases_;
-  std::unique_ptr<test::Pgweir> pgweir_;
+  std::unique_ptr<test::CutPgweir> pgweir_;
   std::unique_ptr<LogTail> log_;
   std::array<std::unique_ptr<test::Connection>, 2> owners_; // on the primary
   std::string clean_;                                       // digest of what schema.sql makes

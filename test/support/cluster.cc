@@ -18,6 +18,7 @@
 #include "common/base/unique_fd.h"
 #include "test/support/connection.h"
 #include "test/support/paths.h"
+#include "test/support/provoked_events.h"
 #include "test/support/wait.h"
 
 namespace weir::test {
@@ -231,7 +232,7 @@ Cluster::Cluster(Listen listen) : owner_(true) {
 }
 
 Cluster::~Cluster() {
-  if (!owner_) return;
+  if (!std::exchange(owner_, false)) return; // this may run after main(), and is no outage
   for (int node = kNodes - 1; node >= 0; --node) {
     if (!servers_.at(static_cast<std::size_t>(node)).running()) continue;
     kill_hard(node);
@@ -331,12 +332,14 @@ void Cluster::start(int node) {
 }
 
 void Cluster::stop(int node) {
+  provoke("@outage");
   ChildProcess& server = servers_.at(static_cast<std::size_t>(node));
   server.signal(SIGINT);
   if (!server.wait()) throw std::runtime_error("server does not stop:\n" + log(node));
 }
 
 void Cluster::kill_hard(int node) {
+  if (owner_) provoke("@outage");
   ChildProcess& server = servers_.at(static_cast<std::size_t>(node));
   if (!server.running()) return;
   // Frozen first, so that nothing is forked between the look and the kill.
@@ -353,12 +356,14 @@ void Cluster::kill_hard(int node) {
 }
 
 void Cluster::kill_postmaster(int node) {
+  provoke("@outage");
   ChildProcess& server = servers_.at(static_cast<std::size_t>(node));
   server.signal(SIGKILL);
   server.wait();
 }
 
 void Cluster::freeze(int node) {
+  provoke("@outage");
   for (const pid_t pid : process_tree(servers_.at(static_cast<std::size_t>(node)).pid()))
     ::kill(pid, SIGSTOP);
 }
@@ -369,6 +374,7 @@ void Cluster::thaw(int node) {
 }
 
 void Cluster::promote(int node) {
+  provoke("@outage");
   Connection connection(conninfo(node, "postgres", "postgres"));
   EXPECT_EQ(connection.value("SELECT pg_promote(true, 60)"), "t");
 }

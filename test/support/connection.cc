@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "test/support/provoked_events.h"
+
 namespace weir::test {
 namespace {
 
@@ -93,10 +95,12 @@ Answer answer_or_error(PGconn* connection, PGresult* raw) {
 } // namespace
 
 Answer Connection::exec(const std::string& sql) {
+  provoke_by_statement(sql);
   return answer_or_error(raw(), PQexec(raw(), sql.c_str()));
 }
 
 std::vector<Answer> Connection::exec_all(const std::string& sql) {
+  provoke_by_statement(sql);
   std::vector<Answer> answers;
   if (PQsendQuery(raw(), sql.c_str()) == 0) return answers;
   while (PGresult* result = PQgetResult(raw())) answers.push_back(answer_or_error(raw(), result));
@@ -104,12 +108,14 @@ std::vector<Answer> Connection::exec_all(const std::string& sql) {
 }
 
 Answer Connection::exec_params(const std::string& sql, const Row& parameters) {
+  provoke_by_statement(sql);
   const auto values = pointers(parameters);
   return answer_or_error(raw(), PQexecParams(raw(), sql.c_str(), static_cast<int>(values.size()),
                                              nullptr, values.data(), nullptr, nullptr, 0));
 }
 
 Answer Connection::prepare(const std::string& name, const std::string& sql) {
+  provoke_by_statement(sql);
   return answer_or_error(raw(), PQprepare(raw(), name.c_str(), sql.c_str(), 0, nullptr));
 }
 

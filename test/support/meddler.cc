@@ -13,6 +13,7 @@
 #include <stdexcept>
 
 #include "test/support/process.h"
+#include "test/support/provoked_events.h"
 
 namespace weir::test {
 namespace {
@@ -73,6 +74,7 @@ void Meddler::change(std::string from, std::string to) {
 
 void Meddler::add_behind(std::string text, std::string more, std::chrono::milliseconds delay,
                          bool cut) {
+  if (cut) provoke("@terminate");
   const std::lock_guard lock(mutex_);
   added_ = 0;
   met_ = std::move(text);
@@ -82,6 +84,7 @@ void Meddler::add_behind(std::string text, std::string more, std::chrono::millis
 }
 
 void Meddler::interrupt(std::string text, std::size_t messages, std::string last_word) {
+  provoke("@terminate");
   const std::lock_guard lock(mutex_);
   messages_seen_ = 0;
   hangs_up_ = false;
@@ -144,6 +147,8 @@ bool Meddler::send_due(Pair& pair) {
   pair.due.reset();
   const std::lock_guard lock(mutex_);
   const bool open = write_all(pair.client.get(), more_) && !cut_;
+  if (cut_)
+    shutdown(pair.client.get(), SHUT_WR); // before a test can see added(), or the server end
   ++added_;
   return open;
 }

@@ -15,6 +15,7 @@
 #include <stdexcept>
 
 #include "common/base/ascii.h"
+#include "test/support/provoked_events.h"
 #include "test/support/wait.h"
 
 namespace weir::test {
@@ -136,6 +137,7 @@ Pgweir::~Pgweir() {
   } else {
     expect_clean_log();
   }
+  expect_declared_events(log());
   for (const pid_t pid : processes()) ::kill(pid, SIGKILL);
   if (::testing::Test::HasFailure()) {
     const std::string text = log();

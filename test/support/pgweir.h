@@ -38,7 +38,8 @@ std::string program_under_test(const std::string& name = "pgweir");
 // True if that pgweir was built with AddressSanitizer, which makes memory figures meaningless.
 bool program_is_sanitized();
 
-// A sanitizer report or a crash of any process of the instance fails the current test.
+// A sanitizer report or a crash of any process of the instance fails the current test. So does an
+// event that it has not declared: see provoked_events.h.
 class Pgweir {
 public:
   // Defaults: the three nodes with weights 0, 1, 1 (reads go to standbys alone), two children,

@@ -47,4 +47,11 @@ int reserve_port() {
   throw std::runtime_error("no free port");
 }
 
+int port_pair() {
+  for (;;) {
+    const int first = reserve_port();
+    if (reserve_port() == first + 1) return first;
+  }
+}
+
 } // namespace weir::test

@@ -86,6 +86,8 @@ void write_file(const std::string& path, const std::string& text);
 
 // A TCP port on 127.0.0.1 that nobody uses, kept from other test processes until this one ends.
 int reserve_port();
+// The same for that port and the next one, as etcd needs for its peers and its clients.
+int port_pair();
 
 // A new folder under the folder of all tests, which the server user owns. Short, for the sake of
 // socket paths.

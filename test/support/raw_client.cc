@@ -12,6 +12,8 @@
 #include <cstring>
 #include <stdexcept>
 
+#include "test/support/provoked_events.h"
+
 namespace weir::test {
 namespace msg {
 
@@ -208,6 +210,7 @@ void RawClient::login(const std::string& user, const std::string& database, msg:
 }
 
 bool RawClient::send(std::string_view bytes) {
+  provoke_by_statement(bytes);
   while (!bytes.empty()) {
     const ssize_t n = ::send(fd_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (n < 0 && errno == EINTR) continue;

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/event.h"
+#include "common/base/io/event.h"
 #include "test/support/process.h"
 #include "watchdog/etcd_member/etcd_member.h"
 

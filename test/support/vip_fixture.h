@@ -24,6 +24,7 @@ protected:
     if (const std::string why = Network::why_not(); !why.empty()) GTEST_SKIP() << why;
   }
   void TearDown() override {
+    for (const auto& one : weirs_) EXPECT_FALSE(one->logged("The disk of member 0 is full"));
     if (observer_ == nullptr) return;
     EXPECT_EQ(observer_->most(), 1) << "holders of the VIP at one time";
   }

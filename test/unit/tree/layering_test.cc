@@ -26,7 +26,8 @@ struct Rule {
 // Each subfolder of child/ may include what child/ may, and the subfolders listed before it.
 std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table) {
   Rule& child = table.at("child");
-  for (const std::string name : {"protocol",
+  for (const std::string name : {"admin",
+                                 "protocol",
                                  "state",
                                  "runtime",
                                  "servers",
@@ -43,6 +44,8 @@ std::map<std::string, Rule> with_child_folders(std::map<std::string, Rule> table
                                  "session/routing",
                                  "session/setup",
                                  "session/statistics",
+                                 "session/admission",
+                                 "session/pooling",
                                  "session/recovery",
                                  "session/relay",
                                  "session/reads",
@@ -63,8 +66,14 @@ void add_parts(std::map<std::string, Rule>& table, const std::string& folder,
 }
 
 std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
-  add_parts(table, "cli", {"console", "rejoin", "setup"});
-  add_parts(table, "lb", {"catalog"});
+  add_parts(table, "tools", {"console_client", "deploy", "doctor", "init", "rejoin"});
+  add_parts(table, "analysis", {"catalog"});
+  add_parts(table, "cluster",
+            {"discovery", "failover", "nodes", "scripts", "standbys", "synchronous"});
+  add_parts(table, "common/base", {"io", "tls"});
+  add_parts(table, "common/config", {"reference", "syntax"});
+  add_parts(table, "common/shmem", {"counters"});
+  add_parts(table, "parser", {"routines", "settings"});
   add_parts(table, "watchdog", {"agreement", "etcd_member", "vip"});
   return with_child_folders(std::move(table));
 }
@@ -105,17 +114,21 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base"},
         {},
         {"pg_query", "protobuf-c/", "boost/", "fmt/", "pthread.h"}}}, // a stack of its own
-      {"lb",
+      {"analysis",
        {{"common/base", "parser"},
+        {"common/shmem/catalog_view.h", "common/config/pattern.h", "common/config/object_pair.h"},
+        {"re2/", "boost/", "fmt/"}}},
+      {"lb",
+       {{"common/base", "parser", "analysis"},
         {"common/shmem/node_view.h", "common/shmem/replication_delay.h",
          "common/shmem/catalog_view.h", "common/config/config.h", "common/config/pattern.h",
-         "common/config/effective.h", "common/config/redirect.h", "common/config/object_pair.h",
-         "common/shmem/recent_writes.h", "common/shmem/wal_positions.h"},
+         "common/config/effective.h", "common/config/redirect.h", "common/shmem/recent_writes.h",
+         "common/shmem/wal_positions.h"},
         {"re2/", "boost/", "fmt/"}}},
       {"child",
        {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
          "common/process", "common/auth", "common/security", "common/admin", "parser", "lb",
-         "lb/catalog"},
+         "analysis"},
         {"common/pgclient/service_login.h"},
         {"boost/", "event2/", "fmt/", "openssl/", "bsd/"}}},
       {"health",
@@ -144,9 +157,9 @@ const std::map<std::string, Rule>& rules() {
       {"monitor",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
          "common/admin"},
-        {"lb/reasons.def"},
+        {"analysis/reasons.def"},
         {"boost/json", "event2/", "fmt/"}}},
-      {"tools", {{"common/base", "common/config", "common/auth"}, {}, {}}},
+      {"tools/password", {{"common/base", "common/config", "common/auth"}, {}, {}}},
       {"cluster",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/command",
          "common/security", "common/pgclient"},
@@ -158,17 +171,21 @@ const std::map<std::string, Rule>& rules() {
         {"budget/budget_main.h", "child/child_main.h", "health/health_main.h", "pcp/pcp_main.h",
          "monitor/monitor_main.h", "watchdog/vip/vip.h", "watchdog/watchdog_main.h",
          "watchdog/settings.h", "common/admin/show_version.h", "common/admin/pooler_rules.h",
-         "common/admin/console_tables.h", "common/auth/ip_network.h"},
+         "common/admin/traffic.h", "common/admin/event_report.h"},
         {"openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"cli",
+       {{"common/base", "common/config", "parent", "tools"},
+        {"watchdog/vip/vip.h", "watchdog/watchdog_main.h", "watchdog/settings.h",
+         "watchdog/witness.h", "common/admin/show_version.h", "parser/pg_version.h"},
+        {"CLI/", "event2/", "openssl/crypto.h", "fmt/", "bsd/"}}},
+      {"tools",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
          "common/command", "common/security", "common/pgclient", "cluster", "parent"},
-        {"health/check_queries.h", "watchdog/vip/vip.h", "common/auth/service_password.h",
-         "watchdog/watchdog_main.h", "watchdog/settings.h", "watchdog/witness.h",
-         "common/admin/show_failover.h", "common/admin/show_version.h", "common/auth/ip_network.h",
-         "lb/catalog/catalog_query.h", "common/etcd/trust.h", "common/etcd/etcd_answers.h",
-         "watchdog/surroundings.h", "watchdog/vip/client_list.h", "parser/pg_version.h"},
-        {"CLI/", "boost/algorithm/", "boost/json", "openssl/crypto.h", "libpq-fe.h", "event2/",
+        {"health/check_queries.h", "watchdog/vip/vip.h", "watchdog/watchdog_main.h",
+         "watchdog/settings.h", "analysis/catalog/catalog_query.h", "common/etcd/trust.h",
+         "common/etcd/etcd_answers.h", "watchdog/surroundings.h", "watchdog/vip/client_list.h",
+         "parser/pg_version.h"},
+        {"CLI/", "boost/algorithm/", "boost/json", "openssl/", "re2/", "libpq-fe.h", "event2/",
          "fmt/", "bsd/"}}},
   };
   static const auto all = with_subfolders(table);
@@ -176,8 +193,9 @@ const std::map<std::string, Rule>& rules() {
 }
 
 // What lb may see of the parser is its facts: the tree stays inside.
-const std::vector<std::string> kParserForLb{"parser/facts.h", "parser/names.h", "parser/routine.h",
-                                            "parser/setting_names.h"};
+const std::vector<std::string> kParserForLb{"parser/facts.h", "parser/names.h",
+                                            "parser/routines/routine.h",
+                                            "parser/settings/setting_names.h"};
 
 struct Include {
   std::string file;
@@ -209,6 +227,12 @@ std::string folder_of(const std::string& header) {
   return slash == std::string::npos ? "" : header.substr(0, slash);
 }
 
+std::string layer_of(const std::string& header) {
+  const auto rule = rules().find(folder_of(header));
+  return rule == rules().end() || rule->second.same_layer.empty() ? folder_of(header)
+                                                                  : rule->second.same_layer;
+}
+
 bool contains(const std::vector<std::string>& list, const std::string& text) {
   return std::find(list.begin(), list.end(), text) != list.end();
 }
@@ -236,19 +260,39 @@ TEST(layering, every_include_is_allowed) {
             << include.file << " may not include <" << include.header << ">";
         continue;
       }
-      const std::string from = folder_of(include.header);
-      if (rule.same_layer == "lb" && from == "parser") {
+      const std::string from = layer_of(include.header);
+      if ((folder == "lb" || rule.same_layer == "analysis") && from == "parser") {
         EXPECT_TRUE(contains(kParserForLb, include.header))
             << include.file << " sees " << include.header;
         continue;
       }
-      const bool same_layer =
-          !rule.same_layer.empty() && include.header.starts_with(rule.same_layer + "/");
-      EXPECT_TRUE(from == folder || same_layer || contains(rule.folders, from) ||
+      EXPECT_TRUE(from == folder || from == rule.same_layer || contains(rule.folders, from) ||
                   contains(rule.headers, include.header))
           << include.file << " may not include \"" << include.header << "\"";
     }
   }
+}
+
+TEST(layering, every_single_header_is_needed) {
+  std::map<std::string, std::vector<std::string>> included; // by the top folder
+  const auto top = [](const std::string& folder) { return folder.substr(0, folder.find('/')); };
+  for (const auto& [folder, rule] : rules()) {
+    for (const Include& include : includes_of(folder))
+      included[top(folder)].push_back(include.header);
+  }
+  for (const auto& [folder, rule] : rules()) {
+    for (const std::string& header : rule.headers)
+      EXPECT_TRUE(contains(included[top(folder)], header)) << folder << " does not need " << header;
+  }
+}
+
+TEST(layering, no_folder_has_more_than_60_files) {
+  const auto is_file = [](const fs::directory_entry& entry) { return entry.is_regular_file(); };
+  for (const auto& [folder, rule] : rules())
+    EXPECT_LE(std::ranges::count_if(fs::directory_iterator(fs::path(test::source_dir()) / folder),
+                                    is_file),
+              60)
+        << folder;
 }
 
 // A folder with code that the table does not know would escape the rule.
@@ -268,7 +312,8 @@ TEST(layering, every_folder_has_a_rule) {
 TEST(layering, the_child_tests_no_dialect_and_a_session_no_kind_of_server) {
   const fs::path child = fs::path(weir::test::source_dir()) / "child";
   for (const auto& entry : fs::recursive_directory_iterator(child)) {
-    if (!entry.is_regular_file()) continue;
+    // The console shows the configuration in its own dialect.
+    if (!entry.is_regular_file() || entry.path().parent_path() == child / "admin") continue;
     const bool in_session = *fs::relative(entry.path(), child).begin() == "session";
     std::ifstream file(entry.path());
     for (std::string line; std::getline(file, line);) {
@@ -276,6 +321,16 @@ TEST(layering, the_child_tests_no_dialect_and_a_session_no_kind_of_server) {
       EXPECT_FALSE(has("Dialect::")) << entry.path();
       EXPECT_FALSE(in_session && (has("kDirectNode") || has(">direct()"))) << entry.path();
     }
+  }
+}
+
+TEST(layering, the_session_loop_does_not_reach_into_its_parts) {
+  for (const auto& entry :
+       fs::directory_iterator(fs::path(weir::test::source_dir()) / "child/session")) {
+    if (!entry.is_regular_file()) continue;
+    std::ifstream file(entry.path());
+    for (std::string line; std::getline(file, line);)
+      EXPECT_EQ(line.find("components()"), std::string::npos) << entry.path() << ": " << line;
   }
 }
 
