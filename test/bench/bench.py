@@ -54,11 +54,15 @@ def say(text):
     print(text, file=sys.stderr, flush=True)
 
 
+def first_port():
+    return int(os.environ.get("PGWEIR_BENCH_PORT", "25432"))
+
+
 class Bench:
     def __init__(self, options, folder):
         self.options = options
         self.runner = servers.Runner(folder)
-        port = int(os.environ.get("PGWEIR_BENCH_PORT", "25432"))
+        port = first_port()
         self.cluster = servers.Cluster(self.runner, port, scale=int(os.environ.get("PGWEIR_BENCH_SCALE", "10")))
         self.peers = []
         # Two a peer: the second is for its administration, which is switched off.

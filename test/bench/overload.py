@@ -24,7 +24,8 @@ import servers
 
 CALM = 2  # seconds before the trouble begins
 REACTION = 2  # seconds from then until the operator limits the statement
-INIT = "primary_weight = 0\noverload_wait_timeout = 500ms\n"
+REFUSING = "primary_weight = 0\noverload_wait_timeout = 500ms\n"
+RESERVE = "fair_pool_reserve = 10\n"
 REPORT = "SELECT count(DISTINCT md5(aid::text)) FROM pgbench_accounts"
 FIRST = "SELECT bbalance FROM pgbench_branches WHERE bid = 1"
 
@@ -171,6 +172,9 @@ class Overload(scale_out.ScaleOut):
                     await asyncio.sleep(due - time.monotonic())
                 tasks.append(asyncio.create_task(app.request(is_counted)))
 
+        # Under a quota, the lookups and the server logins take seconds.
+        for _ in range(3):
+            await asyncio.gather(*(app.request(False) for _ in clients[:80]))
         await offer(case.load * rate, CALM, False)
         if case.trouble == "plan":
             app.repeats = self.slow_repeats
@@ -218,9 +222,12 @@ class Overload(scale_out.ScaleOut):
 
         if case.trouble == "reports":
             return {"Pgpool-II": self.proxies(peers.Pgpool)[0],
-                    "pgweir, defaults": pgweir("")}
-        rivals = {"pgweir, init's settings": pgweir(INIT)}
+                    "pgweir, defaults": pgweir(""),
+                    "pgweir, reserve 10": pgweir(RESERVE)}
+        rivals = {"pgweir, overload_wait_timeout": pgweir(REFUSING)}
         if case.limit is None:
+            rivals["pgweir, the same and reserve 10"] = pgweir(
+                REFUSING + RESERVE)
             rivals["pgweir, order of arrival"] = pgweir(
                 "primary_weight = 0\nfair_pool_sharing = off\n")
         return rivals
@@ -234,10 +241,13 @@ class Overload(scale_out.ScaleOut):
               "| case | proxy | others within 1 s, % | their p99, ms "
               "| errors |\n" + "|---" * 5 + "|")
         for name in self.options.cases or CASES:
-            for rival, proxy in self.rivals(CASES[name]).items():
-                rounds = [self.measure_case(proxy, CASES[name], rate)
-                          for _ in range(self.options.rounds)]
-                share, p99, errors = map(statistics.median, zip(*rounds))
+            rivals = self.rivals(CASES[name])
+            # The rivals alternate, because the machine's speed drifts.
+            rounds = [[self.measure_case(proxy, CASES[name], rate)
+                       for proxy in rivals.values()]
+                      for _ in range(self.options.rounds)]
+            for rival, results in zip(rivals, zip(*rounds)):
+                share, p99, errors = map(statistics.median, zip(*results))
                 print(f"| {name} | {rival} | {share:.1f} | {p99:.0f} | "
                       f"{errors:.0f} |", flush=True)
 

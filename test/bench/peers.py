@@ -23,6 +23,8 @@ class Peer:
     login = "trust"
     max_clients = 1000
     users = (ROLE,)
+    aliases = ()  # further names of DATABASE, each with its own pool
+    node_count = None  # all
 
     def __init__(self, runner, cluster, port):
         self.runner, self.cluster, self.port = runner, cluster, port
@@ -62,7 +64,7 @@ class Peer:
             return self.cluster.sql(self.port, "SELECT 1", check=False, database=DATABASE) == "1"
         # Both programs that split name their nodes' state so; pgpool from 4.3 on also has columns beside it.
         lines = self.cluster.sql(self.port, "SHOW POOL_NODES", check=False, database=DATABASE).splitlines()
-        return sum("up" in line.split("|") for line in lines) == len(self.cluster.ports)
+        return sum("up" in line.split("|") for line in lines) == len(self.cluster.ports[:self.node_count])
 
     def _last_words(self):
         try:
@@ -134,11 +136,11 @@ class PgBouncer(Peer):
         prepared = "max_prepared_statements = 200\n" if self.version() >= (1, 21) else ""
         tls = ("client_tls_sslmode = require\nclient_tls_cert_file = {}\nclient_tls_key_file = {}\n".format(*self.certificate())
                if self.login == "tls" else "")
+        entries = "".join(f"{name} = host=127.0.0.1 port={self.cluster.port} dbname={DATABASE}\n" for name in (DATABASE, *self.aliases))
         self.write_users()
         self.runner.write(f"{self.folder}/pgbouncer.ini", f"""
 [databases]
-{DATABASE} = host=127.0.0.1 port={self.cluster.port} dbname={DATABASE}
-[pgbouncer]
+{entries}[pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = {self.port}
 unix_socket_dir =
@@ -220,7 +222,9 @@ class Pgweir(Peer):
 
     def command(self, clients):
         nodes = "".join(f"backend_hostname{i} = '127.0.0.1'\nbackend_port{i} = {port}\nbackend_weight{i} = 1\n"
-                        for i, port in enumerate(self.cluster.ports))
+                        for i, port in enumerate(self.cluster.ports[:self.node_count]))
+        entries = "".join(f"{name} = dbname={DATABASE}\n" for name in (DATABASE, *self.aliases))
+        sections = f"[databases]\n{entries}" if self.aliases else ""
         tls = "ssl = on\nssl_cert = '{}'\nssl_key = '{}'\n".format(*self.certificate()) if self.login == "tls" else ""
         self.write_users()
         self.runner.write(f"{self.folder}/pgweir.conf", f"""
@@ -245,7 +249,7 @@ load_balance_mode = on
 enable_pool_hba = off
 sr_check_user = '{ROLE}'
 sr_check_database = '{SERVICE_DATABASE}'
-{nodes}{tls}{self.more_settings}""")
+{nodes}{tls}{self.more_settings}{sections}""")
         return [self.program(), "-n", "-f", f"{self.folder}/pgweir.conf"]
 
 
