@@ -483,8 +483,8 @@ TEST_F(DegradedTest, a_promoted_standby_becomes_the_primary) {
       "1");
 }
 
-// Catalogue facts come from a standby where there is no primary, and a block that cannot go on
-// there is refused like any other statement.
+// Catalogue facts come from a standby where there is no primary. A transaction that has lost its
+// part on the primary cannot write.
 TEST_F(DegradedTest, reads_need_no_primary) {
   for (const char* mode : {"'session'", "'transaction'"}) {
     Settings settings = kQuick;
@@ -497,7 +497,7 @@ TEST_F(DegradedTest, reads_need_no_primary) {
     cluster_.stop(0);
     expect_soon("it is known", [&] { return down(weir, 0); });
     const Answer write = client.exec("INSERT INTO written(v) VALUES ('nowhere')");
-    EXPECT_EQ(write.sqlstate, "57P03") << write.text();
+    EXPECT_EQ(write.sqlstate, "40001") << write.text();
     EXPECT_EQ(client.exec(kRead).sqlstate, "25P02");
     client.must("ROLLBACK");
     EXPECT_EQ(client.value(kRead), "row 1");

@@ -1,5 +1,5 @@
 // Small shop applications on real frameworks, each run directly on the primary and through pgweir
-// in transaction pooling. doc/frameworks.md describes the method and shows the printed figures.
+// in transaction pooling. doc/internals/setup.md describes the method.
 //
 // A program in frameworks/ connects as the PG* variables say, and runs SHOP_CLIENTS concurrent
 // clients of SHOP_REQUESTS requests each. It prints results that do not depend on timing, and:

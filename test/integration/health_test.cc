@@ -2,6 +2,7 @@
 // believes of them, and that it says why.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <csignal>
 #include <cstdlib>
 #include <memory>
@@ -179,14 +180,44 @@ TEST_F(HealthTest, terminated_backends_are_no_dead_server) {
       super.must(
           "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
     }
-    const int before = checks(weir, 0, "success_count");
-    expect_soon("it was checked since", [&] { return checks(weir, 0, "success_count") > before; });
+    std::array<int, kNodes> before{};
+    for (int node = 0; node < kNodes; ++node)
+      before.at(static_cast<std::size_t>(node)) = checks(weir, node, "success_count");
+    for (int node = 0; node < kNodes; ++node)
+      expect_soon("it was checked since", [&] {
+        return checks(weir, node, "success_count") > before.at(static_cast<std::size_t>(node));
+      });
     const Answer answer = client.exec(kRead);
     ASSERT_TRUE(answer.ok()) << answer.text();
   }
   for (int node = 0; node < kNodes; ++node)
     EXPECT_FALSE(said(weir, node, "down") || said(weir, node, "suspect")) << node;
   EXPECT_FALSE(weir.logged("there is no primary any more"));
+}
+
+TEST_F(HealthTest, a_terminated_check_is_no_shutdown) {
+  const Pgweir weir(cluster_,
+                    with({{"failover_on_backend_shutdown", "on"}, {"health_check_timeout", "60"}}));
+  Connection locker(cluster_.conninfo(0, "postgres"));
+  Connection super(cluster_.conninfo(0, "postgres", "postgres"));
+  locker.must("BEGIN; DROP VIEW pg_stat_replication");
+  // The check waits on its kept connection, then on a new one, and then on another.
+  std::string pids = "0";
+  for (int connection = 0; connection < 3; ++connection) {
+    super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid IN (" + pids +
+               ")");
+    std::string pid;
+    ASSERT_TRUE(expect_soon("a check waits", [&] {
+      pid = super.value(
+          "SELECT coalesce(min(pid), 0) FROM pg_locks WHERE NOT granted AND pid NOT IN (" + pids +
+          ")");
+      return pid != "0";
+    }));
+    pids += "," + pid;
+  }
+  locker.must("ROLLBACK");
+  expect_soon("it is well", [&] { return shown(weir, 0, "reason").empty(); });
+  EXPECT_FALSE(said(weir, 0, "down"));
 }
 
 TEST_F(HealthTest, a_restart_is_waited_for) {

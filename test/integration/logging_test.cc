@@ -84,5 +84,17 @@ TEST(LoggingTest, client_text_forges_no_line) {
   });
 }
 
+TEST(LogFileTest, it_is_reopened_although_the_reload_fails) {
+  Pgweir weir(Cluster::shared(), {{"logfile", "'own.log'"}});
+  const std::string file = weir.folder() + "/own.log";
+  std::filesystem::rename(file, file + ".1");
+  weir.set("no_such_parameter", "1");
+  weir.reload(1);
+  expect_soon("a child's line", [&] {
+    Connection(weir.conninfo()).must("SELECT 'rotated'");
+    return read_file(file).find("'rotated'") != std::string::npos;
+  });
+}
+
 } // namespace
 } // namespace weir::test

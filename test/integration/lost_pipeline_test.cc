@@ -163,6 +163,7 @@ TEST_P(LostPipelineTest, a_block_moves_to_a_new_connection) {
   Pgweir weir(Cluster::shared(), {{"pool_mode", std::string("'") + GetParam() + "'"},
                                   {"backend_weight0", "0"},
                                   {"num_init_children", "1"},
+                                  {"transaction_routing", "move"},
                                   {"query_wait_timeout", "60"}});
   const std::vector<pid_t> children = weir.processes_named("child");
   ASSERT_EQ(children.size(), 1U);

@@ -124,7 +124,7 @@ TEST_F(MonitoringTest, the_page_follows_a_failover) {
   EXPECT_TRUE(has(after, R"(id="health" class="critical")") &&
               has(after, "Node 0 accepts writes, but is not the primary"));
   EXPECT_TRUE(has(after, "&lt;i&gt;y") && !has(after, "a secret")) << after;
-  EXPECT_TRUE(has(after, "Node 1: primary") && has(after, "Node 0: not in use")) << after;
+  EXPECT_TRUE(has(after, "Node 1: primary") && has(after, "Node 0: former primary")) << after;
 
   cluster.kill_hard(0);
   cluster.kill_hard(1);

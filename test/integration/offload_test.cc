@@ -48,10 +48,10 @@ protected:
       EXPECT_NE(text.find("(NoReader:"), std::string::npos) << text;
       ASSERT_TRUE(weir.reaches_standby(client, kRead));
     }
-    const std::string log = cluster_.log(0).substr(start);
-    for (const char* extra :
-         {"what is left of the session", "hashtext(concat(kind", "weir_objects", "DISCARD SEQ"})
-      EXPECT_EQ(log.find(extra), std::string::npos) << extra;
+    for (const char* extra : {"what is left of the session", "hashtext(concat(kind", "DISCARD SEQ"})
+      EXPECT_EQ(logged_since(start, extra), 0) << extra;
+    // The warm-up's catalog lookup runs in the background, and can be late.
+    EXPECT_LE(logged_since(start, "EXECUTE weir_objects"), 2);
   }
   static std::string reason(Connection& client, const std::string& sql) {
     return client.exec("SHOW ROUTE '" + sql + "'").rows.at(0).at(2).value_or("");
@@ -373,14 +373,14 @@ TEST_P(OffloadTest, features_of_postgresql_17) {
   client.must("BEGIN");
   Answer last;
   expect_soon("the timeout", [&] { return !(last = client.exec(kRead)).ok(); });
-  EXPECT_NE((last.text() + client.error()).find("transaction timeout"), std::string::npos)
-      << last.text();
+  std::string said = last.text() + client.error();
+  // libpq takes an error that arrives between two statements for a notice.
+  for (const std::string& notice : client.notices()) said += notice;
+  EXPECT_NE(said.find("transaction timeout"), std::string::npos) << said;
 }
 
-// The default algorithm also avoids a node that other tests slow down.
 TEST(Offload, weights_hold_with_more_clients_than_connections) {
   Pgweir weir(Cluster::shared(), {{"pool_mode", "transaction"},
-                                  {"load_balance_algorithm", "weighted"},
                                   {"backend_weight0", "1"},
                                   {"backend_weight1", "2"},
                                   {"backend_weight2", "2"},
@@ -391,18 +391,23 @@ TEST(Offload, weights_hold_with_more_clients_than_connections) {
     Connection client(weir.conninfo());
     return weir.node_of(client, kRead) > 0;
   });
-  std::vector<std::jthread> clients;
-  clients.reserve(30);
-  for (int i = 0; i < 30; ++i) {
-    clients.emplace_back([&] {
-      Connection client(weir.conninfo());
-      for (int read = 0; read < 300; ++read) client.must(kRead + " /* weighed */");
-    });
-  }
-  clients.clear();
-  const std::vector<int> nodes = weir.nodes_of("weighed");
-  ASSERT_EQ(nodes.size(), 9000U);
-  EXPECT_NEAR(static_cast<double>(std::ranges::count(nodes, 0)) / 90, 20, 5);
+  // `adaptive` departs from the weights while a server stalls, and must return to them.
+  int round = 0;
+  expect_soon("a fifth of 9,000 reads on the primary", [&] {
+    const std::string mark = "/* weighed " + std::to_string(++round) + " */";
+    std::vector<std::jthread> clients;
+    clients.reserve(30);
+    for (int i = 0; i < 30; ++i) {
+      clients.emplace_back([&] {
+        Connection client(weir.conninfo());
+        for (int read = 0; read < 300; ++read) client.must(kRead + mark);
+      });
+    }
+    clients.clear();
+    const std::vector<int> nodes = weir.nodes_of(mark);
+    EXPECT_EQ(nodes.size(), 9000U);
+    return std::abs(std::ranges::count(nodes, 0) - 1800) <= 450;
+  });
 }
 
 } // namespace

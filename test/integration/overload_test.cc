@@ -22,46 +22,93 @@ TEST_P(PoolShareTest, a_slow_statement_leaves_a_part_of_the_pool_to_the_others) 
   start_others();
   close_gate();
   add_calls(24);
-  expect_soon("each call runs or is over its share",
-              [&] { return at_gate() + std::ssize(activity("gate", "pool_share")) == 24; });
+  expect_at_gate(9);
+  expect_activity("gate", "pool_share", 15);
   expect_others_go_on();
-  EXPECT_GE(at_gate(), 2);
-  EXPECT_LE(at_gate(), 5);
+  EXPECT_EQ(at_gate(), 9);
   open_gate();
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 24}}));
 }
 
 TEST_F(OverloadTest, a_quick_statement_that_meets_a_lock_leaves_a_connection_of_a_small_pool) {
   start({{"default_pool_size", "5"}, {"num_init_children", "4"}});
-  start_others();
-  Connection holder(weir->conninfo());
-  holder.must("BEGIN");
   std::list<Connection> clients;
   for (int i = 0; i < 16; ++i) clients.emplace_back(weir->conninfo());
   for (Connection& client : clients) client.must(kSlow);
-  holder.must("LOCK gate");
+  // A client keeps its connection until the table has been looked up, and needs no share for it.
+  expect_soon("no connection is held",
+              [&] { return show("SHOW POOLS").at(0)["sv_active"] == "0"; });
+  start_others();
+  close_gate();
   std::list<Pending> statements;
   for (Connection& client : clients) statements.emplace_back(client, kSlow);
   expect_soon("each call runs or is over its share",
               [&] { return at_gate() + std::ssize(activity("gate", "pool_share")) == 16; });
   expect_others_go_on();
-  holder.must("COMMIT");
+  open_gate();
   for (const Pending& statement : statements) EXPECT_TRUE(statement.answer().ok());
 }
 
-TEST_F(OverloadTest, two_slow_statements_leave_room_too) {
-  start();
+TEST_P(PoolShareTest, a_load_that_fits_into_nine_tenths_does_not_wait) {
+  Settings settings = GetParam();
+  settings["overload_wait_timeout"] = "1ms";
+  start(settings);
   start_others();
+  close_gate();
+  for (int count = 1; count <= 9; ++count) {
+    add_calls(1);
+    expect_at_gate(count);
+  }
+  expect_others_go_on();
+  open_gate();
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 9}}));
+}
+
+TEST_F(OverloadTest, a_larger_reserve_holds_and_lets_the_timeout_refuse_the_excess) {
+  start({{"fair_pool_reserve", "5"}, {"overload_wait_timeout", "400ms"}});
+  start_others();
+  close_gate();
+  add_calls(8);
+  expect_soon("three refusals", [&] {
+    return std::ranges::count_if(calls, [](auto& call) { return !call.pending.running(); }) == 3;
+  });
+  EXPECT_EQ(at_gate(), 5);
+  open_gate();
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 5}, {"53300", 3}}));
+}
+
+TEST_F(OverloadTest, two_slow_statements_leave_the_next_connection_to_a_third) {
+  start({{"num_init_children", "1"}});
   close_gate();
   for (int i = 0; i < 10; ++i) {
     add_calls(1);
     add_calls(1, "INSERT INTO gate VALUES (1)");
   }
-  expect_soon("each call runs or is over its share",
-              [&] { return at_gate() + std::ssize(activity("gate", "pool_share")) == 20; });
-  expect_others_go_on();
+  expect_at_gate(10);
+  expect_activity("gate", "pool_share", 10);
+  const Call other(weir->conninfo(), "SELECT 1");
+  expect_activity("SELECT $1", "connection", 1);
+  console->must("CANCEL CLIENT " + activity("gate", "").at(0)["id"]);
+  EXPECT_TRUE(other.pending.answer().ok());
   open_gate();
-  EXPECT_EQ(finish_calls(), (Outcomes{{"", 20}}));
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 19}, {"57014", 1}}));
+}
+
+TEST_F(OverloadTest, begin_has_no_share) {
+  start({{"query_wait_timeout", "5"}});
+  Connection health(weir->conninfo());
+  std::list<Connection> clients;
+  for (int i = 0; i < 10; ++i) clients.emplace_back(weir->conninfo());
+  close_gate();
+  std::list<Pending> statements;
+  for (Connection& client : clients) {
+    health.must("SELECT 1");
+    client.must("BEGIN");
+    statements.emplace_back(client, kSlow);
+    expect_at_gate(static_cast<int>(statements.size()));
+  }
+  open_gate();
+  for (const Pending& statement : statements) EXPECT_TRUE(statement.answer().ok());
 }
 
 TEST_F(OverloadTest, a_lone_statement_fills_the_pool_and_another_gets_the_next_connection) {
@@ -90,12 +137,28 @@ TEST_F(OverloadTest, without_fair_sharing_the_order_of_arrival_holds) {
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 12}}));
 }
 
-TEST_F(OverloadTest, nested_transactions_can_use_the_whole_pool) {
-  start({{"default_pool_size", "4"}, {"query_wait_timeout", "20"}});
-  start_others();
-  std::list<Connection> transactions;
-  for (int i = 0; i < 4; ++i) transactions.emplace_back(weir->conninfo()).must("BEGIN");
-  transactions.clear();
+// Without load balancing, the outer transaction gets its connection at BEGIN.
+struct NestedTransactionTest : OverloadFixture, testing::WithParamInterface<const char*> {};
+INSTANTIATE_TEST_SUITE_P(Balancing, NestedTransactionTest, testing::Values("on", "off"),
+                         [](const auto& mode) { return std::string(mode.param); });
+
+// The outer transaction and those that wait for its row hold all but the last connection.
+TEST_P(NestedTransactionTest, it_gets_the_reserve) {
+  const std::string update = "UPDATE gate SET x = x WHERE x = ";
+  server.must("INSERT INTO gate VALUES (1), (2)");
+  start({{"load_balance_mode", GetParam()},
+         {"default_pool_size", "20"},
+         {"query_wait_timeout", "10"}});
+  start_others("INSERT INTO gate VALUES (3)");
+  Connection outer(weir->conninfo());
+  Connection inner(weir->conninfo());
+  outer.must("BEGIN");
+  outer.must(update + "1");
+  add_calls(18, update + "1");
+  expect_at_gate(18);
+  inner.must(update + "2");
+  outer.must("COMMIT");
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 18}}));
   expect_others_go_on();
 }
 
@@ -110,7 +173,7 @@ TEST_F(OverloadTest, the_calls_of_every_child_get_their_turn) {
   EXPECT_EQ(slow.errors(), "");
 }
 
-TEST_F(OverloadTest, the_excess_of_a_read_waits_for_its_standby) {
+TEST_F(OverloadTest, the_excess_of_a_read_moves_after_standby_wait_timeout) {
   const std::string sleep = "SELECT pg_sleep(600), count(*) FROM gate";
   start({{"load_balance_mode", "on"}, {"default_pool_size", "4"}, {"standby_wait_timeout", "100"}});
   Connection client(weir->conninfo());
@@ -119,11 +182,10 @@ TEST_F(OverloadTest, the_excess_of_a_read_waits_for_its_standby) {
     return client.exec("SHOW ROUTE '" + sleep + "'").text().find("PlainRead") != std::string::npos;
   });
   add_calls(16, sleep);
-  expect_soon("the calls have waited several timeouts", [&] {
-    std::vector<Record> all = activity("gate");
-    return all.size() == 16 && std::stoi(all.back()["age_ms"]) > 600;
+  expect_soon("the primary's pool is used too", [&] {
+    return server.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
+           "4";
   });
-  for (Record& call : activity("gate")) EXPECT_NE(call["node"], "0") << call["state"];
   console->must("CANCEL STATEMENT " + activity("gate").at(0)["fingerprint"]);
   EXPECT_EQ(finish_calls(), (Outcomes{{"57014", 16}}));
 }
@@ -166,6 +228,16 @@ TEST_F(OverloadTest, the_timeout_refuses_only_the_statement_that_fills_the_pool)
   open_gate();
   EXPECT_TRUE(other.pending.answer().ok());
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 4}}));
+}
+
+TEST_F(OverloadTest, the_timeout_spares_a_statement_that_is_alone) {
+  start({{"overload_wait_timeout", "100ms"}});
+  Connection(weir->conninfo()).must("SELECT 1");
+  close_gate();
+  add_calls(16);
+  expect_at_gate(10); // long after the timeout, when the reserve has ended
+  open_gate();
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 16}}));
 }
 
 TEST_F(OverloadTest, the_slow_statement_of_transactions_is_named_and_begin_is_not_refused) {
@@ -222,6 +294,7 @@ TEST_F(OverloadTest, a_wait_for_a_silent_server_does_not_count) {
   add_calls(2);
   expect_at_gate(2);
   Connection client(weir->conninfo());
+  const Call other(weir->conninfo(), "SELECT 1");
   cluster.freeze(0);
   const Pending call(client, kSlow);
   expect_soon("it has waited several timeouts", [&] {
@@ -233,14 +306,33 @@ TEST_F(OverloadTest, a_wait_for_a_silent_server_does_not_count) {
 }
 
 TEST_F(OverloadTest, query_wait_timeout_says_that_the_statement_was_over_its_share) {
-  start({{"query_wait_timeout", "1"}, {"default_pool_size", "2"}, {"num_init_children", "1"}});
+  start({{"query_wait_timeout", "1"}, {"default_pool_size", "5"}, {"num_init_children", "1"}});
   start_others();
   close_gate();
-  add_calls(1);
-  expect_at_gate(1);
+  add_calls(4);
+  expect_at_gate(4);
   const Answer refusal = Connection(weir->conninfo()).exec(kSlow);
   EXPECT_EQ(refusal.sqlstate, "53300");
   EXPECT_NE(refusal.detail.find("fair_pool_sharing"), std::string::npos) << refusal.text();
+}
+
+TEST_F(OverloadTest, the_error_for_a_full_pool_names_what_holds_it) {
+  start({{"query_wait_timeout", "1"}, {"default_pool_size", "4"}});
+  Connection client(weir->conninfo());
+  std::list<Connection> holders;
+  for (const char* sql : {"CREATE TEMP TABLE t ()", "CREATE TEMP TABLE t ()", "BEGIN; TABLE pg_am"})
+    holders.emplace_back(weir->conninfo()).must(sql);
+  close_gate();
+  add_calls(1);
+  expect_at_gate(1);
+  EXPECT_EQ(client.exec("SELECT 1").sqlstate, "53300");
+  const std::string error = client.error();
+  for (const char* part :
+       {"2 pinned (temporary_objects), 1 idle in a transaction, 1 running a statement.",
+        "Raise default_pool_size", "To end the pins, see SHOW ADVICE"})
+    EXPECT_NE(error.find(part), std::string::npos) << error;
+  open_gate();
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 1}}));
 }
 
 } // namespace

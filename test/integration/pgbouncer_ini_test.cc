@@ -58,6 +58,18 @@ TEST_F(IniTest, a_forced_user_needs_the_clients_own_password) {
   EXPECT_FALSE(Connection(weir.conninfo("stranger", "shop") + " password='app secret'").ok());
 }
 
+TEST_F(IniTest, a_session_that_calls_a_function_leaves_its_connection_to_the_next) {
+  const IniPgweir weir(cluster, "shop = @0 dbname=app",
+                       "pool_mode = session\ndefault_pool_size = 1");
+  std::set<std::string> servers;
+  for (int i = 0; i < 5; ++i) {
+    Connection client(weir.conninfo("app", "shop"));
+    client.must("SELECT f_stable(1), inet_server_port()");
+    servers.insert(client.value("SELECT pid FROM pg_stat_get_activity(pg_backend_pid())"));
+  }
+  EXPECT_EQ(servers.size(), 1U);
+}
+
 TEST_F(IniTest, a_host_list_is_used_in_turn_or_until_a_host_fails) {
   const std::string hosts = " dbname=app port=" + port_of(0) + " host=";
   const IniPgweir weir(cluster,

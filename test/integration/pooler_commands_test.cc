@@ -8,6 +8,7 @@
 
 #include "test/support/ini_fixture.h"
 #include "test/support/load.h"
+#include "test/support/pending.h"
 
 namespace weir::test {
 namespace {
@@ -201,6 +202,51 @@ TEST(PausedRestartTest, a_restart_of_the_primary_gives_no_error_and_no_failover)
   load.stop();
   EXPECT_EQ(load.errors(), "");
   EXPECT_FALSE(weir.logged("promoting node"));
+}
+
+TEST(PauseTimeoutTest, it_frees_the_clients_of_a_silent_server) {
+  Cluster cluster;
+  const IniPgweir weir(cluster, "app = @0\ntimeout = @2 dbname=app", "default_pool_size = 1");
+  Connection stuck(weir.conninfo());
+  Connection idle(weir.conninfo());
+  Connection elsewhere(weir.conninfo("app", "timeout"));
+  for (const char* command : {"PAUSE timeout", "RESUME timeout", "PAUSE TIMEOUT 60", "RESUME"})
+    weir.must(command);
+  EXPECT_FALSE(weir.admin("PAUSE app TIMEOUT 0").ok());
+  stuck.must("BEGIN; SELECT 1");
+  elsewhere.must("BEGIN; SELECT 1");
+  cluster.freeze(0);
+  const Pending update(stuck, "UPDATE plain SET v = v");
+  weir.must("PAUSE app TIMEOUT 1");
+  EXPECT_FALSE(update.answer().ok());
+  weir.write_ini("app = @1\ntimeout = @2 dbname=app",
+                 "default_pool_size = 1\nquery_wait_timeout = 20");
+  weir.must("RELOAD");
+  weir.must("RESUME app");
+  EXPECT_EQ(idle.value("SHOW port"), std::to_string(cluster.port(1)));
+  EXPECT_TRUE(elsewhere.exec("COMMIT").ok());
+  cluster.thaw(0);
+}
+
+TEST(PauseTimeoutTest, a_login_in_progress_does_not_lead_its_client_to_the_old_server) {
+  Cluster cluster;
+  const IniPgweir weir(cluster, "app = @0");
+  Connection holder(weir.conninfo());
+  Connection waiter(weir.conninfo());
+  Connection script(weir.conninfo("postgres", "pgbouncer"));
+  holder.must("BEGIN; SELECT 1");
+  cluster.freeze(0);
+  const Pending port(waiter, "SHOW port");
+  weir.has_waiter("app");
+  const Pending unbounded(script, "PAUSE");
+  expect_soon("the pause", [&] { return weir.logged("PAUSE command issued"); });
+  weir.must("PAUSE TIMEOUT 1");
+  weir.write_ini("app = @1");
+  weir.must("RELOAD");
+  cluster.thaw(0);
+  EXPECT_TRUE(unbounded.answer().ok());
+  weir.must("RESUME");
+  EXPECT_EQ(port.answer().value(), std::to_string(cluster.port(1)));
 }
 
 } // namespace

@@ -36,12 +36,19 @@ protected:
                     user + "'"));
   }
   // Until a connection that a client has left is clean and free.
-  void wait_idle(int node = 0) {
+  void wait_idle(const Pgweir& weir) {
     expect_soon("the connection is free", [&] {
-      Connection super(cluster_.conninfo(node, "postgres", "postgres"));
+      Connection super(cluster_.conninfo(0, "postgres", "postgres"));
       return super.value("SELECT count(*) FROM pg_stat_activity WHERE datname = 'app2' AND usename "
                          "= 'app' AND "
                          "(state <> 'idle' OR query NOT LIKE 'DISCARD%')") == "0";
+    });
+    // The server shows that before pgweir has read its reply.
+    expect_soon("it is back in its pool", [&] {
+      const Output servers = run(
+          {.argv = {weir.binary(), "-f", weir.config_file(), "console", "--csv", "SHOW SERVERS"}});
+      return servers.code == 0 && servers.out.find(",tested,") == std::string::npos &&
+             servers.out.find(",active,") == std::string::npos;
     });
   }
   static void ask_later(Connection& connection, const std::string& sql) {
@@ -73,7 +80,7 @@ TEST_F(PoolingTest, connections_are_reused) {
     auto client = connect(weir);
     pids.insert(client->value(kWrite));
     client.reset();
-    wait_idle();
+    wait_idle(weir);
   }
   EXPECT_EQ(pids.size(), 1U);
   EXPECT_EQ(backends(0), 1);
@@ -239,7 +246,7 @@ TEST_F(PoolingTest, unlike_startup_parameters_do_not_share_and_the_oldest_gives_
   Pgweir weir(cluster_, {{"num_init_children", "1"}, {"max_pool", "2"}});
   const auto visit = [&](const std::string& options) {
     const std::string pid = connect(weir, options)->value("SELECT pg_backend_pid()");
-    wait_idle();
+    wait_idle(weir);
     return pid;
   };
   const std::string plain = visit("");
@@ -249,7 +256,7 @@ TEST_F(PoolingTest, unlike_startup_parameters_do_not_share_and_the_oldest_gives_
   EXPECT_EQ(
       connect(weir, "options='-c ignore_system_indexes=on'")->value("SHOW ignore_system_indexes"),
       "on");
-  wait_idle();
+  wait_idle(weir);
   EXPECT_EQ(visit(""), plain);
   // A third key has no room: the connection that was used longest ago goes.
   const std::string third = visit("options='-c local_preload_libraries='");
@@ -261,7 +268,7 @@ TEST_F(PoolingTest, unlike_startup_parameters_do_not_share_and_the_oldest_gives_
 TEST_F(PoolingTest, what_set_can_change_is_no_part_of_the_key) {
   Pgweir weir(cluster_, {{"num_init_children", "1"}});
   const std::string pid = connect(weir)->value("SELECT pg_backend_pid()");
-  wait_idle();
+  wait_idle(weir);
   auto other = connect(weir, "application_name=elsewhere options='-c work_mem=5MB'");
   EXPECT_EQ(other->value("SELECT pg_backend_pid()"), pid);
   EXPECT_EQ(other->value("SHOW work_mem"), "5MB");

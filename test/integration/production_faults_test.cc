@@ -3,6 +3,7 @@
 #include <iostream>
 #include <random>
 
+#include "test/support/loss_judge.h"
 #include "test/support/production_cluster.h"
 
 namespace weir::test {
@@ -53,10 +54,7 @@ public:
     kill_together(standby_, other());
     writers_->expect_progress("the loss of all standbys");
     cluster_.kill_hard(primary_);
-    cluster_.start(standby_);
-    cluster_.start(other());
-    await_log("no standby is promoted");
-    rejoin(primary_, "--before-start");
+    restart_without_promotion();
   }
   void crash_with_pgweir() {
     stall({standby_});
@@ -66,6 +64,66 @@ public:
     expect_soon("its processes exit", [&] { return weir_->processes().empty(); });
     weir_->launch();
     await_failover();
+  }
+  void crash_just_after_a_failover() {
+    cluster_.kill_hard(primary_);
+    await_log("has replaced node");
+    const int second = is_standby(standby_) ? other() : standby_;
+    const int last = second == standby_ ? other() : standby_;
+    writers_->expect_progress("the first failover");
+    log_before_ = weir_->log_size();
+    cluster_.kill_hard(second);
+    expect_soon("a verdict", [&] {
+      return has_logged("has replaced node") || has_logged("no standby is promoted");
+    });
+    const bool is_promoted = !is_standby(last);
+    rejoin(second, "--before-start");
+    rejoin(std::exchange(primary_, is_promoted ? last : second), "--before-start");
+    repair_standbys();
+  }
+  // As systemd restarts it, while a remote archive makes the promotion slow.
+  void restart_during_the_promotion() {
+    // The old primary would consume its rows: see "What can be lost" in doc/failover.md.
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    for (const int node : {standby_, other()})
+      configure(node, "restore_command", "sleep 1.5; false");
+    stall({standby_, other()});
+    cluster_.kill_hard(primary_);
+    await_log("promoting node");
+    cluster_.start(primary_);
+    await_log("has replaced node");
+    for (const int node : {standby_, other()}) configure(node, "restore_command", "");
+    await_failover();
+    repair_standbys();
+    sql(primary_, "ALTER SUBSCRIPTION feed ENABLE");
+  }
+  void crash_with_a_recovery_target() {
+    const std::string target = "point" + std::to_string(writers_->written());
+    restart_with_target(standby_, target);
+    sql(primary_, "SELECT pg_create_restore_point('" + target + "')");
+    expect_stored("n" + std::to_string(other()));
+    writers_->expect_progress("the recovery target");
+    cluster_.kill_hard(primary_);
+    await_log("has replaced node");
+    ASSERT_TRUE(is_standby(standby_));
+    restart_with_target(standby_, "");
+    await_failover();
+    repair_standbys();
+  }
+  // Another program confirms WAL under the name of the only standby, which is stopped.
+  void crash_with_a_foreign_receiver() {
+    const std::string name = "n" + std::to_string(standby_);
+    cluster_.stop(other());
+    expect_stored(name);
+    cluster_.stop(standby_);
+    const ScopedFolder wal("wal");
+    const ChildProcess receiver(wal.command(
+        {postgres_bin() + "/pg_receivewal", "--synchronous", "--no-loop", "-D", wal.path(), "-d",
+         cluster_.conninfo(primary_, "replicator") + " application_name=" + name}));
+    writers_->expect_progress("the foreign receiver");
+    expect_stored("");
+    cluster_.kill_hard(primary_);
+    restart_without_promotion();
   }
   void standby_restart() { restart(standby_); }
   void primary_restart() { restart(primary_); }
@@ -95,8 +153,31 @@ protected:
   std::unique_ptr<Writers> writers_;
 
 private:
+  bool has_logged(const std::string& text) const {
+    return weir_->log().find(text, log_before_) != std::string::npos;
+  }
   void await_log(const std::string& text) const {
-    expect_soon(text, [&] { return weir_->log().find(text, log_before_) != std::string::npos; });
+    expect_soon(text, [&] { return has_logged(text); });
+  }
+  void restart_without_promotion() {
+    cluster_.start(standby_);
+    cluster_.start(other());
+    await_log("no standby is promoted");
+    rejoin(primary_, "--before-start");
+  }
+  void restart_with_target(int node, const std::string& target) {
+    configure(node, "recovery_target_name", target);
+    cluster_.stop(node);
+    cluster_.start(node);
+  }
+  // Overlapping faults can leave a standby with WAL that the primary lacks.
+  void repair_standbys() {
+    for (int node = 0; node < kNodes; ++node) {
+      if (node == primary_ || wait_until([&] { return follows(node); }, 10s)) continue;
+      cluster_.stop(node);
+      rejoin(node, "--no-start");
+    }
+    repair_delayed();
   }
   void stall(const std::vector<int>& standbys) const {
     for (const int node : standbys) stall_sender("n" + std::to_string(node), primary_);
@@ -116,7 +197,10 @@ private:
     writers_->expect_progress("the failover");
     cluster_.kill_hard(old);
     rejoin(old, "--before-start");
-    // It may have received unacknowledged WAL that the new primary lacks.
+    repair_delayed();
+  }
+  // It may have received unacknowledged WAL that the new primary lacks.
+  void repair_delayed() {
     if (wait_until([&] { return follows(3); }, 10s)) return;
     run_rejoin(delayed_.data(), "--no-start");
     start_delayed();
@@ -141,9 +225,9 @@ private:
   std::size_t log_before_ = 0;
 };
 
-TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
+auto all_faults() {
   using Self = ProductionFaultsTest;
-  std::vector<std::pair<const char*, void (Self::*)()>> faults{
+  return std::vector<std::pair<const char*, void (Self::*)()>>{
       {"crash", &Self::crash},
       {"power cut", &Self::power_cut},
       {"switchover", &Self::switchover},
@@ -153,16 +237,28 @@ TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
       {"crash with the best standby", &Self::crash_with_the_best_standby},
       {"crash without standbys", &Self::crash_without_standbys},
       {"crash with pgweir", &Self::crash_with_pgweir},
+      {"crash just after a failover", &Self::crash_just_after_a_failover},
+      {"restart during the promotion", &Self::restart_during_the_promotion},
+      {"crash with a recovery target", &Self::crash_with_a_recovery_target},
+      {"crash with a foreign receiver", &Self::crash_with_a_foreign_receiver},
       {"drain of a standby", &Self::standby_restart},
       {"drain of the primary", &Self::primary_restart}};
+}
+
+TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
+  auto faults = all_faults();
   unsigned seed = 1;
   std::size_t count = faults.size();
   if (const char* set = std::getenv("WEIR_FAULTS"))
     ASSERT_EQ(std::sscanf(set, "%u:%zu", &seed, &count), 2);
   std::mt19937 random(seed);
+  if (seed % 2 == 1) sql(0, "ALTER ROLE app RESET synchronous_commit"); // from remote_apply
   await_health();
   writers_ = std::make_unique<Writers>(weir_->conninfo(), "rows", 4, 20ms);
   Writers feed(publisher_.conninfo(), "feed", 1, 50ms);
+  sql(0, "CREATE TABLE judged (id int PRIMARY KEY); ALTER TABLE judged OWNER TO app");
+  const LossJudge judge(weir_->conninfo(), weir_->conninfo("app", "pgweir"),
+                        {cluster_.conninfo(0), cluster_.conninfo(1), cluster_.conninfo(2)});
   for (std::size_t number = 0; number < count && !HasFailure(); ++number) {
     if (number % faults.size() == 0) std::shuffle(faults.begin(), faults.end(), random);
     const auto& [name, fault] = faults[number % faults.size()];
@@ -173,6 +269,8 @@ TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
     writers_->take_longest_gap();
     (this->*fault)();
     writers_->expect_progress(name);
+    EXPECT_EQ(judge.refuted(), 0) << "data_loss = none was false";
+    EXPECT_EQ(weir_->log().find("acknowledged commits are missing"), std::string::npos);
     std::cout << name << ": " << writers_->take_longest_gap().count() << " ms" << std::endl;
   }
   ASSERT_FALSE(HasFailure());
@@ -184,7 +282,9 @@ TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
     EXPECT_EQ(writers_->compare(server).substr(0, 500), "") << server;
     EXPECT_EQ(feed.compare(server).substr(0, 500), "") << server;
   }
-  std::printf("%d acknowledged and %d subscribed rows\n", writers_->written(), feed.written());
+  EXPECT_GT(judge.upheld(), 0);
+  std::printf("%d acknowledged, %d subscribed and %d judged rows\n", writers_->written(),
+              feed.written(), judge.upheld());
 }
 
 } // namespace

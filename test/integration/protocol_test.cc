@@ -411,7 +411,11 @@ TEST_F(ProtocolTest, half_closed_clients_get_their_answer) {
   client.login();
   client.send(query("SELECT repeat('x', 1000) FROM generate_series(1, 5000)"));
   client.half_close();
-  EXPECT_EQ(client.read_to_ready().size(), 1U + 5000U + 1U + 1U);
+  // A slow reply also has the messages with which pgweir tests whether the client is alive.
+  const auto reply = client.read_to_ready();
+  ASSERT_EQ(std::ranges::count(reply, 'D', &Message::tag), 5000);
+  EXPECT_EQ(std::ranges::count(reply, 'C', &Message::tag), 1);
+  EXPECT_EQ(reply.back().tag, 'Z');
   // Without a Sync: up to the Flush.
   for (const bool through : {true, false}) {
     RawClient flushing(through ? weir_.port() : Cluster::shared().port(0));

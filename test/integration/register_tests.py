@@ -16,7 +16,7 @@ SANITIZED_FILES = {
     "access_test", "authentication_test", "bad_login_test", "hostile_test",
     "interleaving_test", "lending_test", "libpq_test", "login_test",
     "protocol_test", "read_pipelining_stress_test", "startup_test",
-    "struggling_server_test",
+    "streams_test", "struggling_server_test",
 }
 
 # For these it is the sanitized run that is left to ./check --long.
@@ -52,10 +52,13 @@ BUSY_FILES = {
     "pgbench_test": 2, "runtime_limits_test": 2, "session_state_test": 2,
     "client_limits_test": 2, "budget_test": 2, "frameworks_test": 2,
     "read_pipelining_stress_test": 3, "production_faults_test": 2,
+    "streams_test": 2,
 }
 
-# These tests have a deadline of about a second, so they run alone.
+# These tests have a deadline of about a second or need servers of equal
+# speed, so they run alone.
 SERIAL_TESTS = (
+    "Offload.weights_hold_with_more_clients_than_connections",
     "FollowTest.a_promotion_by_others_is_followed_within_a_second",
     "LentLimitsTest.zero_blocks_at_once",
     "LoginPoolTest.siblings_that_do_not_answer",
@@ -76,7 +79,8 @@ def list_tests(program):
 
 
 def properties_of(test, file):
-    is_very_slow = (file in ("failover_soak_test", "production_faults_test")
+    is_very_slow = (file in ("failover_soak_test", "production_faults_test",
+                             "streams_test")
                     or "among_a_million" in test)
     return {
         "LABELS": f"integration;{file}",

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <fmt/format.h>
 #include <fstream>
 
 #include "test/support/ini_fixture.h"
@@ -122,10 +123,13 @@ TEST_F(RejoinSetupTest, prepare_creates_the_tls_directory_that_only_debian_has) 
   if (const std::string why = Network::why_not(); !why.empty()) GTEST_SKIP() << why;
   install(first);
   first.add_file("ca.crt", "the authority");
+  // Release 0.9.0 wrote this path.
+  std::ofstream(first.folder() + "/rejoin.conf", std::ios::app)
+      << "sslrootcert=/etc/pgweir/ca.crt\n";
+  expect_text(doctor(first), {"names /etc/pgweir/ca.crt, which PostgreSQL may be unable to read"});
   // The whiteout hides /etc/postgresql from this mount namespace only.
   const std::string script = R"(
     echo "server_tls_ca_file = 'ca.crt'" >> new.conf
-    echo sslrootcert=/etc/postgresql/pgweir-rejoin-ca.crt >> rejoin.conf
     "$0" export --server -f new.conf > bundle
     mkdir layers && mount -t tmpfs tmpfs layers && mkdir layers/upper layers/work
     mknod layers/upper/postgresql c 0 0
@@ -143,6 +147,8 @@ TEST_F(RejoinSetupTest, prepare_creates_the_tls_directory_that_only_debian_has) 
   EXPECT_EQ(output.code, 0) << output.out;
   expect_text(output.out, {"700 postgres /etc/postgresql\n",
                            "600 postgres /etc/postgresql/pgweir-rejoin-ca.crt\nthe authority"});
+  expect_text(read_file(second.folder() + "/rejoin.conf"),
+              {"sslrootcert=/etc/postgresql/pgweir-rejoin-ca.crt\n"});
 }
 
 TEST_F(RejoinSetupTest, a_standby_is_removed_and_added_in_both_files) {
@@ -209,9 +215,75 @@ TEST(DoctorReplicationTest, a_standby_without_weight_and_an_inactive_slot_are_wa
   admin.must("SELECT pg_drop_replication_slot('forgotten')");
   expect_text(report, {"warning  node 2: this standby has weight 0",
                        "fix: set backend_weight0 = 1 and primary_weight = 0",
-                       "warning  node 0: the inactive replication slot forgotten retains"});
+                       "warning  node 0: replication slot \"forgotten\" is inactive and retains"});
   EXPECT_FALSE(contains(report, "node 1: this standby")) << report;
   EXPECT_FALSE(contains(below_limit, "forgotten")) << below_limit;
+}
+
+TEST_F(RejoinSetupTest, uninstall_undoes_init_and_prepare_and_keeps_replication) {
+  install(first);
+  const std::string data = cluster.socket_folder() + "/n1";
+  const std::string hba = read_file(data + "/pg_hba.conf");
+  const std::string server = " -D " + data + " --servers-file " + second.folder() + "/rejoin.conf";
+  ASSERT_EQ(shell(first, R"("$0" export --server -f new.conf | "$0" prepare)" + server).code, 0);
+  std::ofstream(data + "/pg_hba.conf", std::ios::app)
+      << "host all all 192.0.2.1/32 scram-sha-256\n"
+         "host replication,postgres pgweir_rejoin 192.0.2.1/32 scram-sha-256\n";
+  Connection standby(cluster.conninfo(1, "postgres"));
+  const std::string login = standby.value("SHOW primary_conninfo");
+  const auto replicate_as = [&](const std::string& role, const char* senders) {
+    standby.must("ALTER SYSTEM SET primary_conninfo = $$" + login + " user=" + role + "$$");
+    standby.must("SELECT pg_reload_conf()");
+    expect_soon("the sender", [&] {
+      return admin.value(
+                 "SELECT count(*) FROM pg_stat_replication WHERE usename = 'pgweir_rejoin'") ==
+             senders;
+    });
+  };
+  replicate_as("pgweir_rejoin", "1");
+  // A plain RESET would bring this list back.
+  std::ofstream(cluster.socket_folder() + "/n0/postgresql.conf", std::ios::app)
+      << "synchronous_standby_names = 'renamed'\n";
+  for (Connection* one : {&admin, &standby}) {
+    one->must(R"(ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 ( "gone" )')");
+    one->must("SELECT pg_reload_conf(), pg_create_physical_replication_slot('pgweir_primary_2')");
+    expect_soon("the list", [&] { return !one->value("SHOW synchronous_standby_names").empty(); });
+  }
+  const auto uninstall = [&](const std::string& arguments) {
+    return shell(first, R"("$0" uninstall -f new.conf )" + arguments).out;
+  };
+  const std::string all = fmt::format("'{} host=127.0.0.1,127.0.0.1,127.0.0.1 port={},{},{}'",
+                                      cluster.conninfo(0, "postgres"), cluster.port(2),
+                                      cluster.port(1), cluster.port(0));
+  const auto roles = [&] {
+    return admin.value(
+        "SELECT concat(string_agg(rolname, ' ' ORDER BY rolname)) FROM pg_roles WHERE rolname ~ '^pgweir'");
+  };
+  expect_text(uninstall("--apply '" + primary + "'"), {"does not list"});
+  {
+    const Connection proxy(cluster.conninfo(2, "pgweir"));
+    expect_text(uninstall("--apply " + all), {"pgweir is connected"});
+  }
+  expect_soon("the plan", [&] { return !contains(uninstall(all), "First:"); });
+  expect_text(uninstall(all), {"DROP ROLE pgweir_auth", "omits the standby"});
+  EXPECT_EQ(roles(), "pgweir pgweir_auth pgweir_rejoin");
+
+  expect_text(uninstall("--apply --server" + server), {"all all 192.0.2.1", "Done."});
+  EXPECT_TRUE(contains(read_file(data + "/pg_hba.conf"), "pgweir_rejoin 127.0.0.1"));
+  EXPECT_FALSE(std::filesystem::exists(second.folder() + "/rejoin.conf"));
+  expect_text(uninstall("--apply " + all), {"is not restored", "pgweir_rejoin stays", "Done."});
+  EXPECT_EQ(roles(), "pgweir_rejoin");
+  for (Connection* one : {&admin, &standby}) {
+    expect_soon("no list", [&] { return one->value("SHOW synchronous_standby_names").empty(); });
+    EXPECT_EQ(one->value("SELECT count(*) FROM pg_replication_slots"), "0");
+  }
+
+  replicate_as("postgres", "0");
+  expect_text(uninstall("--apply " + all), {"Done."});
+  EXPECT_EQ(roles(), "");
+  cluster.wait_replayed();
+  expect_text(uninstall("--apply --server" + server), {"Done."});
+  EXPECT_EQ(read_file(data + "/pg_hba.conf"), hba);
 }
 
 } // namespace

@@ -60,8 +60,12 @@ TEST_F(ReplicationSettingsTest, a_delayed_standby_survives_a_switchover) {
 TEST_F(ReplicationSettingsTest, a_standby_that_cannot_follow_makes_the_reply_an_error) {
   sql(0, "SELECT pg_create_physical_replication_slot('s2', true)");
   configure(2, "primary_slot_name", "s2");
-  sql(1, "SELECT pg_create_physical_replication_slot('full' || n) FROM generate_series(1, 10) n");
-  start();
+  sql(0,
+      "CREATE ROLE no_slots LOGIN IN ROLE pg_monitor, pg_signal_backend; "
+      "GRANT EXECUTE ON FUNCTION pg_promote, pg_reload_conf TO no_slots; "
+      "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo, default_transaction_read_only, wal_receiver_timeout TO no_slots");
+  cluster_.wait_replayed();
+  start({{"recovery_user", "'no_slots'"}, {"recovery_database", "'app'"}});
   EXPECT_TRUE(
       has_text(console("SWITCHOVER TO 1").message, "as the primary, but node 2 does not follow"));
   EXPECT_TRUE(insert());

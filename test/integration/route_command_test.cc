@@ -313,7 +313,7 @@ TEST_F(RouteCommandTest, pgpool_set_refuses_what_is_not_the_sessions) {
   EXPECT_EQ(client_.exec("PGPOOL SET log_statement = maybe").sqlstate, "22023");
   EXPECT_EQ(client_.exec("PGPOOL SET log_statement").sqlstate, "42601");
   EXPECT_TRUE(client_.notices().empty());
-  client_.must("PGPOOL SET allow_sql_comments = on");
+  client_.must("PGPOOL SET check_unlogged_table = off");
   EXPECT_EQ(client_.notices().size(), 1U); // it has no effect, and is said so
   EXPECT_EQ(client_.exec("PGPOOL SET CACHE DELETE 'SELECT 1'").tag, "SET");
   EXPECT_EQ(client_.notices().size(), 2U); // the cache is off

@@ -170,7 +170,7 @@ TEST_P(SchedulingTest, a_read_leaves_the_queue_of_a_full_primary_when_a_standby_
   for (const bool in_transaction : {false, true}) {
     SCOPED_TRACE(in_transaction);
     if (in_transaction) {
-      ASSERT_GT(weir_->node_of(reader, std::string("BEGIN; ") + kRead), 0);
+      ASSERT_GT(weir_->node_of(reader, std::string("BEGIN READ ONLY; ") + kRead), 0);
     }
     std::optional<PausedReplay> paused(std::in_place, cluster_);
     writer.must(kWrite);

@@ -54,9 +54,12 @@ TEST(SetupTest, doctor_accepts_what_init_writes_once_its_sql_has_run) {
   EXPECT_TRUE(has(well.out, "2 standbys stream from the primary")) << well.out;
 
   admin.must("ALTER ROLE pgweir NOSUPERUSER"); // it is one before PostgreSQL 15
-  admin.must("REVOKE EXECUTE ON FUNCTION pg_promote(boolean, integer) FROM pgweir");
+  admin.must(
+      "REVOKE EXECUTE ON FUNCTION pg_promote(boolean, integer), pg_switch_wal() FROM pgweir");
   cluster.wait_replayed();
-  EXPECT_TRUE(has(command(weir, {"doctor"}).out, "GRANT EXECUTE ON FUNCTION pg_promote"));
+  const std::string fixes = command(weir, {"doctor"}).out;
+  EXPECT_TRUE(has(fixes, "GRANT EXECUTE ON FUNCTION pg_promote")) << fixes;
+  EXPECT_TRUE(has(fixes, "GRANT EXECUTE ON FUNCTION pg_switch_wal")) << fixes;
 }
 
 TEST(SetupTest, doctor_reports_a_repeated_node_and_an_unusable_virtual_ip) {
@@ -72,6 +75,32 @@ TEST(SetupTest, doctor_reports_a_repeated_node_and_an_unusable_virtual_ip) {
   EXPECT_EQ(sick.code, 1);
   EXPECT_TRUE(has(sick.out, "PROBLEM  node 2 is the same server as node 1")) << sick.out;
   EXPECT_TRUE(has(sick.out, "PROBLEM  an interface in the network of 203.0.113.9")) << sick.out;
+}
+
+TEST(SetupTest, check_config_reports_cr_line_ends_and_an_exempt_primary) {
+  const Pgweir weir(Cluster::shared(),
+                    {{"auto_promote", ""}, {"backend_flag0", "'DISALLOW_TO_FAILOVER'"}},
+                    Pgweir::Unstarted{});
+  weir.add_file("pcp.conf", "# users\rop:0123456789abcdef0123456789abcdef\r");
+  const std::string said = run({.argv = {weir.binary(), "--check-config", weir.config_file()}}).out;
+  EXPECT_TRUE(has(said, "pcp.conf: a line contains a carriage return")) << said;
+  EXPECT_TRUE(has(said, "unless the primary has DISALLOW_TO_FAILOVER")) << said;
+}
+
+TEST(SetupTest, remove_node_refuses_the_primary) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, {{"backend_port0", std::to_string(cluster.port(2))},
+                        {"backend_port2", std::to_string(cluster.port(0))}});
+  const auto remove = [&](const char* node) {
+    return run({.argv = {weir.binary(), "remove-node", node, "-f", weir.config_file()}});
+  };
+  Connection(weir.conninfo()).must("UPDATE plain SET v = v WHERE false");
+  const std::string before = read_file(weir.config_file());
+  EXPECT_TRUE(has(remove("2").out, "SWITCHOVER"));
+  weir.stop();
+  EXPECT_TRUE(has(remove("2").out, "SWITCHOVER"));
+  EXPECT_EQ(read_file(weir.config_file()), before);
+  EXPECT_EQ(remove("0").code, 0);
 }
 
 } // namespace

@@ -27,7 +27,7 @@ std::string request(int port) {
        std::vector<std::string>{"set names 'utf8'", "set time zone 'Asia/Tokyo'",
                                 "set search_path to \"public\"", kRead})
     replies += run_as_pdo(client, sql);
-  replies += outline(client.ask(msg::query("BEGIN")));
+  replies += outline(client.ask(msg::query("BEGIN READ ONLY")));
   for (int i = 0; i < 3; ++i) replies += run_as_pdo(client, kRead);
   return replies + outline(client.ask(msg::query("COMMIT")));
 }

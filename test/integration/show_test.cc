@@ -100,6 +100,19 @@ TEST_F(ShowTest, pool_pools) {
   EXPECT_TRUE(found);
 }
 
+TEST_F(ShowTest, pool_pools_has_the_state_of_each_client) {
+  Connection idle(weir_.conninfo());
+  idle.must("BEGIN");
+  idle.must("SELECT f_volatile(1)");
+  expect_soon("an idle transaction", [&] {
+    const Answer pools = client_.exec("SHOW POOL_POOLS");
+    for (std::size_t i = 0; i < pools.rows.size(); ++i) {
+      if (at(pools, i, "status") == "Idle in transaction") return true;
+    }
+    return false;
+  });
+}
+
 TEST_F(ShowTest, pool_status_and_version) {
   const Answer status = client_.exec("SHOW POOL_STATUS");
   expect_columns(status, {"item", "value", "description"});

@@ -128,6 +128,22 @@ TEST_P(BlockedStatementTest, it_fails_like_a_statement_that_the_server_refuses) 
   EXPECT_EQ(server.value("SELECT count(*) FROM gate"), "0");
 }
 
+TEST_P(BlockedStatementTest, a_portal_may_be_read_on_but_not_begun) {
+  using namespace msg;
+  const std::string read = "SELECT generate_series(1, 3)";
+  start({{"pool_mode", GetParam()}});
+  const std::string fingerprint = fingerprint_of(read);
+  RawClient client(weir->port());
+  client.login();
+  client.ask(query("BEGIN"));
+  client.ask(parse("s", read) + bind("begun", "s") + execute("begun", 1) + sync());
+  console->must("LIMIT STATEMENT " + fingerprint + " TO 0");
+  EXPECT_EQ(outline(client.ask(bind("new", "s") + sync())), "2 Z:T");
+  EXPECT_EQ(outline(client.ask(execute("begun", 1) + sync())), "D:2 s Z:T");
+  EXPECT_EQ(outline(client.ask(execute("new", 1) + sync())), "E:53300 Z:E");
+  EXPECT_EQ(outline(client.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I");
+}
+
 TEST_P(BlockedStatementTest, a_pipeline_keeps_its_order_and_commits_no_part_of_a_batch) {
   using namespace msg;
   const auto run = [](const std::string& sql) {

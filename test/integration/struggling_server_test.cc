@@ -75,6 +75,24 @@ TEST_F(StrugglingServerTest, the_grace_ends_with_its_time_and_with_a_change_of_r
   expect_soon("the end of the grace", [&] { return mentions(login(impatient()), "timeout"); });
 }
 
+TEST_F(StrugglingServerTest, a_delayed_refusal_gets_no_grace) {
+  admin.must("ALTER SYSTEM SET shared_preload_libraries = auth_delay");
+  cluster.stop(0);
+  cluster.start(0);
+  admin = Connection(cluster.conninfo(0, "postgres"));
+  admin.must("ALTER SYSTEM SET auth_delay.milliseconds = 800");
+  server_method("scram-sha-256");
+  start_warm();
+  // On a busy machine a login can be slow by itself.
+  expect_soon("a quick login", [&] {
+    const auto began = std::chrono::steady_clock::now();
+    return Connection(as_ann()).ok() &&
+           std::chrono::steady_clock::now() - began < std::chrono::milliseconds(400);
+  });
+  admin.must("ALTER ROLE ann VALID UNTIL '2001-01-01'");
+  EXPECT_TRUE(mentions(login(as_ann()), kWrongPassword));
+}
+
 TEST_F(StrugglingServerTest, a_cold_pool_fills_although_every_client_gives_up) {
   start({{"auth_type", "'scram-sha-256'"}});
   stall_logins();
@@ -140,6 +158,10 @@ TEST_F(HostOutageTest, no_login_waits_longer_than_server_login_wait) {
   EXPECT_TRUE(mentions(login(weir->conninfo("postgres")), "server login has been failing"));
   EXPECT_TRUE(mentions(login(weir->conninfo()), "server login has been failing"))
       << "in spite of its verdict";
+  const Connection with_two_hosts(weir->conninfo() +
+                                  " host=127.0.0.1,127.0.0.1 port=" + std::to_string(weir->port()) +
+                                  "," + std::to_string(cluster.port(1)));
+  EXPECT_TRUE(with_two_hosts.ok()) << with_two_hosts.error();
   cluster.start(0);
   expect_soon("a login", [&] { return login(weir->conninfo()) == kAdmitted; });
 }

@@ -128,7 +128,7 @@ TEST_P(SwitchoverTest, nobody_is_detached_meanwhile) {
 
 // Its server goes on calling the transaction read-only, since it began on a standby.
 TEST_P(SwitchoverTest, a_block_that_has_read_on_the_new_primary_can_write) {
-  start({{"log_per_node_statement", "on"}});
+  start({{"log_per_node_statement", "on"}, {"transaction_routing", "move"}});
   const std::string read = "/*pgweir: node=1*/ SELECT count(*) FROM moved";
   const auto begin_there = [&](Connection& client, const std::string& begin) {
     expect_soon("a block on node 1", [&] { // what it reads is looked up

@@ -205,6 +205,27 @@ TEST_F(SynchronousTest, namesakes_are_renamed_and_turning_the_mode_off_removes_t
   expect_value(0, "SHOW synchronous_standby_names", "");
 }
 
+TEST_F(SynchronousTest, turning_the_mode_off_restores_the_operators_list_if_it_can_be_met) {
+  const std::string own = "FIRST 1 (n2)";
+  const auto restart = [this](const char* mode) {
+    weir_->stop();
+    weir_->set("synchronous_mode", mode);
+    weir_->start();
+  };
+  configure(0, "synchronous_standby_names", own);
+  start({{"synchronous_mode", "on"}});
+  expect_value(0, "SHOW synchronous_standby_names", R"(ANY 1 ( "n1", "n2" ))");
+  restart("off");
+  expect_value(0, "SHOW synchronous_standby_names", own);
+  expect_stored("");
+  restart("on");
+  cluster_.stop(2);
+  expect_value(0, "SHOW synchronous_standby_names", R"(ANY 1 ( "n1" ))");
+  restart("off");
+  expect_logged("is not restored to 'FIRST 1 (n2)'");
+  EXPECT_TRUE(insert());
+}
+
 TEST_F(SynchronousTest, a_missing_privilege_is_named_and_writes_go_on) {
   sql(0, "CREATE ROLE promoter LOGIN IN ROLE pg_monitor");
   start({{"synchronous_mode", "on"}, {"recovery_user", "'promoter'"}});
@@ -294,6 +315,11 @@ TEST_F(SynchronousMembersTest, the_next_leader_of_three_knows_the_set) {
   Connection(members_[0]->conninfo()).must(kInsert);
   expect_everywhere("n2");
   kill_together(0, 2);
+  for (const auto& member : members_) {
+    expect_soon("every member reports it", [&] {
+      return bool(has_text(failover_status(*member, "detail"), "node 2 is unavailable"));
+    });
+  }
   one_that_logs("no standby is promoted to replace node 0: node 2 is unavailable").stop();
   one_that_logs("no standby is promoted to replace node 0: node 2 is unavailable");
   cluster_.start(2);

@@ -3,6 +3,7 @@
 
 #include <deque>
 
+#include "test/support/raw_client.h"
 #include "test/support/tenant_fixture.h"
 
 namespace weir::test {
@@ -93,12 +94,13 @@ TEST_F(TenantsTest, a_computed_name_gives_way_if_nothing_can_be_lost) {
     EXPECT_TRUE(client.exec_params(sql, values).ok()) << sql;
     return other.exec("SELECT txid_current()").ok();
   };
-  EXPECT_TRUE(gives_way("SELECT put('x')"));
-  EXPECT_TRUE(gives_way("SELECT set_config('own.' || $1, '7', $2)", {"x", "t"}));
+  EXPECT_TRUE(
+      gives_way("SELECT set_config('own.' || $1, '7', true) WHERE false IS NOT NULL", {"x"}));
   EXPECT_TRUE(
       gives_way("SELECT set_config(name, 'off', false) FROM pg_settings WHERE name = 'jit'"));
-  EXPECT_FALSE(gives_way("SELECT put('x', $1)", {"f"}));
-  EXPECT_FALSE(gives_way("SELECT keep()"));
+  // Only a constant proves the scope.
+  EXPECT_FALSE(gives_way("SELECT put('x', 1 = 0)"));
+  EXPECT_FALSE(gives_way("SELECT set_config('own.' || $1, '7', $2)", {"x", "n"}));
   start_pool({{"pin_computed_settings", "off"}});
   EXPECT_TRUE(gives_way("SELECT keep()"));
 }
@@ -177,6 +179,19 @@ TEST_F(TenantsTest, reset_within_a_request_finds_the_startup_value_or_fails) {
   EXPECT_EQ(open.exec(request).sqlstate, "0A000");
   EXPECT_EQ(open.exec("COMMIT").tag, "ROLLBACK");
   EXPECT_EQ(open.value("SELECT count(*) FROM t"), "1");
+}
+
+// JDBC closes its connection when client_encoding or DateStyle is reported with another value.
+TEST_F(TenantsTest, a_reset_reports_only_the_final_values) {
+  start_pool();
+  RawClient client(weir_->port());
+  client.login("app", "app", {{"DateStyle", "German, DMY"}, {"client_encoding", "LATIN1"}});
+  for (const char* reset : {"RESET ALL", "DISCARD ALL", "RESET DateStyle"}) {
+    for (const Message& message : client.ask(msg::query(reset)))
+      EXPECT_NE(message.tag, 'S') << reset << ": " << message.body;
+  }
+  client.ask(msg::query("SET DateStyle = ISO"));
+  EXPECT_EQ(std::ranges::count(client.ask(msg::query("RESET ALL")), 'S', &Message::tag), 1);
 }
 
 TEST_F(TenantsTest, a_transaction_that_cannot_leave_its_standby_refuses_a_session_setting) {

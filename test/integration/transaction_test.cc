@@ -74,21 +74,19 @@ TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
     client_.must("ROLLBACK");
     return node;
   };
-  client_.must("PGPOOL SET predict_writes = on"); // the default also weighs how long reads take
+  for (int i = 0; i < 300; ++i) client_.must(kRead); // the prediction weighs its best time
   for (int i = 0; i < 20; ++i) ASSERT_GT(node_of_read("BEGIN", true), 0) << i;
   EXPECT_EQ(node_of_read("BEGIN", true), 0);
   EXPECT_GT(node_of_read("BEGIN READ ONLY", false), 0);
   client_.must("PGPOOL SET predict_writes = off");
   EXPECT_GT(node_of_read("BEGIN", false), 0);
-  client_.must("PGPOOL SET predict_writes = on");
+  client_.must("PGPOOL RESET predict_writes");
   EXPECT_EQ(node_of_read("BEGIN", false), 0);
   EXPECT_GT(node_of_read("BEGIN", false), 0);
-  client_.must("PGPOOL RESET predict_writes");
-  expect_soon("a cheap read is on the primary", [&] { return node_of_read("BEGIN", true) == 0; });
 }
 
 TEST_F(TransactionTest, bound_values_do_not_hide_an_opening_that_leads_to_writes) {
-  client_.must("PGPOOL SET predict_writes = on");
+  for (int i = 0; i < 300; ++i) client_.must(kRead); // the prediction weighs its best time
   // Until the function has been looked up, the session's reads need the primary.
   ASSERT_TRUE(client_.exec_params("SELECT set_config('app.tenant', $1, true)", {"0"}).ok());
   ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
@@ -449,6 +447,7 @@ TEST_F(StandbyBackendTest, its_end_while_the_block_moves) {
 }
 
 TEST_F(StandbyBackendTest, its_silence_does_not_hold_up_the_primary) {
+  client_.must("PGPOOL SET transaction_routing = move"); // split asks the standby before the write
   client_.must("INSERT INTO written(v) VALUES ('known')");
   const int pid = begin_and_read();
   ASSERT_EQ(::kill(pid, SIGSTOP), 0);

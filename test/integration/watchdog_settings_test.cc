@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <fmt/format.h>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,22 @@ TEST(WatchdogSettingsTest, an_empty_key_with_another_machine_is_refused_in_one_l
           << role << " " << arguments[1];
     }
   }
+}
+
+TEST(WatchdogSettingsTest, a_witness_that_cannot_open_its_log_stops) {
+  const ScopedFolder folder("wd_witness");
+  const std::string program = folder.path("pgweir");
+  std::filesystem::copy_file(program_under_test(), program);
+  folder.write("pgpool_node_id", "0\n");
+  std::string settings =
+      "use_watchdog = on\nwd_role = witness\nlogfile = 'missing/log'\npid_file_name = 'pid'\nwork_dir = '.'\n";
+  for (int id = 0; id < 3; ++id)
+    settings += fmt::format("hostname{0} = '127.0.0.1'\nwd_port{0} = {1}\n", id, port_pair());
+  folder.write("pgweir.conf", settings);
+  const Output output = run(folder.command({program, "-n", "-f", "pgweir.conf"}));
+  EXPECT_EQ(output.code, 1);
+  EXPECT_NE(output.out.find("missing/log"), std::string::npos) << output.out;
+  EXPECT_NE(output.out.find("the witness has stopped"), std::string::npos) << output.out;
 }
 
 } // namespace

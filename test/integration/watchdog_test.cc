@@ -66,13 +66,6 @@ public:
       all += row.at(static_cast<std::size_t>(at)).value_or("") + " ";
     return all;
   }
-  // etcd's peers, and its clients on the next one.
-  static int port_pair() {
-    for (;;) {
-      const int first = reserve_port();
-      if (reserve_port() == first + 1) return first;
-    }
-  }
   bool leads(std::size_t id) const {
     const std::string log = weirs_[id]->log();
     const std::size_t last = log.rfind(" and is now ");
@@ -346,6 +339,8 @@ TEST_F(WatchdogTest, all_of_etcd_loses_its_data) {
               [this] { return everywhere(2, "status") == "down down down "; });
   std::vector<pid_t> members;
   for (const auto& weir : weirs_) {
+    expect_soon("its etcd has started",
+                [&] { return std::filesystem::exists(weir->folder() + "/store/data/member"); });
     for (const pid_t pid : process_tree(weir->pid())) {
       if (read_file("/proc/" + std::to_string(pid) + "/comm") == "etcd\n") members.push_back(pid);
     }

@@ -1,6 +1,8 @@
 // Two members with their own etcd and no witness: either keeps the VIP, and neither promotes alone.
 #include <sys/wait.h>
 
+#include "test/support/scoped_folder.h"
+#include "test/support/small_disk.h"
 #include "test/support/vip_fixture.h"
 
 namespace weir::test {
@@ -83,6 +85,17 @@ TEST_F(PairTest, ARestartedMemberServesNoClientOnALeftoverAddress) {
   expect_soon("its own address serves",
               [&] { return Connection(conninfo(Network::address(other))).exec("SELECT 1").ok(); });
   EXPECT_FALSE(Connection(conninfo(vip_)).ok());
+}
+
+TEST_F(PairTest, ASwitchoverRaisesNoFalseWarningOnEitherMember) {
+  make(2);
+  ASSERT_TRUE(console(0, "SWITCHOVER TO 1").ok());
+  for (const int id : {0, 1}) {
+    expect_soon("the old primary", [&] { return weir(id).logged("is read-only"); });
+    for (const char* text : {"it is writable", "data is stale", "WARNING:  there is no primary",
+                             "WARNING:  automatic promotion is blocked: no"})
+      EXPECT_FALSE(weir(id).logged(text)) << text;
+  }
 }
 
 TEST_F(PairTest, LinksAreCut) {
@@ -209,6 +222,78 @@ TEST_F(PairTest, WithThreeMembersTheVipOutlastsEtcd) {
   start(first);
   expect_all_present();
   expect_served("the return of etcd");
+}
+
+TEST_F(PairTest, AMemberThatCannotTakeTheVipSaysSoBeforehand) {
+  make(2);
+  const int other = 1 - holder();
+  weir(other).stop();
+  weir(other).set("if_up_cmd", "'ip addr add $_IP_$/24 dev ens33'");
+  start(other);
+  expect_all_present();
+  expect_soon("the warning", [&] {
+    return console(other, "SHOW WARNINGS").text().find("ens33") != std::string::npos;
+  });
+  for (const char* command : {"doctor -f", "--check-config"}) {
+    const Output checked = run({.argv = {"/bin/sh", "-c", "$0 $1 $2", weir(other).binary(), command,
+                                         weir(other).config_file()}});
+    EXPECT_NE(checked.out.find("the interface ens33"), std::string::npos) << checked.out;
+  }
+  Connection client(conninfo(vip_));
+  EXPECT_NE(console(1 - other, "HANDOVER").message.find("set the virtual IP"), std::string::npos);
+  EXPECT_TRUE(client.exec("SELECT 1").ok());
+}
+
+TEST_F(PairTest, ADeadMemberIsReplacedAtAnotherAddress) {
+  make(2);
+  const int survivor = holder();
+  const int dead = 1 - survivor;
+  Connection client(conninfo(vip_));
+  power_off(dead);
+  const std::string address = Network::free_address(1);
+  for (const int id : {0, 1}) weir(id).set("hostname" + std::to_string(dead), "'" + address + "'");
+  weir(survivor).reload();
+  weir(dead).set("wd_etcd_directory", "'empty'");
+  weir(dead).set("wd_listen_address", "'" + address + "'");
+  network_->run(dead, "ip addr add " + address + "/24 dev eth0");
+  start(dead);
+  expect_soon(
+      "failover is armed", [&] { return console(dead, "SHOW POOL_FAILOVER").value() == "armed"; },
+      kLong);
+  expect_all_present();
+  expect_served("the replacement");
+  EXPECT_TRUE(client.exec("SELECT 1").ok());
+  EXPECT_EQ(holder(), survivor);
+}
+
+TEST_F(PairTest, AFullDiskOnOneMemberDoesNotPreventAFailover) {
+  const ScopedFolder folder("disk");
+  const SmallDisk disk(folder.path("state"));
+  ASSERT_TRUE(disk.resize(400));
+  make(2);
+  weir(1).stop();
+  weir(1).set("work_dir", "'" + folder.path("state") + "'");
+  ASSERT_EQ(
+      run({.argv = {"/bin/cp", "-a", weir(1).folder() + "/pgweir_etcd", folder.path("state")}})
+          .code,
+      0);
+  start(1);
+  expect_all_present();
+  const std::string filler = folder.path("state/filler");
+  expect_soon("the disk is filled", [&] {
+    const auto free_bytes = std::filesystem::space(folder.path("state")).available;
+    return run({.argv = {"/usr/bin/fallocate", "-l", std::to_string(free_bytes), filler}}).code ==
+           0;
+  });
+  expect_soon("the reserve is freed", [&] { return weir(1).logged("so that etcd can continue"); });
+  expect_soon(
+      "failover is armed", [&] { return console(0, "SHOW POOL_FAILOVER").value() == "armed"; },
+      kLong);
+  cluster_->kill_hard(0);
+  expect_soon(
+      "a standby is promoted", [this] { return promoted() == 1; }, kLong);
+  expect_served("a failover");
+  weir(1).stop();
 }
 
 } // namespace

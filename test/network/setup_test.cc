@@ -65,6 +65,15 @@ TEST_F(PairSetupTest, init_and_install_make_a_secure_pair) {
     weir(holder()).stop();
   }
 
+  EXPECT_EQ(shell(1, R"("$0" replace-member 1 192.0.2.9 -f pgweir.conf)").code, 1);
+  ASSERT_EQ(shell(1, R"("$0" replace-member 0 192.0.2.9 -f pgweir.conf)").code, 0);
+  const auto names = [&](const std::string& address) {
+    return shell(1, "openssl verify -CAfile pgweir-ca.crt -verify_ip " + address + " pgweir.crt")
+               .code == 0;
+  };
+  EXPECT_TRUE(names("192.0.2.9") && names(vip_) && names(Network::address(1)));
+  EXPECT_FALSE(names(Network::address(0)));
+
   weir(1).add_file("pool_passwd", "changed");
   EXPECT_EQ(shell(1, install).code, 1);
   EXPECT_EQ(read_file(weir(1).folder() + "/pool_passwd"), "changed");

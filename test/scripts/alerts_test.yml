@@ -59,6 +59,26 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: "More than 10 logins a minute fail. The log has the reasons."}
+  - name: connections that are closed twice a second, and one internal error
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_server_connections_closed_total{cause="lifetime"}', values: 0+120x30}
+      - {series: 'pgweir_server_connections_closed_total{cause="evicted"}', values: 0+30x30}
+      - {series: 'pgweir_server_connections_closed_total{cause="unexpected_data"}', values: 0x14 120+120x15}
+      - {series: pgweir_internal_errors_total, values: 0x24 1x5}
+    alert_rule_test:
+      - {alertname: PgweirConnectionChurn, eval_time: 14m, exp_alerts: []}
+      - {alertname: PgweirInternalError, eval_time: 14m, exp_alerts: []}
+      - alertname: PgweirConnectionChurn
+        eval_time: 28m
+        exp_alerts:
+          - exp_labels: {severity: warning, cause: unexpected_data}
+            exp_annotations: {summary: "Over one server connection a second is closed for unexpected_data. SHOW EVENTS explains the cause."}
+      - alertname: PgweirInternalError
+        eval_time: 28m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "An internal check of pgweir has failed. Please report the line in the log."}
   - name: certificates that expire in 30 days and 10 minutes, and in 15 minutes
     interval: 1m
     input_series:
@@ -126,6 +146,9 @@ tests:
       - {series: 'pgweir_warning{code="disk_low"}', values: 0 0 1x30}
       - {series: 'pgweir_warning{code="node_lists_differ"}', values: 0 0 1x30}
       - {series: 'pgweir_warning{code="restart_pending"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="file_refused"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="vip_unusable"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="defaults_differ"}', values: 0 0 1x30}
     alert_rule_test:
       - {alertname: PgweirNoVipHolder, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirNoVipHolder
@@ -157,6 +180,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, code: node_lists_differ}
             exp_annotations: {summary: "The members have different nodes. SHOW WARNINGS has the difference."}
+      - alertname: PgweirFileRefused
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: file_refused}
+            exp_annotations: {summary: "A changed certificate or password file is not in use. SHOW WARNINGS has the cause."}
+      - alertname: PgweirVipUnusable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: vip_unusable}
+            exp_annotations: {summary: "A member cannot take the virtual IP. SHOW WARNINGS has the cause."}
+      - alertname: PgweirServerDefaultsDiffer
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: defaults_differ}
+            exp_annotations: {summary: "A standby has another default than the primary. SHOW WARNINGS names the parameter."}
       - {alertname: PgweirRestartPending, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirRestartPending
         eval_time: 20m

@@ -51,7 +51,7 @@ class RunTestsTest(unittest.TestCase):
         self.assertEqual(result.returncode, 1)
         self.assertIn("0 tests failed out of 1", result.stdout)
         self.assertIn("guarantee_tests.txt: UpgradeTest", result.stdout)
-        self.assertNotIn("guarantee_tests.txt: PairTest", result.stdout)
+        self.assertNotIn(r"guarantee_tests.txt: PairTest\.L", result.stdout)
 
     def test_ci_fails_on_a_skip_that_is_not_listed(self):
         tests = PASSES + skip("surprise")

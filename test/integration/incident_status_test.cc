@@ -1,0 +1,52 @@
+// What the status and the log say during a change of the primary.
+#include "test/support/node_fixture.h"
+#include "test/support/provoked_events.h"
+
+namespace weir::test {
+namespace {
+
+class IncidentStatusTest : public NodeFixture {
+protected:
+  bool status_has(const std::string& text) const { return http_.replies("/api/v1/status", text); }
+  void expect_status(const std::string& text) const {
+    EXPECT_TRUE(wait_until([&] { return status_has(text); }))
+        << text << http_.get("/api/v1/status");
+  }
+};
+
+TEST_F(IncidentStatusTest, a_switchover_raises_no_false_warning) {
+  provoke("@outage");
+  start();
+  expect_reads_on(1);
+  ASSERT_TRUE(console("SWITCHOVER TO 1").ok());
+  expect_status("is read-only");
+  EXPECT_FALSE(status_has("second_primary"));
+  for (const char* text : {"it is writable", "data is stale"})
+    EXPECT_FALSE(weir_->logged(text)) << text;
+
+  configure(0, "default_transaction_read_only", "off");
+  expect_status("second_primary");
+}
+
+TEST_F(IncidentStatusTest, it_names_the_lost_primary_and_the_next_step) {
+  start({{"auto_promote", "on"}, {"promote_delay", "60000"}});
+  expect_soon("armed", [&] { return console("SHOW POOL_FAILOVER").value() == "armed"; });
+  cluster_.kill_hard(0);
+  expect_status("was the primary, and does not answer. A standby is promoted in");
+  expect_status(R"("former_primary":true)");
+  ASSERT_TRUE(console("PAUSE FAILOVER").ok());
+  expect_status("Automatic failover is paused. Start the primary");
+  weir_->set("promote_delay", "100");
+  weir_->reload();
+  ASSERT_TRUE(console("RESUME FAILOVER").ok());
+  expect_status("is now the primary, and node 0");
+  expect_status("sudo pgweir rejoin");
+}
+
+TEST_F(IncidentStatusTest, the_replication_state_needs_no_configured_name) {
+  start({{"backend_application_name1", ""}, {"sr_check_period", "1"}});
+  expect_soon("the state", [&] { return shown(*weir_, 1, "replication_state") == "streaming"; });
+}
+
+} // namespace
+} // namespace weir::test

@@ -1,0 +1,319 @@
+// A transaction that reads on a standby and then writes gives the results of one server (rule 51).
+#include <list>
+
+#include "test/support/node_fixture.h"
+#include "test/support/pending.h"
+#include "test/support/replay.h"
+
+namespace weir::test {
+namespace {
+
+constexpr const char* kRead = "SELECT bal FROM acct WHERE id = 1";
+constexpr const char* kWrite = "UPDATE acct SET bal = 6 WHERE id = 1";
+
+class SplitTransactionTest : public NodeFixture {
+protected:
+  SplitTransactionTest() {
+    direct_.must("CREATE TABLE acct (id int, bal int); INSERT INTO acct VALUES (1, 5)");
+    cluster_.wait_replayed();
+  }
+  void start_pool(Settings settings = {}) {
+    settings.insert({{"pool_mode", "transaction"},
+                     {"causal_reads", "global"},
+                     {"causal_reads_timeout", "10s"},
+                     {"predict_writes", "off"},
+                     {"num_init_children", "1"}});
+    start(settings);
+    Connection client = connect();
+    // After a write, a session uses the primary until the names of that write have been looked up.
+    client.must("UPDATE acct SET bal = 5 RETURNING now() < 'infinity'");
+    ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+  }
+  Connection connect() const { return Connection(weir_->conninfo()); }
+  // Opens a transaction, and returns the node of its first read.
+  int begin_and_read(Connection& client, const std::string& begin = "BEGIN") {
+    client.must(begin);
+    return weir_->node_of(client, kRead);
+  }
+  bool now_precedes_the_read(Connection& client) {
+    const std::string after_read = direct_.value("SELECT clock_timestamp()");
+    return client.value(std::string(kWrite) + " RETURNING now() < '" + after_read + "'") == "t";
+  }
+  std::string open_on_primary() const {
+    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'");
+  }
+
+  Connection direct_{cluster_.conninfo(0)};
+};
+
+TEST_F(SplitTransactionTest, now_precedes_the_reads) {
+  start_pool();
+  Connection client = connect();
+  for (const std::string& opening : {std::string("BEGIN"), std::string("BEGIN; ") + kRead,
+                                     std::string("BEGIN ISOLATION LEVEL READ COMMITTED")}) {
+    EXPECT_GT(begin_and_read(client, opening), 0) << opening;
+    EXPECT_TRUE(now_precedes_the_read(client)) << opening;
+    client.must("COMMIT");
+  }
+  EXPECT_GT(begin_and_read(client), 0);
+  EXPECT_GT(begin_and_read(client, "COMMIT AND CHAIN"), 0);
+  EXPECT_TRUE(now_precedes_the_read(client));
+  client.must("COMMIT");
+  EXPECT_GT(begin_and_read(client), 0);
+  client.must(std::string("COMMIT; BEGIN; ") + kRead);
+  EXPECT_TRUE(now_precedes_the_read(client));
+  client.must("COMMIT");
+
+  client.must("PGPOOL SET transaction_routing = move");
+  EXPECT_GT(begin_and_read(client), 0);
+  EXPECT_EQ(open_on_primary(), "0");
+  EXPECT_FALSE(now_precedes_the_read(client));
+  client.must("COMMIT");
+}
+
+TEST_F(SplitTransactionTest, a_write_finds_the_row_that_was_read) {
+  start_pool();
+  const std::string count = "SELECT count(*) FROM acct WHERE id = 2";
+  Connection canceled = connect();
+  Connection client = connect();
+  ASSERT_TRUE(weir_->reaches_standby(client, count));
+  configure(0, "synchronous_standby_names", "absent");
+  expect_soon("commits wait",
+              [&] { return direct_.value("SHOW synchronous_standby_names") == "absent"; });
+  // Only the checkpointer's reload makes commits wait.
+  sql(0, "CHECKPOINT");
+  const Pending producer(direct_, "INSERT INTO acct VALUES (2, 0)");
+  expect_soon("the standbys show the row",
+              [&] { return sql(1, count) == "1" && sql(2, count) == "1"; });
+  ASSERT_EQ(sql(0, count), "0");
+
+  std::list<Pending> deletes;
+  for (Connection* one : {&canceled, &client}) {
+    one->must("BEGIN");
+    EXPECT_EQ(one->value(count), "1");
+    deletes.emplace_back(*one, "DELETE FROM acct WHERE id = 2");
+  }
+  expect_soon("both wait", [&] {
+    const std::vector<Row> rows = console("SHOW ACTIVITY").rows;
+    return std::ranges::count_if(
+               rows, [](auto& row) { return std::ranges::count(row, "replay") > 0; }) == 2;
+  });
+  EXPECT_EQ(PQrequestCancel(canceled.raw()), 1);
+  EXPECT_EQ(deletes.front().answer().sqlstate, "57014");
+  configure(0, "synchronous_standby_names", "");
+  EXPECT_EQ(deletes.back().answer().tag, "DELETE 1");
+  EXPECT_TRUE(producer.answer().ok());
+  client.must("COMMIT");
+  canceled.must("ROLLBACK");
+}
+
+TEST_F(SplitTransactionTest, a_role_without_the_snapshot_functions_still_writes) {
+  sql(0,
+      "REVOKE EXECUTE ON FUNCTION txid_current_snapshot() FROM PUBLIC; GRANT EXECUTE ON FUNCTION txid_current_snapshot() TO weir_check");
+  cluster_.wait_replayed();
+  start_pool();
+  Connection client = connect();
+  EXPECT_GT(begin_and_read(client), 0);
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  expect_logged("cannot check that the primary shows the commits");
+}
+
+TEST_F(SplitTransactionTest, a_silent_standby_delays_the_write_only_until_a_timeout) {
+  start_pool({{"internal_query_timeout", "3000"}});
+  Connection client = connect();
+  const int node = begin_and_read(client);
+  ASSERT_GT(node, 0);
+  cluster_.freeze(node);
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  cluster_.thaw(node);
+}
+
+TEST_F(SplitTransactionTest, a_migration_after_the_read_fails_the_write) {
+  for (const char* migration :
+       {"ALTER TABLE acct ALTER bal TYPE bigint USING bal * 100",
+        "BEGIN; LOCK public.acct; UPDATE acct SET bal = bal * 100; COMMIT",
+        "BEGIN; CREATE TABLE new AS SELECT id, bal * 100 AS bal FROM acct; "
+        "ALTER TABLE acct RENAME TO old; ALTER TABLE new RENAME TO acct; COMMIT"}) {
+    SCOPED_TRACE(migration);
+    start_pool();
+    Connection client = connect();
+    ASSERT_GT(begin_and_read(client), 0);
+    connect().must(migration);
+    EXPECT_EQ(client.exec(kWrite).sqlstate, "40001");
+    EXPECT_EQ(client.exec("COMMIT").tag, "ROLLBACK");
+    EXPECT_EQ(direct_.value(kRead), "500");
+    EXPECT_EQ(begin_and_read(client), 0) << "the retry holds its lock on the primary";
+    client.must(kWrite);
+    client.must("COMMIT");
+  }
+}
+
+TEST_F(SplitTransactionTest, only_a_lock_on_a_table_that_was_read_is_a_conflict) {
+  start_pool();
+  Connection client = connect();
+  ASSERT_GT(begin_and_read(client), 0);
+  connect().must("ALTER TABLE written ADD x int; ALTER TABLE acct SET (fillfactor = 90)");
+  client.must("INSERT INTO written(v) VALUES ('late')");
+  connect().must("BEGIN; LOCK acct; COMMIT");
+  EXPECT_EQ(client.exec("COMMIT").sqlstate, "40001");
+  EXPECT_EQ(client.transaction(), 'I');
+  EXPECT_EQ(client.value("SELECT count(*) FROM written WHERE v = 'late'"), "0");
+
+  ASSERT_TRUE(weir_->reaches_standby(client, "TABLE plain"));
+  client.must("BEGIN");
+  EXPECT_GT(weir_->node_of(client, "TABLE plain"), 0);
+  client.must("LOCK plain");
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT") << "its own lock";
+}
+
+TEST_F(SplitTransactionTest, a_hint_a_pattern_or_a_setting_keeps_it_on_the_primary) {
+  start_pool({{"primary_routing_query_pattern_list", "'START.*'"},
+              {"[users]\npostgres", "transaction_routing=primary"}});
+  Connection client = connect();
+  const auto nodes = [&](Connection& one, const char* begin) {
+    const std::pair both{begin_and_read(one, begin), weir_->node_of(one, kRead)};
+    one.must("COMMIT");
+    return both;
+  };
+  for (const char* begin : {"/*pgweir: primary*/ BEGIN", "/*NO LOAD BALANCE*/ BEGIN READ ONLY",
+                            "/*pgweir: primary*/ BEGIN READ WRITE", "START TRANSACTION"})
+    EXPECT_EQ(nodes(client, begin), std::pair(0, 0)) << begin;
+  EXPECT_EQ(nodes(client, "/*pgweir: node=1*/ BEGIN"), std::pair(1, 1));
+  EXPECT_EQ(nodes(client, "/*pgweir: node=2*/ BEGIN"), std::pair(2, 2));
+
+  Connection kept(weir_->conninfo("postgres"));
+  ASSERT_TRUE(weir_->reaches_standby(kept, kRead));
+  EXPECT_EQ(nodes(kept, "BEGIN"), std::pair(0, 0));
+  EXPECT_GT(nodes(kept, "BEGIN READ ONLY").second, 0);
+}
+
+TEST_F(SplitTransactionTest, only_a_write_or_a_lock_ends_the_reads_on_standbys) {
+  start_pool();
+  Connection client = connect();
+  ASSERT_TRUE(weir_->reaches_standby(client, "SELECT now()"));
+  EXPECT_GT(begin_and_read(client, "BEGIN READ WRITE"), 0);
+  EXPECT_TRUE(now_precedes_the_read(client));
+  EXPECT_EQ(weir_->node_of(client, kRead), 0);
+  client.must("COMMIT");
+  for (const char* statement : {"SELECT now()", "SHOW default_transaction_read_only"}) {
+    EXPECT_GT(begin_and_read(client), 0);
+    const std::string first = client.value(statement);
+    EXPECT_GT(weir_->node_of(client, kRead), 0) << statement;
+    EXPECT_EQ(client.value(statement), first);
+    client.must("SELECT pg_advisory_xact_lock(1)");
+    EXPECT_EQ(weir_->node_of(client, kRead), 0) << statement;
+    client.must("COMMIT");
+    ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+  }
+}
+
+TEST_F(SplitTransactionTest, a_later_read_waits_for_causal_reads_timeout) {
+  start_pool();
+  Connection client = connect();
+  for (const int node : {1, 2}) delay_replay(cluster_, node, "300ms");
+  ASSERT_GT(begin_and_read(client, "BEGIN READ ONLY"), 0);
+  EXPECT_EQ(open_on_primary(), "0");
+  connect().must(kWrite);
+  EXPECT_GT(weir_->node_of(client, kRead), 0);
+  EXPECT_EQ(client.value(kRead), "6");
+  client.must("COMMIT");
+}
+
+TEST_F(SplitTransactionTest, a_new_default_level_of_the_primary_applies_at_once) {
+  start_pool();
+  Connection first = connect();
+  Connection second = connect();
+  configure(0, "default_transaction_isolation", "serializable");
+  expect_soon("the reload",
+              [&] { return direct_.value("SHOW transaction_isolation") == "serializable"; });
+  EXPECT_EQ(begin_and_read(first), 0);
+  EXPECT_EQ(begin_and_read(second, "BEGIN READ WRITE"), 0);
+  first.must("INSERT INTO acct VALUES (1, 0)");
+  second.must("INSERT INTO acct VALUES (1, 0)");
+  first.must("COMMIT");
+  EXPECT_EQ(second.exec("COMMIT").sqlstate, "40001");
+  expect_soon("READ ONLY transactions get it too", [&] {
+    Connection client = connect();
+    return begin_and_read(client, "BEGIN READ ONLY") == 0;
+  });
+}
+
+TEST_F(SplitTransactionTest, a_standby_with_another_default_is_reported) {
+  start_pool({{"sr_check_period", "1"}});
+  configure(0, "timezone", "Asia/Tokyo");
+  expect_metric("warning{code=\"defaults_differ\"} 1");
+  EXPECT_NE(console("SHOW WARNINGS").text().find("TimeZone"), std::string::npos);
+  for (const int node : {1, 2}) configure(node, "timezone", "Asia/Tokyo");
+  expect_metric("warning{code=\"defaults_differ\"} 0");
+}
+
+TEST_F(SplitTransactionTest, the_primary_does_not_end_it_during_a_long_read) {
+  start_pool();
+  Connection client = connect();
+  ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0)"));
+  client.must("SET idle_in_transaction_session_timeout = '1s'");
+  client.must("BEGIN");
+  EXPECT_GT(weir_->node_of(client, "SELECT pg_sleep(1.5) FROM acct"), 0);
+  client.must(kWrite);
+  EXPECT_EQ(client.value("SHOW idle_in_transaction_session_timeout"), "1s");
+  client.must("COMMIT");
+}
+
+TEST_F(SplitTransactionTest, clients_take_turns_and_leave_their_connections_open) {
+  start_pool({{"default_pool_size", "1"}, {"query_wait_timeout", "20"}});
+  for (int i = 0; i < 30; ++i) {
+    Connection client = connect();
+    EXPECT_GT(begin_and_read(client), 0);
+    client.must("COMMIT");
+  }
+  Connection reader = connect();
+  Connection writer = connect();
+  EXPECT_GT(begin_and_read(reader), 0);
+  const Pending write(writer, kWrite);
+  expect_soon("it waits", [&] {
+    return console("SHOW ACTIVITY").text().find("connection") != std::string::npos;
+  });
+  reader.must("COMMIT");
+  begin_and_read(reader);
+  EXPECT_TRUE(write.answer().ok());
+  reader.must("COMMIT");
+}
+
+TEST_F(SplitTransactionTest, a_reader_survives_a_switchover_and_does_not_delay_it) {
+  start_pool({{"backend_weight1", "0"}});
+  Connection reader = connect();
+  Connection writer = connect();
+  EXPECT_EQ(begin_and_read(reader), 2);
+  EXPECT_EQ(begin_and_read(writer), 2);
+  const Answer switched = console("SWITCHOVER TO 1 TIMEOUT 60");
+  ASSERT_TRUE(switched.ok()) << switched.text();
+  EXPECT_EQ(reader.value(kRead), "5");
+  EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
+  EXPECT_EQ(writer.exec(kWrite).sqlstate, "40001");
+  writer.must("ROLLBACK");
+  begin_and_read(writer);
+  writer.must(kWrite);
+  EXPECT_EQ(writer.exec("COMMIT").tag, "COMMIT");
+}
+
+TEST_F(SplitTransactionTest, it_reads_without_a_primary_and_cannot_write_later) {
+  start_pool(
+      {{"causal_reads", "session"}, {"causal_reads_outage_timeout", "0"}, {"auto_failback", "on"}});
+  Connection before = connect();
+  Connection during = connect();
+  EXPECT_GT(begin_and_read(before), 0);
+  cluster_.stop(0);
+  EXPECT_EQ(before.value(kRead), "5");
+  EXPECT_EQ(before.exec("COMMIT").tag, "COMMIT");
+  EXPECT_GT(begin_and_read(during), 0);
+  cluster_.promote(1);
+  expect_soon("a new primary", [&] { return insert(); });
+  EXPECT_EQ(during.exec(kWrite).sqlstate, "40001");
+  during.must("ROLLBACK");
+}
+
+} // namespace
+} // namespace weir::test
