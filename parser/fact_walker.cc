@@ -278,6 +278,7 @@ void FactWalker::on_function(const PgQuery__FuncCall& call) {
   if (runs_query_text(name.name)) on_query_call(name.name, call);
   if (const auto setting = replayed_setting_read_by(call))
     return statement_.code.add(CustomSettings{.read = setting_bit(*setting)});
+  if (reads_computed_setting(call)) statement_.code.add(CustomSettings{.read = kAllSettings});
   add_once(statement_.functions, std::move(name));
 }
 

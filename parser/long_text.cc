@@ -78,6 +78,10 @@ Statement LongText::by_short_form() {
   if (!text.empty() && is_unclassified(statement)) statement = guess_code(text);
   if (!is_independent_of_values(statement)) return {};
   last_form_ = text;
+  // The short form does not say which parameter is read.
+  const auto reads_setting = [](const Name& name) { return name.name == "current_setting"; };
+  if (std::ranges::any_of(statement.functions, reads_setting))
+    statement.code.add(CustomSettings{.read = kAllSettings});
   // A PREPARE cannot be repeated from its short form. The rest would only keep it from merging.
   statement.argument.clear();
   statement.body = StatementKind::Unknown;

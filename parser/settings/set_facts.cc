@@ -133,6 +133,12 @@ std::optional<SetConfigCall::Argument> read_argument(const PgQuery__Node* node) 
   return SetConfigCall::Argument{0, std::move(text)};
 }
 
+bool is_current_setting(const PgQuery__FuncCall& call) {
+  const bool builtin = call.n_funcname == 1 || string_of(call.funcname[0]) == "pg_catalog";
+  return builtin && string_of(call.funcname[call.n_funcname - 1]) == "current_setting" &&
+         call.n_args > 0;
+}
+
 std::optional<SetConfigCall> read_call(const PgQuery__FuncCall& call) {
   auto name = read_argument(call.args[0]);
   auto value = read_argument(call.args[1]);
@@ -361,15 +367,18 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
 }
 
 std::optional<std::string> replayed_setting_read_by(const PgQuery__FuncCall& call) {
-  const bool builtin = call.n_funcname == 1 || string_of(call.funcname[0]) == "pg_catalog";
-  if (!builtin || string_of(call.funcname[call.n_funcname - 1]) != "current_setting" ||
-      call.n_args == 0)
-    return std::nullopt;
+  if (!is_current_setting(call)) return std::nullopt;
   const auto argument = read_argument(call.args[0]);
   if (!argument || !argument->value) return std::nullopt;
   std::string name = lower(*argument->value);
   const bool is_replayed = name.find('.') != std::string::npos || is_same_on_all_nodes(name);
   return is_replayed ? std::optional(std::move(name)) : std::nullopt;
+}
+
+bool reads_computed_setting(const PgQuery__FuncCall& call) {
+  if (!is_current_setting(call)) return false;
+  const auto argument = read_argument(call.args[0]);
+  return !argument || argument->parameter != 0;
 }
 
 } // namespace weir::parser

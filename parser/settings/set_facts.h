@@ -29,5 +29,7 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code);
 // The name in a call of current_setting(), if it is a custom parameter or a built-in one such as
 // TimeZone that has the session's value on every node.
 std::optional<std::string> replayed_setting_read_by(const PgQuery__FuncCall& call);
+// It is a call of current_setting() whose name is bound or computed.
+bool reads_computed_setting(const PgQuery__FuncCall& call);
 
 } // namespace weir::parser

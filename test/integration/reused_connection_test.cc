@@ -61,6 +61,25 @@ TEST_P(ReusedConnectionTest, a_custom_parameter_that_the_client_never_set_is_nul
   }
 }
 
+TEST_P(ReusedConnectionTest, an_unset_parameter_with_a_computed_name_is_null) {
+  start_pool({{"default_pool_size", "1"}, {"load_balance_mode", "off"}});
+  visit_as_tenant("SET LOCAL app.tenant = 'a'");
+  EXPECT_EQ(connect().value("SELECT current_setting('app.' || 'tenant', true) IS NULL"), "t");
+}
+
+TEST_P(ReusedConnectionTest, a_long_statement_sets_and_reads_custom_parameters_too) {
+  start_pool({{"default_pool_size", "1"}, {"load_balance_mode", "off"}});
+  const std::string read = "SELECT current_setting('app.tenant', true) IS NULL";
+  const std::string padding = " WHERE '" + std::string(100000, 'x') + "' <> ''";
+  connect().must("BEGIN; SET LOCAL app.tenant = 'a'; SELECT 1" + padding + "; COMMIT");
+  EXPECT_EQ(connect().value(read), "t");
+
+  // Its connection is chosen before its end has arrived.
+  visit_as_tenant("SET LOCAL app.tenant = 'a'");
+  connect().must(read + padding);
+  expect_logged("set isolate_custom_settings = on");
+}
+
 TEST_P(ReusedConnectionTest, a_late_read_of_an_unset_parameter_is_reported_or_null) {
   start_pool({{"default_pool_size", "1"}, {"load_balance_mode", "off"}});
   const auto read_after = [&](const std::string& first, const std::string& read) {

@@ -319,6 +319,7 @@ void BatchSender::finish_scan(const Backend& backend) {
   const Resolution& text = resolver.resolve_once(facts, core_.parsing.id());
   writes_.on_scanned(backend, text);
   effects_.on_scanned(facts, &text);
+  core_.connections.report_foreign_setting(backend);
 }
 
 } // namespace weir::child

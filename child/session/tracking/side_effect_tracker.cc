@@ -233,6 +233,7 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
   if (facts == client_.services.resolver.unclassified()) return;
   roll_back(before_scan_);
   if (executed == nullptr) return;
+  core_.connections.custom_settings().add(executed->resolved.code.custom());
   add(executed->effects);
   verify();
 }

@@ -215,9 +215,13 @@ TEST(LongText, Parsed) {
   for (const Row& row : kParsed) EXPECT_EQ(shown(look(row.text)), row.facts) << row.text;
 }
 
-TEST(LongText, MergingKeepsAReadOfACustomParameter) {
-  const StatementFacts facts = look("SELECT f(1); SELECT current_setting('app.x', true)");
-  EXPECT_EQ(facts.statements.back().code.custom().read, setting_bit("app.x"));
+TEST(LongText, KeepsAReadOfACustomParameter) {
+  for (const char* text : {"SELECT f(1); SELECT current_setting('app.x', true)",
+                           "SELECT current_setting('app.x', true), '~'"}) {
+    const StatementFacts facts = look(with_filler(text));
+    EXPECT_NE(facts.statements.back().code.custom().read & setting_bit("app.x"), 0U) << text;
+  }
+  EXPECT_TRUE(look(with_filler("SELECT f('app.x'), '~'")).statements[0].code.custom().none());
 }
 
 TEST(LongText, CommentsDoNotCount) {
