@@ -5,7 +5,6 @@
 
 #include "child/backend/internal_query.h"
 #include "child/login/startup_request.h"
-#include "child/state/replay_messages.h"
 #include "child/state/search_path.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
@@ -66,7 +65,7 @@ void LoginCompletion::proceed() {
   const bool needs_backend = !info_->ready() || !identity_.key.fixed.empty();
   if (needs_backend && backend_ == nullptr) return open_backend(false);
   if (lacks_defaults()) {
-    if (backend_ != nullptr) return ask_defaults();
+    if (backend_ != nullptr) return backend_->applied != 0 ? undo_settings() : ask_defaults();
     // Without a search path, no name of this session could be resolved.
     if (another_login_asks_defaults()) return poll_facts_after(kFirstPoll);
   }
@@ -128,6 +127,35 @@ void LoginCompletion::run(std::string messages, int ready_expected, InternalQuer
   };
   internal_ = InternalQuery::start(services_, *backend_, std::move(messages), ready_expected,
                                    std::move(done));
+}
+
+// What the connection's last client has set would pass for the defaults.
+void LoginCompletion::undo_settings() {
+  const StateImagePtr has = backend_->applied == Backend::kAsImage
+                                ? backend_->image
+                                : services_.backends.images().intern(state_.image());
+  replay(replay_messages(difference(has.get(), nullptr)), [this](const ParameterList&) {
+    backend_->applied = 0;
+    backend_->image = nullptr;
+    proceed();
+  });
+}
+
+// `applied` gets the parameters that the server has reported.
+void LoginCompletion::replay(ReplayMessages messages,
+                             std::function<void(const ParameterList&)> applied) {
+  if (messages.ready == 0) return applied({});
+  if (messages.discards) backend_->forget_statements();
+  backend_->prepared.erase(std::string()); // the messages close it
+  run(std::move(messages.bytes), messages.ready,
+      [this, applied = std::move(applied)](InternalResult& result) {
+        if (result.error) {
+          // Its settings are now unknown.
+          backend_->taint(CloseCause::SetupFailed);
+          return fail(*result.error);
+        }
+        applied(result.parameters);
+      });
 }
 
 // Reads the search path and the default transaction modes of this user in this database.
@@ -194,6 +222,7 @@ void LoginCompletion::check_defaults() {
     defaults_checked_ = true;
     return proceed();
   }
+  if (backend_->applied != 0) return undo_settings();
   std::string query;
   wire::encode_query(query, ask_fingerprint(identity_.key.user));
   run(std::move(query), 1, [this, changes = services_.logins.changes()](InternalResult& result) {
@@ -296,17 +325,7 @@ void LoginCompletion::check_startup_set() {
   } else {
     messages = replay_messages(state_.difference(backend_->applied));
   }
-  if (messages.ready == 0) return startup_set_applied({});
-  if (messages.discards) backend_->forget_statements();
-  backend_->prepared.erase(std::string()); // the messages close it
-  run(std::move(messages.bytes), messages.ready, [this](InternalResult& result) {
-    if (result.error) {
-      // Its settings are now unknown.
-      backend_->taint(CloseCause::SetupFailed);
-      return fail(*result.error);
-    }
-    startup_set_applied(result.parameters);
-  });
+  replay(std::move(messages), [this](const ParameterList& told) { startup_set_applied(told); });
 }
 
 // A connection that already had some of the values does not report them again, so `told` alone is

@@ -15,6 +15,7 @@
 #include "child/pool/backend_cache.h"
 #include "child/state/login_defaults.h"
 #include "child/state/login_info.h"
+#include "child/state/replay_messages.h"
 #include "common/base/io/event.h"
 
 namespace weir::child {
@@ -45,6 +46,8 @@ private:
   void ask_defaults(DefaultsScope scope = DefaultsScope::All);
   void on_defaults(const std::vector<std::optional<std::string>>& row, std::uint64_t changes);
   void note_fingerprint(std::string fingerprint, std::uint64_t changes);
+  void undo_settings();
+  void replay(ReplayMessages messages, std::function<void(const ParameterList&)> applied);
   void check_defaults();
   void defaults_have_changed(std::uint64_t changes);
   void clean_name();

@@ -157,6 +157,20 @@ TEST_P(DefaultsTest, that_routing_hangs_on) {
   EXPECT_TRUE(weir_.reaches_standby(after, "SELECT v FROM plain WHERE id = 1"));
 }
 
+TEST_P(DefaultsTest, are_not_confused_with_the_settings_of_the_last_client) {
+  const std::string backends = "SELECT count(*) FROM pg_stat_activity WHERE pid = ";
+  Connection tenant(user());
+  tenant.must("SET search_path = tenant; SET extra_float_digits = 3");
+  const std::string pid = tenant.value("SELECT pg_backend_pid()");
+  for (int i = 0; i < 4; ++i) {
+    changer_.must("ALTER ROLE limited RESET extra_float_digits");
+    Connection next(user());
+    EXPECT_EQ(next.value(kOnPrimary), thirds(1));
+    tenant.must("SELECT pg_backend_pid()");
+  }
+  EXPECT_EQ(admin_.value(backends + pid), "1");
+}
+
 // A change of another role closes no connection.
 TEST_P(DefaultsTest, of_another_role_cost_no_connection) {
   warm();
