@@ -44,7 +44,7 @@ ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& sessio
       identity_(identity) {
   deadline_.set(services.runtime.loop(), [this] {
     if (awaits_server() && services_.runtime.pgbouncer_errors())
-      return fail(make_fatal(sqlstate::kQueryCanceled, "client_login_timeout (server down)"));
+      return fail(make_fatal(sqlstate::kCannotConnectNow, "client_login_timeout (server down)"));
     fail(make_fatal(sqlstate::kQueryCanceled, "canceling authentication due to timeout", {},
                     fmt::format("authentication_timeout is {} s.",
                                 services_.runtime.config().authentication_timeout)));

@@ -166,6 +166,23 @@ TEST_F(HostOutageTest, no_login_waits_longer_than_server_login_wait) {
   expect_soon("a login", [&] { return login(weir->conninfo()) == kAdmitted; });
 }
 
+TEST_F(HostOutageTest, the_first_login_of_a_pool_gets_past_a_dead_server) {
+  cluster.stop(0);
+  weir = std::make_unique<Pgweir>(cluster, Settings{}, Pgweir::Unstarted{});
+  const std::string port = std::to_string(weir->port());
+  weir->add_file(
+      "pgweir.conf",
+      "[databases]\napp = host=127.0.0.1 port=" + std::to_string(cluster.port(0)) +
+          "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = " + port +
+          "\nunix_socket_dir =\nauth_type = trust\nclient_login_timeout = 1\npidfile = " +
+          weir->pid_file());
+  weir->launch();
+  ASSERT_TRUE(weir->wait_ready());
+  const Connection with_two_hosts(weir->conninfo() + " host=127.0.0.1,127.0.0.1 port=" + port +
+                                  "," + std::to_string(cluster.port(1)));
+  EXPECT_TRUE(with_two_hosts.ok()) << with_two_hosts.error();
+}
+
 TEST_F(HostOutageTest, logins_report_that_the_standby_was_promoted) {
   Settings settings =
       with_host_entry(cluster, {{"login_cache_ttl", "100ms"}, {"pool_mode", "session"}});
