@@ -61,19 +61,23 @@ TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {
   return keys;
 }
 
-TableKeys lock_keys(std::string_view database, const parser::Statement& statement) {
+TableKeys lock_keys(std::string_view database, const parser::Statement& statement,
+                    std::span<const std::string> search_path) {
   TableKeys keys;
   if (!statement.locks_exclusively) return keys;
-  for (const parser::Name& table : statement.written_relations) {
-    const bool has_schema = !table.schema.empty();
-    keys.push_back(
-        key_of(database, has_schema ? lb::table_in_schema(table.name, table.schema) : table.name));
-    if (has_schema) keys.push_back(some_schema_key(database, table.name));
+  const auto add = [&](const std::string& name, std::span<const std::string> schemas) {
+    keys.push_back(schemas.empty() ? key_of(database, name) : some_schema_key(database, name));
+    for (const std::string& schema : schemas)
+      keys.push_back(key_of(database, lb::table_in_schema(name, schema)));
+  };
+  for (const parser::Name& table : statement.written_relations)
+    add(table.name, table.schema.empty() ? search_path : std::span(&table.schema, 1));
+  if (keys.empty() && statement.changed_objects) {
+    for (const std::string& name : *statement.changed_objects) {
+      if (!name.empty()) add(name, {});
+    }
   }
-  if (!keys.empty() || !statement.changed_objects) return keys;
-  for (const std::string& name : *statement.changed_objects) {
-    if (!name.empty()) keys.push_back(key_of(database, name));
-  }
+  if (!keys.empty()) keys.push_back(key_of(database, kSomeTable));
   return keys;
 }
 

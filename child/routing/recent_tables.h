@@ -18,8 +18,10 @@ using TableKeys = boost::container::small_vector<std::uint64_t, 4>;
 // A write meets a read if they have a key in common.
 TableKeys read_keys(std::string_view database, const lb::Resolved& read);
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables);
-// Of the tables that the statement locks exclusively.
-TableKeys lock_keys(std::string_view database, const parser::Statement& statement);
+// Of the tables that the statement locks exclusively. A name without a schema counts in each schema
+// of `search_path`, or in all if that is empty.
+TableKeys lock_keys(std::string_view database, const parser::Statement& statement,
+                    std::span<const std::string> search_path);
 // Of a write whose targets are unknown.
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database);
 // Has the bits that all keys of the database have in common: see shmem::PendingWrites.

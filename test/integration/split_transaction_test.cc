@@ -3,6 +3,7 @@
 
 #include "test/support/node_fixture.h"
 #include "test/support/pending.h"
+#include "test/support/raw_client.h"
 #include "test/support/replay.h"
 
 namespace weir::test {
@@ -87,21 +88,39 @@ TEST_F(SplitTransactionTest, a_write_finds_the_row_that_was_read) {
               [&] { return sql(1, count) == "1" && sql(2, count) == "1"; });
   ASSERT_EQ(sql(0, count), "0");
 
-  std::list<Pending> deletes;
+  // As asyncpg sends a new statement, and as a pipeline does.
+  const std::string lock = "SELECT 1 FROM acct WHERE id = 2 FOR KEY SHARE";
+  std::list<RawClient> raw;
+  for (const bool flushes : {true, false}) {
+    RawClient& one = raw.emplace_back(weir_->port());
+    one.login();
+    one.ask(msg::query("BEGIN"));
+    EXPECT_EQ(one.ask(msg::query(count)).at(1).values().at(0), "1");
+    if (!flushes) {
+      one.send(msg::query("SHOW port") + msg::query(lock) + msg::query("COMMIT"));
+      one.read_to_ready();
+      continue;
+    }
+    one.send(msg::parse("", lock) + msg::describe('S', "") + msg::flush());
+    one.read_to('T');
+    one.send(msg::bind("", "") + msg::execute("") + msg::sync() + msg::query("COMMIT"));
+  }
+  std::list<Pending> writes;
   for (Connection* one : {&canceled, &client}) {
     one->must("BEGIN");
     EXPECT_EQ(one->value(count), "1");
-    deletes.emplace_back(*one, "DELETE FROM acct WHERE id = 2");
+    writes.emplace_back(*one, "UPDATE acct SET bal = 1 WHERE id = 2");
   }
-  expect_soon("both wait", [&] {
+  expect_soon("all wait", [&] {
     const std::vector<Row> rows = console("SHOW ACTIVITY").rows;
     return std::ranges::count_if(
-               rows, [](auto& row) { return std::ranges::count(row, "replay") > 0; }) == 2;
+               rows, [](auto& row) { return std::ranges::count(row, "replay") > 0; }) == 4;
   });
   EXPECT_EQ(PQrequestCancel(canceled.raw()), 1);
-  EXPECT_EQ(deletes.front().answer().sqlstate, "57014");
+  EXPECT_EQ(writes.front().answer().sqlstate, "57014");
   configure(0, "synchronous_standby_names", "");
-  EXPECT_EQ(deletes.back().answer().tag, "DELETE 1");
+  EXPECT_EQ(writes.back().answer().tag, "UPDATE 1");
+  for (RawClient& one : raw) EXPECT_TRUE(outline(one.read_to_ready()).ends_with("C:SELECT 1 Z:T"));
   EXPECT_TRUE(producer.answer().ok());
   client.must("COMMIT");
   canceled.must("ROLLBACK");
@@ -167,6 +186,23 @@ TEST_F(SplitTransactionTest, only_a_lock_on_a_table_that_was_read_is_a_conflict)
   client.must("LOCK plain");
   client.must(kWrite);
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT") << "its own lock";
+}
+
+TEST_F(SplitTransactionTest, a_lock_in_another_tenants_schema_is_no_conflict) {
+  direct_.must("CREATE SCHEMA tenant; CREATE TABLE tenant.acct (id int)");
+  start_pool();
+  Connection client = connect();
+  Connection migration = connect();
+  migration.must("SET search_path = tenant");
+  ASSERT_GT(begin_and_read(client), 0);
+  migration.must("TRUNCATE acct");
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+
+  ASSERT_GT(begin_and_read(client), 0);
+  migration.must("SET search_path = public; TRUNCATE acct");
+  EXPECT_EQ(client.exec(kWrite).sqlstate, "40001");
+  client.must("ROLLBACK");
 }
 
 TEST_F(SplitTransactionTest, a_hint_a_pattern_or_a_setting_keeps_it_on_the_primary) {

@@ -67,6 +67,11 @@ bool AdmissionPart::on_limits_changed(bool is_queued) {
 // A batch behind an unfinished exchange can only go to the same connection (rule 7).
 Step AdmissionPart::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
   Backend& backend = *core_.connections.active();
+  // VisibilityWait needs queries of its own before the batch. A Sync has no effect in a
+  // transaction.
+  if (core_.transaction.on_primary() && core_.transaction.split().unconfirmed().any() &&
+      client_.is_writable(backend))
+    return core_.exchange.idle() ? core_.add_sync() : core_.await_replies();
   bool displaced = core_.attempt.is_read();
   if (core_.exchange.idle()) {
     displaced = routing_.router.choose_node().node != backend.node();

@@ -79,7 +79,11 @@ void WriteTracker::note_locks(const RoutePlan& plan) {
   if (!locked_.empty()) recent.note_locks(locked_);
   plan.any_statement([&](const parser::Statement& statement) {
     if (!statement.locks_exclusively) return false;
-    const TableKeys keys = lock_keys(client_.catalog(), statement);
+    // An earlier statement of the same exchange may have changed the path.
+    const bool is_alone = core_.exchange.at_sync_point() && is_one_text(plan) &&
+                          plan.entries.front().text->facts->facts.statements.size() == 1;
+    const auto path = client_.services.resolver.search_path(core_.parsing.id());
+    const TableKeys keys = lock_keys(client_.catalog(), statement, is_alone ? path : path.first(0));
     recent.note_locks({keys.data(), keys.size()});
     if (locked_.size() < kMaxLocks) locked_.insert(locked_.end(), keys.begin(), keys.end());
     return false;
