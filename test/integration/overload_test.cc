@@ -77,6 +77,32 @@ TEST_F(OverloadTest, a_larger_reserve_holds_and_lets_the_timeout_refuse_the_exce
   EXPECT_EQ(finish_calls(), (Outcomes{{"", 5}, {"53300", 3}}));
 }
 
+TEST_F(OverloadTest, transactions_that_read_on_standbys_leave_the_primary_s_reserve) {
+  start({{"fair_pool_reserve", "5"},
+         {"load_balance_mode", "on"},
+         {"primary_weight", "0"},
+         {"causal_reads", "off"},
+         {"standby_wait_timeout", "60s"},
+         {"log_per_node_statement", "on"}});
+  Connection first(weir->conninfo());
+  ASSERT_TRUE(weir->reaches_standby(first, kSlow));
+  start_others("/*pgweir: primary*/ SELECT 1");
+  close_gate();
+  server.must("CREATE TABLE flushes ()"); // so that the standbys get the lock
+  cluster.wait_replayed();
+  add_calls(12, "BEGIN; " + std::string(kSlow));
+  expect_activity("", "pool_share", 7);
+  const auto since = std::chrono::steady_clock::now();
+  while (std::chrono::steady_clock::now() - since < std::chrono::milliseconds(600))
+    expect_others_go_on();
+  EXPECT_EQ(activity("", "pool_share").size(), 7U);
+  open_gate();
+  for (Call& call : calls) {
+    EXPECT_TRUE(call.pending.answer().ok());
+    call.client.must("COMMIT");
+  }
+}
+
 TEST_F(OverloadTest, two_slow_statements_leave_the_next_connection_to_a_third) {
   start({{"num_init_children", "1"}});
   close_gate();

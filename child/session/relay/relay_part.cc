@@ -85,7 +85,10 @@ bool RelayPart::activate(Backend& backend, const BackendUser& user) {
     return false;
   core_.connections.activate(backend);
   backend.sent_at = client_.now();
-  backend.hold.set_holder(Pin::None);
+  // An anchor is not idle while its transaction reads elsewhere.
+  for (const auto& held : core_.connections.all()) {
+    if (held.get() == &backend || held->status != 'I') held->hold.set_holder(Pin::None);
+  }
   return true;
 }
 
@@ -129,8 +132,9 @@ SetupQueryPtr RelayPart::restore_startup(Backend& backend, std::function<void()>
 
 Outcome RelayPart::on_ready(Backend& backend) {
   backend.running = 0;
-  const bool awaits_client = backend.status != 'I' && core_.exchange.idle();
-  backend.hold.set_holder(awaits_client ? Pin::Transaction : Pin::None);
+  for (const auto& held : core_.connections.all()) {
+    if (held->status != 'I' && core_.exchange.idle()) held->hold.set_holder(Pin::Transaction);
+  }
   if (core_.exchange.discarding()) {
     failures_.retry_after_error(backend.node());
     return Outcome::Retry;

@@ -50,7 +50,6 @@ SetupQueryPtr PrimaryAnchor::next_query(Backend& primary, const Batch& batch) {
       core_.transaction.split().set_anchor(Refused);
     } else {
       core_.transaction.split().open_anchor(primary.node(), primary.serial, client_.now(), lifts);
-      primary.hold.set_holder(admin::Pin::Transaction);
     }
     return SetupOutcome::Continue;
   });
