@@ -82,6 +82,19 @@ TEST_P(ServerLossTest, only_the_first_statement_of_a_transaction_is_repeated) {
   EXPECT_EQ(sql(0, kCount), "1");
 }
 
+TEST_P(ServerLossTest, a_statement_with_an_effect_outside_is_not_repeated) {
+  sql(0, "CREATE EXTENSION dblink; GRANT EXECUTE ON FUNCTION dblink_exec(text, text) TO PUBLIC; "
+         "CREATE FUNCTION mirror() RETURNS trigger LANGUAGE plpgsql "
+         "AS $$BEGIN PERFORM dblink_exec('elsewhere', 'SELECT') WHERE false; RETURN NULL; END$$; "
+         "CREATE TRIGGER mirror AFTER INSERT ON written EXECUTE FUNCTION mirror()");
+  start_pool({{"session_safe_function_list", "'dblink_exec,mirror'"}});
+  Connection client = connect();
+  client.must(kWrite);
+  ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+  client.must("BEGIN");
+  EXPECT_EQ(write_through({&client}, [&] { crash(); }).at(0).sqlstate, "40001");
+}
+
 TEST_P(ServerLossTest, a_begin_in_the_same_request_is_repeated_too) {
   start_pool();
   // This lock outlasts the restart.

@@ -16,11 +16,12 @@ bool stays_in_transaction(const parser::Statement& statement) {
          is_one_of(statement.kind, Select, Insert, Update, Delete, Merge, Lock, Show);
 }
 
-// Such as dblink, whose work no rollback undoes. A name that is still being looked up may hide
-// that.
+// Such as dblink or a foreign table, whose work no rollback undoes. The operator's lists say
+// nothing about that, and a name that is still being looked up may hide it.
 bool may_act_outside(const RoutePlan::Entry& entry) {
-  return entry.text->effects.code.has(parser::Effect::OutlivesReset) ||
-         !entry.text->resolved.missing.empty();
+  const Resolution& text = *entry.text;
+  return text.effects.code.has(parser::Effect::OutlivesReset, parser::Effect::Excused) ||
+         text.resolved.writes.all() || !text.resolved.missing.empty();
 }
 
 bool has_unknown_item(const Batch& batch) {
