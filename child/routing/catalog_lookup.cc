@@ -161,8 +161,8 @@ void CatalogLookup::suspect(const std::string& database) {
 void CatalogLookup::resume_postponed(Database& database, Monotonic now) {
   if (database.postponed.empty() || database.busy || database.graph || !database.wanted.empty())
     return;
-  const std::uint64_t version = shared_facts(services_.runtime).version(database.name);
-  if (std::exchange(database.seen_version, version) != version) database.changed_at = now;
+  const std::uint64_t changes = shared_facts(services_.runtime).own_changes(database.name);
+  if (std::exchange(database.seen_changes, changes) != changes) database.changed_at = now;
   if (now < database.rest_until && now - database.changed_at < kMigrationOver) return;
   database.wanted.push_back(std::move(database.postponed.front()));
   database.postponed.erase(database.postponed.begin());

@@ -61,8 +61,8 @@ private:
     std::vector<lb::Missing> postponed;        // expensive names that are wanted
     Monotonic::duration spent{};               // on the graph, and not yet added to rest_until
     Monotonic rest_until{};                    // no expensive lookup starts before
-    std::uint64_t seen_version = 0;
-    Monotonic changed_at{}; // when seen_version was first seen
+    std::uint64_t seen_changes = UINT64_MAX;
+    Monotonic changed_at{}; // when seen_changes was first seen
     // names at the head of `wanted` to be asked each alone: together they failed
     std::size_t one_by_one = 0;
     bool busy = false;

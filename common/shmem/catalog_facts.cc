@@ -355,8 +355,11 @@ void CatalogFacts::invalidate_all(std::string_view database) const {
 
 std::uint64_t CatalogFacts::version(std::string_view database) const {
   if (!valid()) return 1;
-  return 1 + load(header_->shared_changes, std::memory_order_acquire) +
-         load(changes()[database_index(database) + 1], std::memory_order_acquire);
+  return 1 + load(header_->shared_changes, std::memory_order_acquire) + own_changes(database);
+}
+
+std::uint64_t CatalogFacts::own_changes(std::string_view database) const {
+  return valid() ? load(changes()[database_index(database) + 1], std::memory_order_acquire) : 0;
 }
 
 std::uint64_t CatalogFacts::base_epoch(std::string_view database) const {

@@ -67,6 +67,8 @@ public:
   void note_shared_change() const;
   // Grows when one of these four calls has affected `database`, later than epoch(). Never 0.
   std::uint64_t version(std::string_view database) const;
+  // How many of invalidate() and invalidate_all() have been for `database`.
+  std::uint64_t own_changes(std::string_view database) const;
   // The epoch of the last call that affected all facts of `database`.
   std::uint64_t base_epoch(std::string_view database) const;
   // A call has affected this name after `epoch`.
