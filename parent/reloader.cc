@@ -204,15 +204,25 @@ Status Reloader::reread(const std::vector<std::string>& paths) {
 }
 
 // A reload skips invalid lines with a warning. Unattended, that would lock out their users.
-Status Reloader::check_password_file() {
+Status Reloader::check_changed_files(const std::vector<std::string>& paths) {
   const security::Settings& running = *context_.security;
-  const auto next = security::load(*context_.config, inputs_, running.password_key, &running);
-  if (!next) return fail(next.error());
-  const auto& file = (*next)->passwords;
-  if (file.warnings.size() > running.passwords.warnings.size())
-    return fail(make_error(sqlstate::kConfigFileError, file.warnings.back()));
-  if (file.users.empty() && !running.passwords.users.empty())
-    return fail(make_error(sqlstate::kConfigFileError, file.path + ": the file has no user"));
+  const auto loaded = security::load(*context_.config, inputs_, running.password_key, &running);
+  if (!loaded) return fail(loaded.error());
+  const security::Settings& next = **loaded;
+  std::vector<std::string> faults = next.passwords.faults;
+  faults.insert(faults.end(), next.ident.warnings.begin(), next.ident.warnings.end());
+  if (next.hba) faults.insert(faults.end(), next.hba->faults.begin(), next.hba->faults.end());
+  if (next.passwords.users.empty() && !running.passwords.users.empty())
+    faults.push_back(next.passwords.path + ": the file has no user");
+  const auto has_user = [](const std::string& text) { return text.find(':') != text.npos; };
+  if (!has_user(next.pcp_users) && has_user(running.pcp_users))
+    faults.push_back(context_.config->resolve_path(context_.config->pcp_conf_file) +
+                     ": the file has no user");
+  for (const std::string& fault : faults) {
+    const auto is_its_file = [&](const std::string& path) { return fault.starts_with(path + ':'); };
+    if (std::ranges::any_of(paths, is_its_file))
+      return fail(make_error(sqlstate::kConfigFileError, fault));
+  }
   return {};
 }
 
@@ -224,7 +234,7 @@ Result<Accepted> Reloader::load_again(const config::Discovered& discovered,
   for (const std::string& path : changed_files) inputs_.forget_file(path);
   inputs_.allow_fetching();
   Status read = read_config();
-  if (read && !changed_files.empty()) read = check_password_file();
+  if (read && !changed_files.empty()) read = check_changed_files(changed_files);
   Result<Accepted> accepted = read ? publish(discovered) : fail(read.error());
   inputs_ = {};
   loaded_ = {};

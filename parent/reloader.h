@@ -73,7 +73,7 @@ public:
 
 private:
   Status read_config();
-  Status check_password_file();
+  Status check_changed_files(const std::vector<std::string>& paths);
   Status accept();
   Result<Accepted> publish(const config::Discovered& discovered);
   void note_changes();

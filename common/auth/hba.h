@@ -82,7 +82,8 @@ using HostNetworks = std::map<std::string, std::vector<IpNetwork>>;
 
 struct Hba {
   std::vector<HbaEntry> entries;
-  std::vector<std::string> warnings; // "file:line: cause"
+  std::vector<std::string> warnings;    // "file:line: cause"
+  std::vector<std::string> faults = {}; // the errors that were tolerated
 
   // The first matching rule, or null: the client must be refused. A line that might match refuses
   // the client, unless its method is trust or equals that of the rule that does match. Does no I/O.

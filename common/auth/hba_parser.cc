@@ -356,10 +356,12 @@ Result<Hba> parse_hba(const std::string& path, const config::ReadFile& read,
   if (lines->empty()) {
     hba.warnings.push_back(path + ": the file contains no rules");
     if (!options.tolerates_malformed) return invalid_setting(hba.warnings.back());
+    hba.faults = hba.warnings;
   }
   for (const AuthLine& line : *lines) {
     EntryParser parser(line, resolve);
     if (parser.malformed() && !options.tolerates_malformed) return line.error(*parser.malformed());
+    if (parser.malformed()) hba.faults.push_back(line.message(*parser.malformed()));
     if (parser.problem()) {
       hba.warnings.push_back(line.message(
           *parser.problem() + "; a client is refused if its login depends on this rule"));

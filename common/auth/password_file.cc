@@ -64,9 +64,11 @@ Result<PasswordFile> parse_password_file(const std::string& path, std::string_vi
   };
   const config::UserList list = config::parse_userlist(text);
   for (const config::UserListError& error : list.errors) warn(error.line, error.message);
+  file.faults = file.warnings;
   for (const config::UserListEntry& line : list.entries) {
     PasswordFile::Entry entry = decode_entry(line, key);
     warn(line.line, entry_warning(line, entry));
+    if (!entry.error.empty()) file.faults.push_back(file.warnings.back());
     const auto [slot, added] = file.users.try_emplace(line.user);
     if (!added)
       warn(line.line, "the user is listed more than once; the last non-empty secret applies");

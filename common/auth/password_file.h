@@ -23,7 +23,8 @@ struct PasswordFile {
 
   std::string path;
   std::map<std::string, Entry, std::less<>> users;
-  std::vector<std::string> warnings; // "file:line: cause", without secrets
+  std::vector<std::string> warnings;    // "file:line: cause", without secrets
+  std::vector<std::string> faults = {}; // those of the warnings whose lines have no effect
 
   // The user's last non-empty secret; null if there is none or it cannot be decrypted.
   const Secret* find(std::string_view user) const;

@@ -154,6 +154,31 @@ TEST(ChangedFilesTest, good_files_apply_and_a_bad_one_keeps_its_contents) {
       config, [](const Row& row) { return row[0] == "default_pool_size" && row[1] == "77"; }));
 }
 
+TEST(ChangedFilesTest, only_a_line_without_effect_refuses_a_file) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, {}, Pgweir::Unstarted{});
+  weir.add_file("users", "\"app\" \"first\"\n\"postgres\" \"admin\"\n");
+  weir.add_file("hba", "host all all 127.0.0.1/32 scram-sha-256\n");
+  weir.add_file("pgweir.conf",
+                "[databases]\napp = host=127.0.0.1 port=" + std::to_string(cluster.port(0)) +
+                    "\n[pgbouncer]\nlisten_addr = 127.0.0.1\nunix_socket_dir =\nauth_type = hba\n"
+                    "auth_hba_file = hba\nauth_file = users\nreload_security_files = on\n"
+                    "listen_port = " +
+                    std::to_string(weir.port()) + "\npidfile = " + weir.pid_file());
+  weir.launch();
+  ASSERT_TRUE(weir.wait_ready());
+  const auto logs_in = [&](const std::string& user, const std::string& password) {
+    return Connection(weir.conninfo(user) + " password='" + password + "'").ok();
+  };
+  weir.add_file("hba", "<no value>\n");
+  expect_soon("the refusal", [&] { return weir.logged("A changed file is refused"); });
+  EXPECT_TRUE(logs_in("postgres", "admin"));
+  // This password only gets a remark, and the other user is withdrawn.
+  weir.add_file("users", "app:x #1\n");
+  expect_soon("the new file",
+              [&] { return logs_in("app", "x #1") && !logs_in("postgres", "admin"); });
+}
+
 TEST_F(ReplicasTest, slow_the_rolling_restart_of_the_manual_keeps_synchronous_replication) {
   start({{"so_reuseport", "on"},
          {"auto_promote", "on"},
