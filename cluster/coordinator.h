@@ -50,6 +50,8 @@ public:
   }
   // Offers a stamp of FailoverPause. Returns the one that every member can read.
   virtual std::int64_t share_pause(std::int64_t stamp) { return stamp; }
+  // Offers this pgweir's shmem::ObstacleText, and returns the leader's.
+  virtual std::string share_obstacle(const std::string& own) { return own; }
   // See synchronous_store.h.
   virtual void offer_synchronous(const shmem::SynchronousOffer& /*offer*/) {}
   virtual shmem::SharedSynchronous shared_synchronous() const { return {}; }

@@ -210,6 +210,13 @@ std::int64_t EtcdCoordinator::share_pause(std::int64_t stamp) {
   return word_.pause_stamp;
 }
 
+std::string EtcdCoordinator::share_obstacle(const std::string& own) {
+  shmem::ObstacleText text;
+  if (leads()) text.assign(own);
+  if (std::exchange(own_.obstacle, text) != text) notify();
+  return leads() ? own : std::string(word_.leaders_obstacle.view());
+}
+
 void EtcdCoordinator::offer_synchronous(const shmem::SynchronousOffer& offer) {
   if (std::exchange(own_.synchronous, offer) != offer) notify();
 }

@@ -31,6 +31,7 @@ public:
   NodeProposal open_change() const override;
   void forward(const shmem::NodeRequest& request, const Answer& answer) override;
   std::int64_t share_pause(std::int64_t stamp) override;
+  std::string share_obstacle(const std::string& own) override;
   void offer_synchronous(const shmem::SynchronousOffer& offer) override;
   shmem::SharedSynchronous shared_synchronous() const override { return word_.synchronous; }
   void synchronize() override;

@@ -315,6 +315,7 @@ private:
     pgweir_->applied(word_.applied);
     pgweir_->pause(word_.pause_stamp);
     pgweir_->offer(word_.synchronous);
+    pgweir_->report_obstacle(word_.obstacle.view());
     const bool no_clients = word_.stage == ParentWord::Stage::Leave;
     if (no_clients) pgweir_->hand_over();
     if (no_clients && !vip_->keeper().awaits_successor()) pgweir_->leave();
@@ -386,6 +387,8 @@ private:
           pair_ && (pgweir_->has_lost_quorum() || cluster.member(1 - next.self) == nullptr);
       next.pause_stamp = cluster.pause_stamp;
       next.synchronous = shared_synchronous(cluster, next.self);
+      const Member* leader = cluster.member(next.leader);
+      next.leaders_obstacle.assign(leader != nullptr ? leader->record.obstacle : "");
       next.drains = peer_drains(table_, cluster, next.self);
       next.findings = checks_->look(config_->delegate_ip.empty() || vip_->keeper().held() ||
                                         vip_->keeper().is_locked_elsewhere(),

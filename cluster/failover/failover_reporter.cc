@@ -12,6 +12,7 @@ namespace weir::cluster {
 
 void FailoverReporter::update() {
   shmem::FailoverStatus now = status();
+  follow_leader(now);
   add_risks(now);
   cluster_.host.mapping.status().failover.publish(now);
   const bool blocked = now.mode == shmem::FailoverMode::Blocked;
@@ -27,6 +28,19 @@ void FailoverReporter::update() {
   const std::pair line(text, warns);
   if (std::exchange(logged_, line) != line)
     log::print(warns ? log::Level::Warning : log::Level::Log, {}, "{}", text);
+}
+
+// Only the leader knows why its attempts to replace a lost primary have stopped.
+void FailoverReporter::follow_leader(shmem::FailoverStatus& status) {
+  using enum shmem::FailoverMode;
+  const bool has_outage = cluster_.view().primary < 0;
+  const std::string of_leader =
+      cluster_.coordinator->share_obstacle(std::string(has_outage ? status.obstacle.view() : ""));
+  const bool expects_failover = status.mode == Armed || status.mode == Command;
+  if (!has_outage || !expects_failover || of_leader.empty()) return;
+  status.mode = Blocked;
+  status.obstacle.assign(of_leader);
+  status.progress = {};
 }
 
 void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
@@ -104,7 +118,8 @@ std::string FailoverReporter::obstacle(bool by_command) {
     return "etcd has no quorum";
   if (std::string full = cluster_.coordinator->storage_obstacle(); !full.empty()) return full;
   const Outage& outage = state.outage;
-  // Only the leader follows an outage. The other members have the facts for the same plan.
+  // Only the leader follows an outage, and one of an earlier release does not share its obstacle.
+  // The other members have the facts for the same plan.
   const bool has_outage =
       outage.down_since || (cluster_.view().primary < 0 && !cluster_.coordinator->leads());
   if (!of_standbys.empty() || !has_outage) return of_standbys;

@@ -24,6 +24,7 @@ public:
 private:
   shmem::FailoverStatus status();
   std::string obstacle(bool by_command);
+  void follow_leader(shmem::FailoverStatus& status);
   void add_risks(shmem::FailoverStatus& status);
   void log_risks(const shmem::FailoverStatus& status);
 

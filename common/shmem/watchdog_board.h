@@ -58,6 +58,9 @@ struct SharedSynchronous {
   bool operator==(const SharedSynchronous&) const = default;
 };
 
+// Why the leader cannot replace a lost primary; empty if it can, or if there is a primary.
+using ObstacleText = FixedText<256>;
+
 // Writer: the parent.
 struct ParentWord {
   enum class Stage : std::uint8_t { Run, HandOver, Leave }; // of this pgweir's life
@@ -70,6 +73,7 @@ struct ParentWord {
   std::int64_t applied = 0;     // all decisions up to that serial are in effect here
   std::int64_t pause_stamp = 0; // cluster/failover/failover_pause.h
   SynchronousOffer synchronous;
+  ObstacleText obstacle;
 };
 
 struct AgreedNodeState {
@@ -130,6 +134,7 @@ struct WatchdogWord {
   std::array<PgweirView, kMaxNodes> pgweirs{};
   SharedSynchronous synchronous;
   ClusterFindings findings;
+  ObstacleText leaders_obstacle;
 };
 
 struct WatchdogBoard {

@@ -1,6 +1,7 @@
 // synchronous_mode with one proxy, a pair and three members.
 #include <filesystem>
 
+#include "test/support/meddler.h"
 #include "test/support/pending.h"
 #include "test/support/replication_fixture.h"
 #include "test/support/writers.h"
@@ -326,6 +327,18 @@ TEST_F(SynchronousMembersTest, the_next_leader_of_three_knows_the_set) {
   one_that_logs("failover complete: node 2");
   EXPECT_EQ(sql(2, kCount), "1");
   expect_everywhere("n1");
+}
+
+TEST_F(SynchronousMembersTest, both_members_report_the_objection_of_the_leader) {
+  auto route = std::make_unique<Meddler>(cluster_.port(0));
+  make(2, "on", {{"backend_port0", std::to_string(route->port())}});
+  expect_everywhere("n1 n2");
+  route.reset();
+  for (const auto& member : members_) {
+    expect_soon("every member reports it", [&] {
+      return bool(has_text(failover_status(*member, "detail"), "still receives WAL"));
+    });
+  }
 }
 
 TEST_F(SynchronousMembersTest, the_empty_set_of_a_lone_member_wins) {

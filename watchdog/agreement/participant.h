@@ -75,6 +75,7 @@ public:
   void relay(PeerCommand command, std::vector<PeerReply> replies);
   void etcd_works(bool works) { own_.etcd_works = works; }
   void vip_is_set(bool is_set) { own_.vip_is_set = is_set; }
+  void report_obstacle(std::string_view text) { own_.obstacle = short_text(text); }
   void disk_space(shmem::DiskSpace space) { own_.disk = space; }
   // Stores the stamp of PAUSE or RESUME FAILOVER unless etcd has a later one.
   void pause(std::int64_t stamp) { pause_stamp_ = stamp; }

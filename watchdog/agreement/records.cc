@@ -14,7 +14,8 @@ constexpr std::size_t kMaxWord = 256;                   // of a name or a reason
 constexpr std::int64_t kMaxReports = 1000000;
 constexpr std::size_t kMoreWords = 3;
 
-// What others take as a text in JSON: names come from anywhere.
+} // namespace
+
 std::string short_text(std::string_view text) {
   std::string made(text.substr(0, kMaxWord));
   for (char& c : made) {
@@ -22,6 +23,8 @@ std::string short_text(std::string_view text) {
   }
   return made;
 }
+
+namespace {
 
 // Takes fields out of an object. One that is missing leaves the value as it is; one of the wrong
 // kind or range spoils the whole.
@@ -316,6 +319,7 @@ std::string to_text(const MemberRecord& member) {
   }
   write_format_2(member, made);
   write_format_3(member, made);
+  if (!member.obstacle.empty()) made["obstacle"] = short_text(member.obstacle);
   return json::serialize(made);
 }
 
@@ -349,6 +353,7 @@ std::optional<MemberRecord> member_in(std::string_view text) {
   }
   read_format_2(fields, member);
   read_format_3(fields, member);
+  fields.text("obstacle", member.obstacle);
   if (!fields.good()) return std::nullopt;
   return member;
 }

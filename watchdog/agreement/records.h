@@ -185,6 +185,7 @@ struct MemberRecord {
   bool vip_is_set = false; // `vip.held` is only the right to set it
   int successor = -1;      // that an operator has named, during a handover
   shmem::DiskSpace disk = shmem::DiskSpace::Enough;
+  std::string obstacle; // see shmem::ObstacleText
   Seen sees(int node) const {
     return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
                ? nodes[static_cast<std::size_t>(node)].seen
@@ -199,6 +200,9 @@ struct LeaderRecord {
   bool clean = false;
   bool operator==(const LeaderRecord&) const = default;
 };
+
+// The text as a record stores it: cut, and in printable ASCII.
+std::string short_text(std::string_view text);
 
 // Nothing: no such value can have been written by a pgweir that we understand.
 std::string to_text(const Agreed& agreed);
