@@ -1,6 +1,7 @@
 // A standby, as the decisions about replication see it.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -34,5 +35,13 @@ struct Replica {
   std::string name() const { return std::string(facts.name.view()); }
 };
 using Replicas = std::vector<Replica>;
+
+// It streams from another standby, so the primary's sender of that name is not this node.
+inline bool cascades(const Replica& replica, const Replicas& all) {
+  return std::ranges::any_of(all, [name = ' ' + replica.name() + ' '](const Replica& other) {
+    return other.status == shmem::NodeStatus::Up &&
+           other.facts.downstream.view().find(name) != std::string_view::npos;
+  });
+}
 
 } // namespace weir::cluster

@@ -141,7 +141,10 @@ std::string data_loss_cause(const ReplicationLayout& layout, const StandbyNames&
   if (list.required == 0) return "replication is asynchronous; see synchronous_mode";
   if (layout.primary.confirming < 0)
     return "the synchronous standbys are unknown without pg_monitor";
-  const auto known = confirmers_without(layout, list, -1);
+  const auto known = std::ranges::count_if(layout.replicas, [&](const Replica& standby) {
+    const bool confirms = list.matches(standby.name()) && !cascades(standby, layout.replicas);
+    return standby.up && confirms && !standby.facts.has_recovery_target;
+  });
   if (known == 0 || layout.primary.confirming - known >= list.required)
     return "the latest commits may be only on synchronous standbys that are not among the working nodes";
   return {};

@@ -5,16 +5,6 @@
 #include "cluster/synchronous/commit_proof.h"
 
 namespace weir::cluster {
-namespace {
-
-bool cascades(const Replica& replica, const Replicas& all) {
-  return std::ranges::any_of(all, [name = ' ' + replica.name() + ' '](const Replica& other) {
-    return other.status == shmem::NodeStatus::Up &&
-           other.facts.downstream.view().find(name) != std::string_view::npos;
-  });
-}
-
-} // namespace
 
 void SenderCheck::identify(PrimaryReport& report, const Replicas& replicas) {
   std::erase_if(claims_, [&](const auto& one) {

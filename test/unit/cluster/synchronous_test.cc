@@ -199,6 +199,14 @@ TEST(ReplicationRisks, the_targets_own_list_decides_whether_commits_hang) {
   }
 }
 
+TEST(ReplicationRisks, a_cascading_standby_does_not_vouch_for_a_foreign_sender) {
+  ReplicationLayout layout{SynchronousMode::Off, replica(0, "*").facts, {replica(1), replica(2)}};
+  layout.primary.confirming = 2;
+  EXPECT_EQ(data_loss_cause(layout, {}), "");
+  layout.replicas[0].facts.downstream.assign(" n2 ");
+  EXPECT_NE(data_loss_cause(layout, {}), "");
+}
+
 TEST(CommitWatch, a_busy_primary_is_not_blocked) {
   CommitWatch watch;
   shmem::ReplicationFacts primary = replica(0, "n1").facts;
