@@ -67,11 +67,18 @@ constexpr std::array kQueryTexts{
         "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END"},
     QueryText{
         CheckQuery::Promotion, "read the settings that affect a promotion",
-        "SELECT (SELECT pg_catalog.concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname) "
+        "SELECT COALESCE((SELECT COALESCE('role ' || r.rolname || ' in database ' || d.datname, "
+        "'role ' || r.rolname, 'database ' || d.datname, 'default of all roles') "
         "FROM pg_catalog.pg_db_role_setting s CROSS JOIN pg_catalog.unnest(setconfig) c "
         "LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole "
         "LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase "
         "WHERE c ~* '^synchronous_commit=(off|false|no|0|local)$' ORDER BY setdatabase, setrole LIMIT 1), "
+        // This connection's own value says nothing about the others then.
+        "pg_catalog.min('server, as far as pgweir can tell: the role or database of its checks "
+        "overrides the default') FILTER (WHERE name = 'synchronous_commit' "
+        "AND source IN ('user', 'database', 'database user') AND setting NOT IN ('off', 'local') "
+        "AND EXISTS (SELECT FROM pg_catalog.pg_db_role_setting "
+        "WHERE setconfig::pg_catalog.text ~* 'synchronous_commit='))), "
         "pg_catalog.current_setting('allow_alter_system', true) = 'off', "
         "pg_catalog.bool_or(name ~ '^recovery_target(_name|_time|_xid|_lsn)?$' AND setting <> ''), "
         "pg_catalog.bool_or(name = 'primary_conninfo' AND source = 'command line'), "

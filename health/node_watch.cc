@@ -261,7 +261,7 @@ void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {
       answer.facts.lazy_commits.view(), answer.server_time, answer.has_lazy_logins));
   // The check's own connection can have that setting too.
   const bool was_reset = reset_before == 0 && lazy_commits_.period().to != 0;
-  if (was_reset && !answer.facts.commits_wait) reconnect_.arm(Milliseconds::zero());
+  if (was_reset) reconnect_.arm(Milliseconds::zero());
 }
 
 void NodeWatch::store_receiver(const ProbeAnswer& answer) {
