@@ -62,8 +62,12 @@ void StoredState::update_primary() {
   if (view.primary < 0 || !all_checked(view)) return;
   LastPrimary now = last_primary(view, seen);
   if (now.timeline == 0) return;
-  const bool is_same = primary_ && primary_->timeline == now.timeline &&
-                       primary_->started_at == now.started_at && primary_->system == now.system;
+  const bool has_same_timeline =
+      primary_ && primary_->timeline == now.timeline && primary_->system == now.system;
+  // After a restart, it may be a copy from before the stored position.
+  const bool is_same = has_same_timeline && (primary_->started_at == now.started_at ||
+                                             seen.at(static_cast<std::size_t>(view.primary)).lsn >=
+                                                 primary_->confirmed_lsn);
   if (is_same &&
       (now.confirmed_lsn <= primary_->confirmed_lsn || monotonic_now() < position_due_at_)) {
     now.confirmed_lsn = primary_->confirmed_lsn;

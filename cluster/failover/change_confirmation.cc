@@ -43,8 +43,9 @@ ChangeConfirmation::ChangeConfirmation(ClusterContext& cluster, NodeId primary)
 // late would restore that one, unless the archive has the new primary's too.
 void ChangeConfirmation::archive_fork() {
   server_.ask(kMaySwitchWal, kStatementLimit, [this](const Result<SqlRows>& rows) {
-    if (first_row_text(rows) != "t") return prune_slots();
-    server_.ask("SELECT pg_switch_wal()", kStatementLimit, [this](const auto&) { prune_slots(); });
+    if (first_row_text(rows) != "t") return server_.close();
+    server_.ask("SELECT pg_switch_wal()", kStatementLimit,
+                [this](const auto&) { server_.close(); });
   });
 }
 
@@ -88,16 +89,23 @@ void ChangeConfirmation::test_commit() {
 
 std::optional<std::string> ChangeConfirmation::verdict(const std::vector<int>& not_repointed) {
   if (server_.busy()) return std::nullopt;
+  if (!began_) {
+    began_ = monotonic_now();
+    prune_slots();
+    return std::nullopt;
+  }
   const ReplicationLayout layout = cluster_.layout();
   const std::vector<int> behind = left_behind(cluster_.view(), cluster_.nodes.observations());
   std::vector<int> stranded = diverged(cluster_.view(), cluster_.nodes.observations());
   stranded.insert(stranded.end(), not_repointed.begin(), not_repointed.end());
   std::vector<std::string> faults = faults_;
   bool is_settled = true;
+  has_failed_ = !faults.empty();
   for (const Replica& standby : layout.replicas) {
     if (!cluster_.view().at(standby.node).usable()) continue;
     const bool is_late = standby.facts.follows_late();
     const bool follows = std::ranges::count(is_late ? stranded : behind, standby.node) == 0;
+    has_failed_ |= !follows && std::ranges::count(stranded, standby.node) > 0;
     if (!follows)
       faults.push_back(fmt::format(
           "node {} does not follow it: see the log, or run pgweir rejoin there", standby.node));
@@ -106,7 +114,7 @@ std::optional<std::string> ChangeConfirmation::verdict(const std::vector<int>& n
                             cluster_.proven_standbys().empty();
     if (!is_late) is_settled = is_settled && follows && !awaits_set;
   }
-  if (!is_settled && monotonic_now() < began_ + kSettleLimit) return std::nullopt;
+  if (!is_settled && monotonic_now() < *began_ + kSettleLimit) return std::nullopt;
   return fmt::format("{}", fmt::join(faults, ", and "));
 }
 

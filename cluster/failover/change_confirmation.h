@@ -11,11 +11,14 @@ namespace weir::cluster {
 
 class ChangeConfirmation {
 public:
+  // Right after the promotion, before any standby is re-pointed.
   ChangeConfirmation(ClusterContext& cluster, NodeId primary);
 
-  // Call repeatedly. No value yet, or what is wrong; empty after a success.
+  // Call repeatedly once they are. No value yet, or what is wrong; empty after a success.
   // `not_repointed` decides for the standbys that follow too late to be awaited.
   std::optional<std::string> verdict(const std::vector<int>& not_repointed);
+  // Of the last verdict: more is wrong than a standby that could still be made to follow.
+  bool has_failed() const { return has_failed_; }
 
 private:
   void archive_fork();
@@ -24,9 +27,10 @@ private:
 
   ClusterContext& cluster_;
   const NodeId primary_;
-  const Monotonic began_ = monotonic_now();
+  std::optional<Monotonic> began_; // the first call of verdict()
   ServerQuery server_;
   std::vector<std::string> faults_;
+  bool has_failed_ = false;
 };
 
 } // namespace weir::cluster

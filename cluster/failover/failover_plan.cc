@@ -277,9 +277,7 @@ CommitProof proof_for(const std::vector<Observation>& observations, const Failov
       primary.timeline == 0 && facts.stored ? facts.stored->timeline : primary.timeline;
   CommitProof proof = prove_commits(set, timeline, observations, facts.fresh_since_ms);
   // A listed standby may have been restored from a backup since.
-  proof.lsn = std::max(proof.lsn, primary.replication.confirmed_lsn);
-  if (facts.stored && facts.stored->timeline == timeline)
-    proof.lsn = std::max(proof.lsn, facts.stored->confirmed_lsn);
+  proof.lsn = std::max({proof.lsn, primary.replication.confirmed_lsn, facts.stored_lsn});
   return proof;
 }
 

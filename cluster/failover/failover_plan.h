@@ -50,6 +50,8 @@ struct FailoverFacts {
   std::vector<int> told = {};
   // Counts if `lost` has not answered since the start.
   std::optional<LastPrimary> stored = {};
+  // The position that the status file has as confirmed on the timeline of `lost`.
+  std::uint64_t stored_lsn = 0;
 };
 
 struct FailoverPlan {

@@ -18,6 +18,7 @@ void ForkCheck::update() {
   const auto has = [&](int node) { return cluster_.view().has(node); };
   if (has(unmarked_) && seen.at(NodeId(unmarked_).index()).replication.has_loss_mark)
     unmarked_ = -1;
+  if (has(unmarked_) && retry_at_ && monotonic_now() >= *retry_at_) mark();
   if (!expected_) return;
   const auto promoted = std::ranges::find_if(expected_->standbys, [&](int node) {
     return has(node) && seen.at(NodeId(node).index()).in_recovery == 0;
@@ -30,23 +31,25 @@ void ForkCheck::update() {
   if (lacks_commits(fork, expected_->received, expected_->confirmed)) {
     log::warning("node {} was promoted without the last {} bytes of WAL that were confirmed",
                  *promoted, std::max(expected_->received, expected_->confirmed) - fork);
-    mark(*promoted, primary.timeline);
+    unmarked_ = *promoted;
+    timeline_ = primary.timeline;
+    mark();
   }
   expected_.reset();
 }
 
-void ForkCheck::mark(int node, std::uint32_t timeline) {
-  unmarked_ = node;
-  marking_ = std::make_unique<ServerQuery>(cluster_.host.loop, cluster_.address(node).login);
+void ForkCheck::mark() {
+  constexpr std::chrono::seconds kRetryPause{5};
+  retry_at_.reset();
+  marking_ = std::make_unique<ServerQuery>(cluster_.host.loop, cluster_.address(unmarked_).login);
   marking_->ask(
       fmt::format("SELECT pg_catalog.pg_create_physical_replication_slot('pgweir_lost_{}')",
-                  timeline),
-      kStatementLimit, [this, node](const Result<SqlRows>& rows) {
+                  timeline_),
+      kStatementLimit, [this, kRetryPause](const Result<SqlRows>& rows) {
         marking_->close();
-        if (!rows)
-          log::warning(
-              "could not record the loss on node {}. Copy the old primary's data before it rejoins: {}",
-              node, rows.error().one_line());
+        if (rows) return mark_error_.clear();
+        retry_at_ = monotonic_now() + kRetryPause;
+        mark_error_ = rows.error().message;
       });
 }
 
@@ -57,6 +60,11 @@ std::string ForkCheck::loss() const {
   });
   const auto node = marked != seen.end() ? marked - seen.begin() : unmarked_;
   if (node < 0) return {};
+  if (marked == seen.end() && !mark_error_.empty())
+    return fmt::format(
+        "acknowledged commits are missing since the promotion of node {}. Copy the old primary's "
+        "data before it rejoins, because the loss could not be recorded in a replication slot: {}",
+        node, mark_error_);
   return fmt::format(
       "acknowledged commits are missing since the promotion of node {0}. Recover them from the old "
       "primary, and then drop the replication slot pgweir_lost_N on node {0}",

@@ -30,12 +30,15 @@ private:
     std::uint64_t received = 0;
     std::uint64_t confirmed = 0;
   };
-  void mark(int node, std::uint32_t timeline);
+  void mark();
 
   ClusterContext& cluster_;
   std::optional<Expected> expected_;
-  int unmarked_ = -1; // a node with a loss that no health check has reported yet
+  int unmarked_ = -1;          // a node with a loss that no health check has reported yet
+  std::uint32_t timeline_ = 0; // of that node
   std::unique_ptr<ServerQuery> marking_;
+  std::string mark_error_; // of the last attempt
+  std::optional<Monotonic> retry_at_;
 };
 
 } // namespace weir::cluster

@@ -127,8 +127,19 @@ FailoverPlan PrimaryChange::plan() const {
   const Monotonic fresh_since = chooses ? state_.since : outage.down_since.value_or(Monotonic{});
   return plan_failover(cluster_.view(), cluster_.nodes.observations(),
                        {state_.primary.number(), monotonic_milliseconds(fresh_since), state_.floor,
-                        outage.excluded, told, stored_},
+                        outage.excluded, told, stored_, stored_lsn()},
                        cluster_.failover_policy());
+}
+
+// The health checks start at 0 with pgweir, and learn nothing while no standby streams.
+std::uint64_t PrimaryChange::stored_lsn() const {
+  const std::optional<LastPrimary>& last = cluster_.stored.primary();
+  const NodeId node = state_.primary;
+  if (!last || !cluster_.view().has(node.number())) return 0;
+  const std::uint32_t timeline = cluster_.nodes.observations().at(node.index()).timeline;
+  const bool is_same = last->server == server_name(cluster_.view().at(node.number())) &&
+                       (timeline == 0 || timeline == last->timeline);
+  return is_same ? last->confirmed_lsn : 0;
 }
 
 // A failover needs the verdict. A switchover holds clients, so it reacts to the first evidence.
@@ -272,6 +283,7 @@ void PrimaryChange::start_task() {
     return;
   case Promoting: return promote();
   case Repointing:
+    confirmation_ = std::make_unique<ChangeConfirmation>(cluster_, state_.primary);
     return followers_.repoint(state_.primary, state_.replaced, state_.kind != ChangeKind::Failover);
   case Reopening: return servers_->reopen_source(done);
   case Idle:
@@ -293,7 +305,8 @@ void PrimaryChange::promote() {
   } else if (cluster_.synchronous_mode() != SynchronousMode::Off && !is_forced &&
              cluster_.view().has(state_.primary.number())) {
     const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
-    fork_.expect(state_.target, seen.at(state_.primary.index()).replication.confirmed_lsn);
+    const std::uint64_t confirmed = seen.at(state_.primary.index()).replication.confirmed_lsn;
+    fork_.expect(state_.target, std::max(confirmed, stored_lsn()));
   }
   promotion_ = std::make_unique<TargetPromotion>(cluster_, state_, limits().promotion, task_end());
 }
@@ -325,9 +338,15 @@ void PrimaryChange::require_proof() {
   if (!cluster_.view().has(state_.primary.number()) || !cluster_.view().has(state_.target.number()))
     return task_end()(TaskState::Failed, "a reload has removed one of the nodes");
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
-  const CommitProof proof = proof_for(
-      seen, {state_.primary.number(), monotonic_milliseconds(state_.since), 0, {}, {}, stored_},
-      *set);
+  const CommitProof proof = proof_for(seen,
+                                      {state_.primary.number(),
+                                       monotonic_milliseconds(state_.since),
+                                       0,
+                                       {},
+                                       {},
+                                       stored_,
+                                       stored_lsn()},
+                                      *set);
   if (proof.is_pending && monotonic_now() - state_.since < kPositionsKnown)
     return cluster_.check_all();
   if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
@@ -373,7 +392,8 @@ void PrimaryChange::agree() {
                 planned ? limits().switchover : kAgreementLimit, agreed);
 }
 
-// A follow command can take hours, so the operator waits only for one that ends soon.
+// A follow command can take hours, so the operator waits only for one that ends soon. If it has
+// succeeded, confirm() decides.
 void PrimaryChange::report_follow_command() {
   constexpr seconds kFollowPatience{5};
   if (followers_.busy() && monotonic_now() - command_.ended_at < kFollowPatience) return;
@@ -381,25 +401,32 @@ void PrimaryChange::report_follow_command() {
   const auto was_serving = [this](int node) {
     return node != state_.replaced.number() && cluster_.view().at(node).usable();
   };
-  const std::vector<int>& failed = followers_.failed();
-  // A stranded standby or a loss is for confirm() to report.
-  const std::vector<int> stranded = diverged(cluster_.view(), cluster_.nodes.observations());
-  const bool has_fault = std::ranges::any_of(stranded, was_serving) || !fork_.loss().empty();
-  if (has_fault && !followers_.busy() && std::ranges::none_of(failed, was_serving)) return;
-  if (failed.empty()) return answer(true, command_.reply);
-  const std::string fault = fmt::format("follow_primary_command failed for node {}: see the log",
-                                        fmt::join(failed, " and node "));
-  if (std::ranges::none_of(failed, was_serving))
-    return answer(true, command_.reply + ". Note: " + fault);
-  answer(false, fmt::format("node {} has replaced node {} as the primary, but {}", state_.primary,
-                            state_.replaced, fault));
+  if (std::ranges::any_of(followers_.failed(), was_serving))
+    return answer(false, outcome_text(follow_failure()));
+  if (!followers_.busy()) return;
+  const std::string loss = fork_.loss();
+  answer(loss.empty(), loss.empty() ? success_text() : outcome_text(loss));
+}
+
+std::string PrimaryChange::follow_failure() const {
+  if (followers_.failed().empty() || !cluster_.has_script(NodeEvent::Follow)) return {};
+  return fmt::format("follow_primary_command failed for node {}: see the log",
+                     fmt::join(followers_.failed(), " and node "));
+}
+
+std::string PrimaryChange::success_text() const {
+  const std::string note = follow_failure();
+  return note.empty() ? command_.reply : command_.reply + ". Note: " + note;
+}
+
+std::string PrimaryChange::outcome_text(const std::string& faults) const {
+  return fmt::format("node {} has replaced node {} as the primary{}{}", state_.primary,
+                     state_.replaced, faults.empty() ? "" : ", but ", faults);
 }
 
 void PrimaryChange::confirm() {
   if (command_.answer && cluster_.has_script(NodeEvent::Follow)) report_follow_command();
   if (followers_.busy() || cluster_.view().primary != state_.primary.number()) return;
-  if (confirmation_ == nullptr)
-    confirmation_ = std::make_unique<ChangeConfirmation>(cluster_, state_.primary);
   if (const auto faults = confirmation_->verdict(followers_.failed()))
     task_end()(TaskState::Done, *faults);
 }
@@ -448,18 +475,22 @@ void PrimaryChange::end_command(bool target_fenced) {
 }
 
 void PrimaryChange::report_outcome() {
+  const bool has_failed =
+      task_ != TaskState::Done || confirmation_->has_failed() || !fork_.loss().empty();
   confirmation_.reset();
   std::string faults = task_ == TaskState::Done ? task_error_ : "it has failed since";
   if (const std::string loss = fork_.loss(); !loss.empty())
     faults = faults.empty() ? loss : loss + ". Also, " + faults;
-  const std::string outcome =
-      fmt::format("node {} has replaced node {} as the primary{}{}", state_.primary,
-                  state_.replaced, faults.empty() ? "" : ", but ", faults);
+  const std::string outcome = outcome_text(faults);
   const bool planned = state_.kind == ChangeKind::Switchover;
   log::print(planned && faults.empty() ? log::Level::Log : log::Level::Warning, {}, "{} {}: {}",
              planned ? "switchover" : "failover", faults.empty() ? "complete" : "incomplete",
              outcome);
-  if (command_.answer) answer(faults.empty(), faults.empty() ? command_.reply : outcome);
+  if (!command_.answer) return;
+  if (faults.empty()) return answer(true, success_text());
+  // A follow command may leave its work to another program.
+  const bool may_follow_later = !has_failed && cluster_.has_script(NodeEvent::Follow);
+  answer(may_follow_later, may_follow_later ? success_text() + ". Note: " + faults : outcome);
 }
 
 void PrimaryChange::answer(bool accepted, const std::string& text) {

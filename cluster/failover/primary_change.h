@@ -52,6 +52,7 @@ private:
   std::string objection_to(const shmem::NodeRequest& request) const;
   ChangeFacts facts() const;
   ChangeLimits limits() const;
+  std::uint64_t stored_lsn() const;
   bool is_lost(NodeId node) const;
   shmem::Successor successor() const;
   void apply(Transition transition);
@@ -66,6 +67,9 @@ private:
   void probe();
   void agree();
   void report_follow_command();
+  std::string follow_failure() const; // empty if there is none
+  std::string success_text() const;
+  std::string outcome_text(const std::string& faults) const;
   void confirm();
   void fence_strays();
   void end_command(bool target_fenced);

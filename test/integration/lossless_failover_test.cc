@@ -114,6 +114,8 @@ TEST_F(LosslessFailoverTest, a_loss_at_the_fork_is_reported_until_the_operator_c
   sql(0, "ALTER ROLE app RESET synchronous_commit");
   cluster_.stop(2);
   start_mode("on", "n1");
+  sql(1, "SELECT pg_create_physical_replication_slot('full_' || n) "
+         "FROM generate_series(1, current_setting('max_replication_slots')::int) n");
   sql(1, "SELECT pg_wal_replay_pause()");
   ASSERT_TRUE(insert());
   sql(0, "SELECT pg_switch_wal()");
@@ -127,6 +129,8 @@ TEST_F(LosslessFailoverTest, a_loss_at_the_fork_is_reported_until_the_operator_c
   expect_logged(
       "failover incomplete: node 1 has replaced node 0 as the primary, but acknowledged commits are missing");
   expect_metric("commits_lost 1");
+  expect_status("warnings", "the loss could not be recorded");
+  sql(1, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
   expect_soon("the mark", [this] {
     return sql(1, "SELECT count(*) FROM pg_replication_slots WHERE slot_name ~ 'lost'") == "1";
   });
@@ -159,6 +163,47 @@ TEST_F(LosslessFailoverTest, the_setting_of_a_role_or_database_counts) {
   cluster_.kill_hard(0);
   expect_logged("failover complete");
   EXPECT_FALSE(weir_->logged("includes every acknowledged commit"));
+}
+
+TEST_F(LosslessFailoverTest, no_other_setting_hides_that_commits_do_not_wait) {
+  start_mode("on", "n1 n2", {{"sr_check_database", "'app'"}});
+  expect_status("data_loss", "none");
+  sql(0, "ALTER ROLE ALL SET synchronous_commit = off");
+  expect_status("data_loss", "for the default of all roles");
+
+  sql(0, "ALTER ROLE ALL RESET synchronous_commit; ALTER DATABASE app SET synchronous_commit = on");
+  configure(0, "synchronous_commit", "off");
+  start({{"synchronous_mode", "on"}, {"sr_check_database", "'app'"}});
+  expect_status("data_loss", "overrides the default");
+}
+
+TEST_F(LosslessFailoverTest, the_reply_says_what_a_follow_command_has_left_undone) {
+  start_mode("on", "n1 n2", {{"follow_primary_command", "'true'"}});
+  EXPECT_TRUE(has_text(notice_of("SWITCHOVER TO 1"), "Note: node 2 does not follow it"));
+}
+
+TEST_F(LosslessFailoverTest, a_follow_command_that_leaves_commits_waiting_is_no_success) {
+  start_mode("strict", "n1 n2", {{"follow_primary_command", "'true'"}});
+  EXPECT_TRUE(has_text(console("SWITCHOVER TO 1").message,
+                       "node 1 has replaced node 0 as the primary, but commits are blocked"));
+}
+
+TEST_F(LosslessFailoverTest, the_confirmed_position_outlasts_a_restart_without_standbys) {
+  const auto stored_position = [this] {
+    const std::string file = read_file(weir_->folder() + "/pgpool_status");
+    const std::size_t line = file.find("# confirmed: ");
+    return line == file.npos ? "" : file.substr(line, file.find('\n', line) - line);
+  };
+  start_mode("strict", "n1 n2");
+  expect_soon("a position", [&] { return !stored_position().empty(); });
+  weir_->stop();
+  const std::string before = stored_position();
+  for (const int node : {1, 2, 0}) cluster_.stop(node);
+  cluster_.start(0);
+  weir_->start();
+  expect_status("data_loss", "possible");
+  weir_->stop();
+  EXPECT_EQ(stored_position(), before);
 }
 
 TEST_F(LosslessFailoverTest, a_setting_that_was_reset_counts_until_its_connections_end) {
@@ -258,6 +303,27 @@ TEST_F(LosslessFailoverTest, a_late_standby_does_not_restore_the_wal_of_the_old_
   sql(0, "SELECT pg_logical_emit_message(false, '', 'beyond the fork'), pg_switch_wal()");
   ASSERT_TRUE(insert());
   expect_value(2, kCount, "2");
+}
+
+TEST_F(LosslessFailoverTest, the_fork_is_archived_before_the_standbys_follow) {
+  configure(1, "archive_mode", "on");
+  configure(1, "archive_command", "true");
+  cluster_.stop(1);
+  cluster_.start(1);
+  start({{"follow_primary_command", "'sleep 600'"}, {"switchover_checks", "warn"}});
+  notice_of("SWITCHOVER TO 1");
+  expect_value(1, "SELECT last_archived_wal ~ '^00000002[0-9A-F]{16}$' FROM pg_stat_archiver", "t");
+}
+
+TEST_F(LosslessFailoverTest, a_name_from_the_environment_is_replaced) {
+  ExtraServer extra;
+  extra.run_tool("pg_basebackup",
+                 {"-R", "-c", "fast", "--no-sync", "-d", cluster_.conninfo(0, "postgres")});
+  ::setenv("PGAPPNAME", "of_environment", 1);
+  extra.start({"cluster_name=n3"});
+  ::unsetenv("PGAPPNAME");
+  start_mode("on", "n1 n2 pgweir_node_3",
+             {{"backend_hostname3", "'127.0.0.1'"}, {"backend_port3", extra.port()}});
 }
 
 TEST_F(LosslessFailoverTest, a_name_that_pgweir_cannot_change_is_reported) {
