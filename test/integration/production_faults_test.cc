@@ -1,5 +1,6 @@
 // Random faults and changes of the primary on a ProductionCluster. WEIR_FAULTS=SEED:COUNT sets the
-// seed and their number; by default each kind occurs once. It prints the time without writes.
+// seed and their number; by default each kind occurs once. WEIR_PAIR=1 adds a second
+// member. It prints the time without writes.
 #include <iostream>
 #include <random>
 
@@ -71,7 +72,7 @@ public:
     const int second = is_standby(standby_) ? other() : standby_;
     const int last = second == standby_ ? other() : standby_;
     writers_->expect_progress("the first failover");
-    log_before_ = weir_->log_size();
+    skip_log();
     cluster_.kill_hard(second);
     expect_soon("a verdict", [&] {
       return has_logged("has replaced node") || has_logged("no standby is promoted");
@@ -125,6 +126,34 @@ public:
     cluster_.kill_hard(primary_);
     restart_without_promotion();
   }
+  // The only synchronous standby fails with the primary, and returns from an older copy.
+  void crash_with_a_restored_standby() {
+    namespace fs = std::filesystem;
+    const std::string data = cluster_.socket_folder() + "/n" + std::to_string(standby_);
+    cluster_.stop(standby_);
+    SpawnOptions copy;
+    copy.argv = {"/bin/cp", "-a", data, data + ".copy"};
+    ASSERT_EQ(run(copy).code, 0);
+    cluster_.start(standby_);
+    await_health();
+    cluster_.stop(other());
+    expect_stored("n" + std::to_string(standby_));
+    writers_->expect_progress("the copy");
+    await_stored_position();
+    kill_together(primary_, standby_);
+    await_log("no standby is promoted");
+    fs::remove_all(data);
+    fs::rename(data + ".copy", data);
+    cluster_.start(standby_);
+    expect_soon("it is up, and refused", [&] {
+      const Answer answer = console("PROMOTE NODE " + std::to_string(standby_));
+      return bool(has_text(answer.message, "it may lack acknowledged commits"));
+    });
+    ASSERT_TRUE(is_standby(standby_));
+    cluster_.start(other());
+    rejoin(primary_, "--before-start");
+    repair_standbys();
+  }
   void standby_restart() { restart(standby_); }
   void primary_restart() { restart(primary_); }
 
@@ -145,7 +174,7 @@ protected:
     const auto [first, second] = std::minmax({standby_, other()});
     expect_stored("n" + std::to_string(first) + " n" + std::to_string(second));
     expect_status("automatic_promotion", "armed");
-    log_before_ = weir_->log_size();
+    skip_log();
   }
 
   int primary_ = 0;
@@ -153,8 +182,23 @@ protected:
   std::unique_ptr<Writers> writers_;
 
 private:
+  void skip_log() {
+    log_before_ = weir_->log_size();
+    if (peer_ != nullptr) peer_log_before_ = peer_->log_size();
+  }
   bool has_logged(const std::string& text) const {
-    return weir_->log().find(text, log_before_) != std::string::npos;
+    return weir_->log().find(text, log_before_) != std::string::npos ||
+           (peer_ != nullptr && peer_->log().find(text, peer_log_before_) != std::string::npos);
+  }
+  // Until the status file has the present WAL position as confirmed.
+  void await_stored_position() const {
+    const auto wanted = std::stoull(sql(primary_, "SELECT pg_current_wal_flush_lsn() - '0/0'"));
+    expect_soon("the confirmed position is stored", [&] {
+      constexpr std::string_view kLine = "# confirmed: ";
+      const std::string file = read_file(weir_->folder() + "/pgpool_status");
+      const std::size_t at = file.find(kLine);
+      return at != file.npos && std::stoull(file.substr(at + kLine.size())) >= wanted;
+    });
   }
   void await_log(const std::string& text) const {
     expect_soon(text, [&] { return has_logged(text); });
@@ -223,6 +267,7 @@ private:
   }
 
   std::size_t log_before_ = 0;
+  std::size_t peer_log_before_ = 0;
 };
 
 auto all_faults() {
@@ -241,6 +286,7 @@ auto all_faults() {
       {"restart during the promotion", &Self::restart_during_the_promotion},
       {"crash with a recovery target", &Self::crash_with_a_recovery_target},
       {"crash with a foreign receiver", &Self::crash_with_a_foreign_receiver},
+      {"crash with a restored standby", &Self::crash_with_a_restored_standby},
       {"drain of a standby", &Self::standby_restart},
       {"drain of the primary", &Self::primary_restart}};
 }

@@ -2,6 +2,11 @@
 // archiver, replication slots, a delayed standby (node 3), a subscription and a logical slot.
 #pragma once
 
+#include <boost/algorithm/string/replace.hpp>
+#include <fmt/format.h>
+
+#include <filesystem>
+
 #include "test/support/extra_server.h"
 #include "test/support/initialized.h"
 #include "test/support/replication_fixture.h"
@@ -35,6 +40,7 @@ protected:
     sql(0, "CREATE SUBSCRIPTION feed CONNECTION '" + publisher_.conninfo() +
                "' PUBLICATION feed WITH (synchronous_commit = on, copy_data = off)");
     ::setenv("PGPASSWORD", "secret", 1);
+    if (std::getenv("WEIR_PAIR") != nullptr) launch_peer();
     weir_->launch();
     ASSERT_TRUE(weir_->wait_ready()) << weir_->log();
   }
@@ -73,8 +79,29 @@ protected:
 
   ExtraServer delayed_;
   ExtraServer publisher_;
+  std::unique_ptr<Pgweir> peer_; // with WEIR_PAIR: the other member, which has no clients
 
 private:
+  void launch_peer() {
+    std::string text =
+        read_file(weir_->config_file()) + "use_watchdog = on\ncausal_reads = strict\n";
+    for (const char* member : {"0", "1"}) {
+      int port = reserve_port();
+      for (int next = reserve_port(); next != port + 1; next = reserve_port()) port = next;
+      text += fmt::format("hostname{0} = '127.0.0.1'\nwd_port{0} = {1}\n", member, port);
+    }
+    weir_->add_file("pgweir.conf", text);
+    weir_->add_file("pgpool_node_id", "0");
+    peer_ = std::make_unique<Pgweir>(cluster_, Settings{}, Pgweir::Unstarted{});
+    for (const auto& file : std::filesystem::directory_iterator(weir_->folder())) {
+      if (!file.is_regular_file() || file.path() == weir_->binary()) continue;
+      peer_->add_file(file.path().filename(), read_file(file.path()));
+    }
+    boost::replace_all(text, weir_->folder(), peer_->folder());
+    peer_->add_file("pgweir.conf", text + fmt::format("port = {}\n", peer_->port()));
+    peer_->add_file("pgpool_node_id", "1");
+    peer_->launch();
+  }
   void configure_servers() {
     sql(0,
         std::string(kRows) +
