@@ -188,6 +188,29 @@ TEST_F(SplitTransactionTest, only_a_lock_on_a_table_that_was_read_is_a_conflict)
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT") << "its own lock";
 }
 
+TEST_F(SplitTransactionTest, a_lock_on_a_partition_or_a_view_counts_for_its_table) {
+  direct_.must("CREATE TABLE whole (bal int) PARTITION BY RANGE (bal); "
+               "CREATE TABLE part PARTITION OF whole DEFAULT; CREATE VIEW shown AS TABLE acct");
+  cluster_.wait_replayed();
+  for (const auto& [read, locked] : {std::pair("whole", "part"), std::pair("acct", "shown")}) {
+    SCOPED_TRACE(locked);
+    start_pool();
+    Connection client = connect();
+    Connection migration = connect();
+    const std::string query = std::string("TABLE ") + read;
+    ASSERT_TRUE(weir_->reaches_standby(client, query));
+    client.must("BEGIN");
+    ASSERT_GT(weir_->node_of(client, query), 0);
+    migration.must(std::string("BEGIN; LOCK ") + locked);
+    Connection observer = connect();
+    const std::string route = std::string("SHOW ROUTE 'TABLE ") + locked + "'";
+    expect_soon("the lookup",
+                [&] { return observer.exec(route).text().find("PlainRead") != route.npos; });
+    migration.must("COMMIT");
+    EXPECT_EQ(client.exec(kWrite).sqlstate, "40001");
+  }
+}
+
 TEST_F(SplitTransactionTest, a_lock_in_another_tenants_schema_is_no_conflict) {
   direct_.must("CREATE SCHEMA tenant; CREATE TABLE tenant.acct (id int)");
   start_pool();

@@ -57,7 +57,7 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
     add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr,
         &batch);
   }
-  note_locks(plan);
+  locks_.on_sent(plan);
   // A read that a standby has refused may write after all.
   const bool refused = attempt.resent() && attempt.primary_only() && attempt.is_read();
   const bool runs_unknown = batch.any(&executes_unknown_portal);
@@ -70,24 +70,6 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
   if (keys_.empty() || !pending_.mark(backend, keys_)) return;
   if (first && !unknown && is_one_text(plan))
     pending_.describe(*plan.entries.front().text, core_.parsing.id());
-}
-
-// With each batch, because others get the table before this client gets the reply to its COMMIT.
-void WriteTracker::note_locks(const RoutePlan& plan) {
-  constexpr std::size_t kMaxLocks = 1024; // further ones are noted only when they are requested
-  const RecentTables& recent = client_.services.recent_tables;
-  if (!locked_.empty()) recent.note_locks(locked_);
-  plan.any_statement([&](const parser::Statement& statement) {
-    if (!statement.locks_exclusively) return false;
-    // An earlier statement of the same exchange may have changed the path.
-    const bool is_alone = core_.exchange.at_sync_point() && is_one_text(plan) &&
-                          plan.entries.front().text->facts->facts.statements.size() == 1;
-    const auto path = client_.services.resolver.search_path(core_.parsing.id());
-    const TableKeys keys = lock_keys(client_.catalog(), statement, is_alone ? path : path.first(0));
-    recent.note_locks({keys.data(), keys.size()});
-    if (locked_.size() < kMaxLocks) locked_.insert(locked_.end(), keys.begin(), keys.end());
-    return false;
-  });
 }
 
 void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt) {
@@ -227,7 +209,7 @@ void WriteTracker::on_transaction_end() {
   if (opening_ != 0)
     client_.services.write_predictor.record(std::exchange(opening_, 0), !keys_.empty(),
                                             std::exchange(read_work_, 0));
-  if (!locked_.empty()) client_.services.recent_tables.note_locks(std::exchange(locked_, {}));
+  locks_.on_transaction_end();
   if (idle()) return;
   if (!keys_.empty()) publish();
   if (core_.exchange.replies().exchanges() > 0 || core_.exchange.replies().unsynced()) return;

@@ -4,6 +4,7 @@
 #include "analysis/written_tables.h"
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
+#include "child/session/tracking/held_locks.h"
 #include "child/session/tracking/pending_write.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
@@ -76,7 +77,6 @@ private:
   void add_tables(const Resolution& text);
   void add_read_work(const Backend& backend, const Attempt& attempt);
   void add_unknown();
-  void note_locks(const RoutePlan& plan);
   void add_suspects(const Resolution& text);
   void verify_suspects();
   void apply_mode(const Resolution& text, bool executed, const Batch* batch);
@@ -86,13 +86,13 @@ private:
   const ClientContext& client_;
   const SideEffectTracker& effects_;
   PendingWrite pending_{client_};
-  // These six are of the current transaction.
+  HeldLocks locks_{core_};
+  // These five are of the current transaction.
   std::uint64_t opening_ = 0;  // see RoutePlan
   std::int64_t read_work_ = 0; // see WritePredictor
   lb::TableSet written_;       // for reads aside
   std::vector<std::uint64_t> keys_;
-  std::vector<std::uint64_t> locked_; // see shmem::TableLocks
-  std::uint64_t keys_epoch_ = 0;      // of the catalog from which the first of keys_ was taken
+  std::uint64_t keys_epoch_ = 0; // of the catalog from which the first of keys_ was taken
   std::int64_t last_write_ = 0;
   std::vector<std::pair<lb::Unverified, ContextId>> suspects_;
   std::int64_t suspected_write_ = 0; // as last_write_, if one of suspects_ writes
