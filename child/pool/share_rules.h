@@ -18,7 +18,7 @@ struct PoolUsage {
   std::int64_t capacity = 0;
   std::int64_t demand = 0;  // connections in use, and requests that queue for one
   std::int64_t own = 0;     // connections of the statement in question
-  std::int64_t idle = 0;    // of `demand`: idle in a transaction
+  std::int64_t idle = 0;    // of `demand`: idle in a transaction, or with an advisory lock
   std::int64_t pinned = 0;  // of `demand`
   std::int64_t reserve = 1; // fair_pool_reserve
 };
@@ -46,7 +46,7 @@ constexpr std::int64_t room_for(const PoolUsage& usage, Monotonic::duration wait
   // A pin may give way, but only to a request that queues.
   std::int64_t room = std::min(unused + usage.pinned, maximum_share(usage) - usage.own);
   if (waited >= kReserveWait) {
-    // The client of an idle transaction may be waiting for this call, as with a nested transaction.
+    // An idle client with locks may be waiting for this call, as with a nested transaction.
     const std::int64_t kept = std::max<std::int64_t>(lasting_reserve(usage) - usage.idle, 0);
     room = std::max(room, std::min(unused - std::min<std::int64_t>(kept, 1),
                                    usage.capacity - kept - usage.own));

@@ -117,10 +117,11 @@ UsageCounts::Sum UsageCounts::sum(std::uint64_t key, Among among) const {
   // Of two children that each take a hold and then add up, at least one sees the other's.
   std::atomic_thread_fence(std::memory_order_seq_cst);
   constexpr auto kIdle = static_cast<std::size_t>(admin::Pin::Transaction);
+  constexpr auto kLocks = static_cast<std::size_t>(admin::Pin::Locks);
   Sum total;
   each_row(key, among, [&](int, const UsageRow& row) {
     total.count += row.count.load(kUnordered);
-    total.idle += row.holders[kIdle].load(kUnordered);
+    total.idle += row.holders[kIdle].load(kUnordered) + row.holders[kLocks].load(kUnordered);
     for (std::size_t pin = kIdle + 1; pin < std::size(admin::kPins); ++pin)
       total.pinned += row.holders[pin].load(kUnordered);
     total.finished += row.finished.load(kUnordered);

@@ -56,7 +56,7 @@ public:
 
   struct Sum {
     std::int32_t count = 0;
-    std::int32_t idle = 0;      // of a pool: in a transaction
+    std::int32_t idle = 0;      // of a pool: in a transaction, or with an advisory lock
     std::int32_t pinned = 0;    // of a pool
     std::uint32_t finished = 0; // of a statement: its calls; it wraps around
   };

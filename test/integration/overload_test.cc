@@ -188,6 +188,20 @@ TEST_P(NestedTransactionTest, it_gets_the_reserve) {
   expect_others_go_on();
 }
 
+TEST_F(OverloadTest, the_holder_of_an_advisory_lock_gets_the_reserve_too) {
+  const std::string lock = "SELECT pg_advisory_xact_lock";
+  start({{"query_wait_timeout", "10"}});
+  start_others();
+  Connection outer(weir->conninfo());
+  Connection inner(weir->conninfo());
+  outer.must("SELECT pg_advisory_lock(1)");
+  add_calls(8, lock + "(1)");
+  expect_at_gate(8);
+  inner.must(lock + "(2)");
+  outer.must("SELECT pg_advisory_unlock(1)");
+  EXPECT_EQ(finish_calls(), (Outcomes{{"", 8}}));
+}
+
 TEST_F(OverloadTest, the_calls_of_every_child_get_their_turn) {
   start({{"num_init_children", "3"}, {"default_pool_size", "4"}});
   start_others();

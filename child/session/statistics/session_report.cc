@@ -139,7 +139,9 @@ std::string_view SessionReport::wait_reason(std::uint64_t fingerprint) const {
   }
   if (core_.client.services.control.state().paused(core_.client.identity.database)) return "paused";
   const auto& groups = core_.client.login->groups;
-  const auto node = static_cast<std::size_t>(core_.attempt.node());
+  // A transaction waits for its anchor before it has a node.
+  const int chosen = core_.attempt.node();
+  const auto node = static_cast<std::size_t>(chosen >= 0 ? chosen : core_.client.nodes().primary);
   const BackendGroup* group = node < groups.size() ? groups[node] : nullptr;
   return group != nullptr && group->deferred.contains(fingerprint) ? "pool_share" : "connection";
 }
