@@ -180,8 +180,8 @@ void check_certificates(const Snapshot& now, Problems& out) {
 
 std::vector<Problem> find_problems(const Snapshot& now) {
   Problems out;
-  check_service(now, out);
   check_commits(now.failover, out);
+  check_service(now, out);
   check_statements(now, out);
   for (const NodeState& node : now.nodes) check_node(now, node, out);
   check_clients(now, out);

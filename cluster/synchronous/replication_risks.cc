@@ -87,7 +87,8 @@ std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
       list_in_effect(layout.primary).required > 0 && list_in_effect(target.facts).required == 0;
   if (layout.mode == SynchronousMode::Off ? ends_synchrony : !target.facts.commits_wait)
     losses.push_back(fmt::format(
-        "replication is asynchronous with node {} as the primary, because of its {}", target.node,
+        "replication would be asynchronous with node {} as the primary, because of its {}",
+        target.node,
         target.facts.commits_wait ? "empty synchronous_standby_names" : "synchronous_commit"));
   return losses;
 }
@@ -177,8 +178,9 @@ std::string blocked_commits_text(const ReplicationLayout& layout) {
     alternative =
         "wait for synchronous_mode to release them, which needs the primary to be attached";
   return fmt::format(
-      "commits are blocked: they wait for a synchronous standby (synchronous_standby_names is '{}'). Start or rejoin a listed standby, or {}",
-      layout.primary.synchronous_list.view(), alternative);
+      "commits are blocked: they wait for a synchronous standby (synchronous_standby_names is '{}'). Start or rejoin a {}standby, or {}",
+      layout.primary.synchronous_list.view(), layout.mode == SynchronousMode::Off ? "listed " : "",
+      alternative);
 }
 
 bool CommitWatch::is_blocked(const shmem::ReplicationFacts& primary, std::int64_t checked_at_ms) {

@@ -166,7 +166,7 @@ TEST_F(ReplicationSettingsTest, an_asynchronous_standby_does_not_replace_the_syn
   configure(0, "synchronous_standby_names", "FIRST 1 (n2)");
   expect_value(0, "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'", "1");
   start({{"auto_promote", "on"}});
-  expect_status("warnings", "replication is asynchronous with node 2 as the primary");
+  expect_status("warnings", "replication would be asynchronous with node 2 as the primary");
   stall_sender("n1");
   ASSERT_TRUE(insert());
   kill_together(0, 2);
