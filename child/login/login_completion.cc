@@ -65,7 +65,7 @@ void LoginCompletion::proceed() {
   const bool needs_backend = !info_->ready() || !identity_.key.fixed.empty();
   if (needs_backend && backend_ == nullptr) return open_backend(false);
   if (lacks_defaults()) {
-    if (backend_ != nullptr) return backend_->applied != 0 ? undo_settings() : ask_defaults();
+    if (backend_ != nullptr) return ask_defaults();
     // Without a search path, no name of this session could be resolved.
     if (another_login_asks_defaults()) return poll_facts_after(kFirstPoll);
   }
@@ -160,6 +160,7 @@ void LoginCompletion::replay(ReplayMessages messages,
 
 // Reads the search path and the default transaction modes of this user in this database.
 void LoginCompletion::ask_defaults(DefaultsScope scope) {
+  if (backend_->applied != 0) return undo_settings();
   const bool first_time = info_->defaults_asked_at == Monotonic{};
   info_->defaults_asked_at = services_.runtime.loop().now();
   std::string query;
