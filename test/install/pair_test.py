@@ -9,7 +9,8 @@ import sys
 import threading
 import time
 import unittest
-from contextlib import closing, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import psycopg2
@@ -104,6 +105,26 @@ class SecurePairTest(unittest.TestCase):
         self.rows += 1
         return True
 
+    @contextmanager
+    def under_load(self):
+        """One client writes and reads all the time, and gets no error."""
+        def work(cursor):
+            while not done.wait(0.05):
+                cursor.execute("INSERT INTO written VALUES ('x')")
+                self.rows += 1
+                expected = self.rows
+                cursor.execute("SELECT count(*) FROM written")
+                self.assertGreaterEqual(cursor.fetchone()[0], expected)
+
+        done = threading.Event()
+        with closing(self.connect()) as client, ThreadPoolExecutor() as pool:
+            load = pool.submit(work, client.cursor())
+            try:
+                yield
+            finally:
+                done.set()
+            load.result()
+
     def console(self, command):
         return self.proxies[0].run(f"pgweir console --csv {command}").stdout
 
@@ -127,7 +148,8 @@ class SecurePairTest(unittest.TestCase):
         self.the_holder_hands_over_and_then_loses_power()
         self.systemd_restarts_a_killed_holder()
         self.the_primary_fails_and_rejoins()
-        self.a_standby_is_added_and_removed()
+        with self.under_load():
+            self.a_standby_is_added_and_removed()
         self.a_dead_proxy_is_replaced()
         self.the_log_is_rotated_without_a_debian_program()
         self.pgweir_is_removed()
@@ -207,12 +229,10 @@ class SecurePairTest(unittest.TestCase):
         wait_for("a write", self.write)
         wait_for("the loss",
                  lambda: "LOST" in self.console("SHOW POOL_WATCHDOG"))
-        with closing(self.connect()) as kept:
+        with self.under_load():
             for command in commands_of("Replace a proxy"):
                 self.type(command)
-                kept.cursor().execute("INSERT INTO written VALUES ('x')")
             self.expect_healthy()
-            kept.cursor().execute("INSERT INTO written VALUES ('x')")
         self.connect("10.0.0.4").close()
         self.assertNotIn("to replace node", self.proxies[2].must(
             "cat /var/log/pgweir/pgweir.log"))

@@ -86,9 +86,7 @@ private:
     std::string text =
         read_file(weir_->config_file()) + "use_watchdog = on\ncausal_reads = strict\n";
     for (const char* member : {"0", "1"}) {
-      int port = reserve_port();
-      for (int next = reserve_port(); next != port + 1; next = reserve_port()) port = next;
-      text += fmt::format("hostname{0} = '127.0.0.1'\nwd_port{0} = {1}\n", member, port);
+      text += fmt::format("hostname{0} = '127.0.0.1'\nwd_port{0} = {1}\n", member, port_pair());
     }
     weir_->add_file("pgweir.conf", text);
     weir_->add_file("pgpool_node_id", "0");
