@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "test/support/paths.h"
 #include "test/support/pgweir.h"
 #include "test/support/service_probe.h"
 #include "test/support/vip_observer.h"
@@ -24,7 +25,12 @@ protected:
     if (const std::string why = Network::why_not(); !why.empty()) GTEST_SKIP() << why;
   }
   void TearDown() override {
-    for (const auto& one : weirs_) EXPECT_FALSE(one->logged("The disk of member 0 is full"));
+    for (const auto& one : weirs_) {
+      // Release 0.10.0 logs that falsely when it starts, and is what the upgrade tests begin with.
+      const std::string log = one->log();
+      const std::size_t start = log.find("version " + project_version());
+      EXPECT_EQ(log.find("The disk of member 0 is full", start), log.npos);
+    }
     if (observer_ == nullptr) return;
     EXPECT_EQ(observer_->most(), 1) << "holders of the VIP at one time";
   }
