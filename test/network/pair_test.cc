@@ -119,6 +119,28 @@ TEST_F(PairTest, LinksAreCut) {
   expect_served("the repair");
 }
 
+// Without a quorum only the lock decides, and a stall of 0.4 s passes it to the other member.
+TEST_F(PairTest, AShortStallWithoutAQuorumDoesNotMoveTheVip) {
+  make(2);
+  network_->deafen(0, 1);
+  network_->deafen(1, 0);
+  for (const int id : {0, 1}) expect_logged(id, "is now without a quorum");
+  const int first = holder();
+  const auto locker = [this] {
+    return sql(0, "SELECT host(client_addr) FROM pg_locks JOIN pg_stat_activity USING (pid) "
+                  "WHERE classid = x'77656972'::int AND objsubid = 2");
+  };
+  expect_soon("the holder has the lock", [&] { return locker() == Network::address(first); });
+  Connection client(conninfo(vip_));
+  signal_machine(first, SIGSTOP);
+  expect_soon("the other has the lock", [&] { return locker() == Network::address(1 - first); });
+  signal_machine(first, SIGCONT);
+  expect_soon("the lock returns", [&] { return locker() == Network::address(first); });
+  EXPECT_TRUE(client.exec("SELECT 1").ok());
+  EXPECT_EQ(holder(), first);
+  EXPECT_FALSE(weir(first).logged("giving up the virtual IP"));
+}
+
 TEST_F(PairTest, ASmartStopClosesTheClientsOfTheVip) {
   make(2, {{"wd_handover_timeout", "200ms"}});
   const int first = holder();

@@ -12,6 +12,7 @@ namespace weir::watchdog {
 namespace {
 
 constexpr std::int32_t kLockClass = 0x77656972; // "weir"
+constexpr std::int32_t kHolderClass = kLockClass + 1;
 constexpr Milliseconds kLockQueryLimit{2000};
 constexpr int kFailuresWorthAWarning = 4;
 constexpr int kHasIdleSessionTimeout = 140000;
@@ -23,15 +24,28 @@ std::int32_t lock_key(std::string_view name) {
   return static_cast<std::int32_t>(hash >> 1U);
 }
 
+// An expression that is true if the session has the lock afterwards. CASE fixes the order of calls.
+std::string take_lock(PrimaryLock::Role role, std::int32_t key) {
+  const std::string take = fmt::format("pg_catalog.pg_try_advisory_lock({}, {})", kLockClass, key);
+  const std::string holders_key = fmt::format("({}, {})", kHolderClass, key);
+  if (role == PrimaryLock::Role::Holder)
+    return fmt::format("CASE WHEN pg_catalog.pg_try_advisory_lock{} IS NOT NULL THEN {} END",
+                       holders_key, take);
+  return fmt::format("CASE WHEN NOT pg_catalog.pg_try_advisory_lock_shared{0} "
+                     "THEN pg_catalog.pg_advisory_unlock_all() IS NULL "
+                     "WHEN pg_catalog.pg_advisory_unlock_shared{0} THEN {1} END",
+                     holders_key, take);
+}
+
 // Before PostgreSQL 14 only a session inside a transaction can time out.
-std::string heartbeat_query(int server_version, std::int32_t key) {
+std::string heartbeat_query(int server_version, PrimaryLock::Role role, std::int32_t key) {
   const bool modern = server_version >= kHasIdleSessionTimeout;
   return fmt::format(
       "{}SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('{}', '{}', false), "
-      "NOT pg_catalog.pg_is_in_recovery() AND pg_catalog.pg_try_advisory_lock({}, {})",
+      "CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN {} END",
       modern ? "" : "COMMIT; BEGIN ISOLATION LEVEL READ COMMITTED; ",
       modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout",
-      kLockIdleTimeout.count(), kLockClass, key);
+      kLockIdleTimeout.count(), take_lock(role, key));
 }
 
 } // namespace
@@ -43,7 +57,8 @@ PrimaryLock::PrimaryLock(EventLoop& loop, std::string_view name, Login login,
   next_.set(loop_, [this] { beat(); });
 }
 
-void PrimaryLock::use(int node) {
+void PrimaryLock::use(int node, Role role) {
+  role_ = role;
   if (node == std::exchange(node_, node)) return;
   if (session_ != nullptr) {
     session_->close();
@@ -58,7 +73,7 @@ void PrimaryLock::beat() {
     answered(rows, sent);
   };
   if (session_ != nullptr && session_->server_version() != 0)
-    return session_->ask(heartbeat_query(session_->server_version(), key_), kLockQueryLimit,
+    return session_->ask(heartbeat_query(session_->server_version(), role_, key_), kLockQueryLimit,
                          on_answer);
   // A new login picks up a changed address or password.
   session_ = std::make_unique<ServerQuery>(loop_, login_(node_));

@@ -1,5 +1,8 @@
 // The session that competes for the VIP's advisory lock on the primary. The server ends it when its
 // heartbeats stop, which frees the lock of a frozen or unreachable member.
+//
+// A short stall ends the session too. The member that has the VIP therefore announces itself with a
+// second lock, and a member that is still waiting to take over then releases the first.
 #pragma once
 
 #include <functional>
@@ -19,8 +22,9 @@ public:
 
   // Members with the same `name` compete. `on_heartbeat` may call use().
   PrimaryLock(EventLoop& loop, std::string_view name, Login login, OnHeartbeat on_heartbeat);
+  enum class Role : std::uint8_t { Contender, Holder }; // of the VIP
   // Competes on `node` from now on; -1 closes the session.
-  void use(int node);
+  void use(int node, Role role);
 
 private:
   void beat();
@@ -31,6 +35,7 @@ private:
   const Login login_;
   const OnHeartbeat on_heartbeat_;
   int node_ = -1;
+  Role role_ = Role::Contender;
   int failures_ = 0; // in a row
   std::unique_ptr<ServerQuery> session_;
   Timer next_;

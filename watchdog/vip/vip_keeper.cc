@@ -55,7 +55,8 @@ void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {
   facts.in_use = use_ != Use::Free;
   arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
   participant_.claim(arbiter_.claim());
-  lock_.use(arbiter_.lock_node());
+  lock_.use(arbiter_.lock_node(),
+            arbiter_.holds() ? PrimaryLock::Role::Holder : PrimaryLock::Role::Contender);
   if (vip_ == nullptr) {
     escalation_.follow(held());
     return participant_.use_address(held() || escalation_.pending());
