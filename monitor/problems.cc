@@ -32,6 +32,8 @@ void add_no_primary(const Snapshot& now, Problems& out) {
     detail =
         fmt::format(". Node {} ({}) was the primary, and does not answer", lost->id, lost->address);
   std::string next_step(now.failover.progress.view());
+  if (std::ranges::all_of(now.nodes, &NodeState::unreachable))
+    next_step = "No server answers. Start the servers, or repair the network to them.";
   if (next_step.empty())
     next_step = fmt::format(
         "Automatic failover is {}. Start the primary, or {}.", now.failover_mode,

@@ -31,6 +31,15 @@ Snapshot healthy() {
   return now;
 }
 
+TEST(Problems, APromotionIsAdvisedOnlyIfAServerAnswers) {
+  Snapshot now = healthy();
+  now.nodes[0].primary = false;
+  now.nodes[0].unreachable = true;
+  EXPECT_NE(find_problems(now).at(0).message.find("PROMOTE NODE"), std::string::npos);
+  now.nodes[1].unreachable = true;
+  EXPECT_NE(find_problems(now).at(0).message.find("No server answers"), std::string::npos);
+}
+
 TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
   struct Case {
     const char* expected;
