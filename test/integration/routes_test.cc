@@ -3,6 +3,7 @@
 #include <set>
 
 #include "test/support/node_fixture.h"
+#include "test/support/paths.h"
 #include "test/support/pending.h"
 #include "test/support/raw_client.h"
 
@@ -132,6 +133,16 @@ TEST_P(RoutesTest, the_standby_port_answers_as_a_standby_does) {
           .ok());
 }
 
+TEST_P(RoutesTest, jdbc_finds_each_target_server_type) {
+  start_routes();
+  const Output output = run(
+      {.argv = {"/usr/bin/java", "-XX:TieredStopAtLevel=1", "-cp", "/usr/share/java/postgresql.jar",
+                source_dir() + "/test/integration/clients/TargetServerType.java",
+                std::to_string(weir_->port()), standby_port_},
+       .as_server_user = false});
+  EXPECT_EQ(output.out, "primary ff\nsecondary tt\npreferSecondary tt\n");
+}
+
 TEST_P(RoutesTest, a_pipeline_and_a_portal_stay_on_their_standby) {
   start_routes();
   RawClient client(std::stoi(standby_port_));
@@ -233,6 +244,24 @@ TEST_P(RoutesTest, a_promotion_never_lets_a_standby_client_write) {
   pinned.exec(kRead);
   EXPECT_FALSE(pinned.ok());
   EXPECT_EQ(sql(1, kCount), "0");
+}
+
+TEST_P(RoutesTest, a_failover_never_lets_a_standby_client_write) {
+  start_routes({{"auto_promote", "on"}, {"app_name_redirect_preference_list", "'one:1,two:2'"}});
+  expect_soon("armed", [&] { return console("SHOW POOL_FAILOVER").value() == "armed"; });
+  Connection clients[] = {reader("application_name=one"), reader("application_name=two")};
+  ASSERT_EQ(node_of(clients[0]), 1);
+  ASSERT_EQ(node_of(clients[1]), 2);
+  cluster_.kill_hard(0);
+  std::set<std::string> outcomes;
+  expect_soon("a new primary", [&] {
+    const bool promoted =
+        shown(*weir_, 1, "role") == "primary" || shown(*weir_, 2, "role") == "primary";
+    for (Connection& client : clients) outcomes.insert(client.exec(kWrite).sqlstate);
+    return promoted;
+  });
+  EXPECT_EQ(outcomes, std::set<std::string>{"25006"});
+  for (const int node : {1, 2}) EXPECT_EQ(sql(node, kCount), "0");
 }
 
 TEST_P(RoutesTest, a_pinned_client_does_not_keep_a_standby_that_another_tool_has_promoted) {
