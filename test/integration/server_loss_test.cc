@@ -95,6 +95,20 @@ TEST_P(ServerLossTest, a_statement_with_an_effect_outside_is_not_repeated) {
   EXPECT_EQ(write_through({&client}, [&] { crash(); }).at(0).sqlstate, "40001");
 }
 
+TEST_P(ServerLossTest, a_write_that_may_reach_a_foreign_table_is_not_repeated) {
+  sql(0, "CREATE FOREIGN DATA WRAPPER absent; CREATE SERVER far FOREIGN DATA WRAPPER absent; "
+         "CREATE FOREIGN TABLE copied (v text) SERVER far; "
+         "CREATE FUNCTION mirror() RETURNS trigger LANGUAGE plpgsql "
+         "AS $$BEGIN IF false THEN INSERT INTO copied VALUES (''); END IF; RETURN NULL; END$$; "
+         "CREATE TRIGGER mirror AFTER INSERT ON written EXECUTE FUNCTION mirror()");
+  start_pool();
+  Connection client = connect();
+  client.must(kWrite);
+  ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+  client.must("BEGIN");
+  EXPECT_EQ(write_through({&client}, [&] { crash(); }).at(0).sqlstate, "40001");
+}
+
 TEST_P(ServerLossTest, a_begin_in_the_same_request_is_repeated_too) {
   start_pool();
   // This lock outlasts the restart.

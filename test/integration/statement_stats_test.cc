@@ -316,6 +316,16 @@ TEST_F(StatementStatsTest, a_pin_counts_for_its_cause_and_not_for_the_commit) {
   }
 }
 
+TEST_F(StatementStatsTest, a_sequence_pin_counts_for_the_insert_without_returning) {
+  start();
+  const std::string with = "INSERT INTO written(v) VALUES ('x') RETURNING id";
+  const std::string without = "INSERT INTO written(v) SELECT 'y'";
+  for (const std::string& step : {std::string("BEGIN"), with, without, with, std::string("COMMIT")})
+    client_->must(step);
+  expect_soon("the pin", [&] { return row_with("(v) SELECT")["pins"] == "1"; });
+  EXPECT_EQ(row_with("RETURNING")["pins"], "0");
+}
+
 TEST_F(StatementStatsTest, a_full_table_keeps_the_expensive_statement_and_all_calls) {
   start({{"track_statements_max", "16"}, {"num_init_children", "1"}});
   for (int i = 0; i < 200; ++i) client_->must("SELECT 1 AS c" + std::to_string(i));

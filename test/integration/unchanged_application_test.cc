@@ -105,6 +105,27 @@ TEST_F(UnchangedApplicationTest, ddl_affects_only_what_it_could_have_changed) {
   EXPECT_EQ(weir_->node_of(client, kRead), 0);
 }
 
+// The lookup of a table with many partitions is expensive, and would be postponed after a
+// migration.
+TEST_F(UnchangedApplicationTest, a_migration_elsewhere_pins_nobody) {
+  Connection(cluster_.conninfo(0)).must(R"(
+    CREATE TABLE event (day int) PARTITION BY LIST (day);
+    DO $$BEGIN FOR i IN 1..250 LOOP
+      EXECUTE format('CREATE TABLE event_%s PARTITION OF event FOR VALUES IN (%1$s)', i);
+    END LOOP; END$$)");
+  cluster_.wait_replayed();
+  const char* const read = "SELECT count(*) FROM event WHERE day = 1";
+  Connection client(weir_->conninfo());
+  Connection neighbor(weir_->conninfo("postgres", "postgres"));
+  ASSERT_TRUE(weir_->reaches_standby(client, read));
+  for (const char* ddl : {"CREATE SCHEMA tenant; DROP SCHEMA tenant", "CREATE TABLE t ()",
+                          "DO 'BEGIN DROP TABLE t; END'"}) {
+    neighbor.must(ddl);
+    EXPECT_GT(weir_->node_of(client, read), 0) << ddl;
+    for (const Row& pin : console("SHOW PINS").rows) EXPECT_NE(pin.at(0), "app") << ddl;
+  }
+}
+
 TEST_F(UnchangedApplicationTest, advice_names_what_moved_a_transaction) {
   Connection client(weir_->conninfo());
   const auto advises = [&](const std::string& text) {
