@@ -5,8 +5,9 @@
 import sys
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
-from installation import Installation, Load
+from installation import PROXY, PSQL, Installation, Load, commands_of
 from machines import run_isolated, wait_for
 
 ENABLE_DROP_IN = """mkdir -p /etc/systemd/system/postgresql@.service.d
@@ -92,6 +93,52 @@ class InstalledTest(unittest.TestCase):
                      lambda: not self.load.wrong_rows(server))
         self.assertNotRegex(self.site.doctor(), "(?m)^warning")
         self.report(f"{len(self.load.acknowledged)} rows acknowledged")
+
+    def test_routine_work(self):
+        self.a_standby_is_removed_and_added()
+        self.rejoin_is_added_to_an_existing_installation()
+        self.clients_wait_for_an_activated_socket()
+
+    def type(self, heading, page):
+        for command in commands_of(heading, page):
+            print(self.site.proxy.must(
+                command.replace("sudo ", "").replace("PRIMARY", "10.0.0.10")
+                .replace("SECRET", "secret")
+                .replace("psql", "PGPASSWORD=secret psql")))
+
+    def a_standby_is_removed_and_added(self):
+        self.type("Remove a standby", "maintenance.md")
+        wait_for("two nodes", lambda: len(self.site.nodes()) == 2)
+        self.type("Add a standby", "maintenance.md")
+        wait_for("three nodes", lambda: len(self.site.nodes()) == 3)
+        self.expect_complete()
+
+    def rejoin_is_added_to_an_existing_installation(self):
+        self.site.proxy.must("rm /etc/pgweir/rejoin.conf")
+        self.primary.must(
+            PSQL, "DROP OWNED BY pgweir_rejoin; DROP ROLE pgweir_rejoin")
+        self.type("An existing installation", "installation.md")
+        files = self.site.proxy.must("pgweir export --server")
+        for server in self.site.servers:
+            server.must("pgweir prepare --overwrite", files)
+        self.assertNotRegex(self.site.doctor(), "(?m)^warning")
+        old = self.primary
+        self.change_primary("switchover")
+        old.must("pgweir rejoin")
+        self.expect_complete()
+
+    def clients_wait_for_an_activated_socket(self):
+        self.load.stop()
+        self.type("systemd", "operations.md")
+        login = "psql -XAtc 'SELECT 1' '%s'" % PROXY.replace(
+            "10.0.0.2", "127.0.0.1")
+        with ThreadPoolExecutor() as pool:
+            restart = pool.submit(self.site.proxy.must,
+                                  "systemctl restart pgweir")
+            while not restart.done():
+                self.assertNotIn("refused", self.site.proxy.run(login).stdout)
+            restart.result()
+        self.assertEqual(self.site.proxy.must(login), "1")
 
     def test_the_drop_in(self):
         servers = self.site.servers

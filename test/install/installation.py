@@ -1,14 +1,17 @@
 """Three Debian servers and a proxy, set up as doc/installation.md says."""
 import itertools
+import re
 import threading
 import time
 from collections import Counter
 from contextlib import closing
+from pathlib import Path
 
 import psycopg2
 
 from machines import Machine, wait_for
 
+DOC = Path(__file__).resolve().parents[2] / "doc"
 PROXY = "host=10.0.0.2 port=9999 user=app password=app dbname=app"
 PSQL = "runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1"
 SETTINGS = """listen_addresses = '*'
@@ -33,6 +36,14 @@ SET ROLE app;
 CREATE TABLE written (id text);
 CREATE INDEX ON written (id);
 """
+
+
+def commands_of(heading, page):
+    """The lines of the code blocks up to the next heading."""
+    section = (DOC / page).read_text().split(f"# {heading}\n")[1]
+    section = section.split("\n#")[0].replace("\\\n", " ")
+    lines = re.findall(r"^    (.*)$", section, re.M)
+    return [line for line in lines if not line.startswith("#")]
 
 
 class Server(Machine):

@@ -11,14 +11,13 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
-from pathlib import Path
 
 import psycopg2
 
-from installation import OBJECTS, PSQL, Server
+from installation import OBJECTS, PSQL, Server, commands_of
 from machines import Machine, run_isolated, wait_for
 
-DOC = Path(__file__).resolve().parents[2] / "doc"
+PAGE = "secure-pair.md"
 # What the cluster has before pgweir is installed.
 HBA = """hostssl postgres postgres 10.0.0.2/32 scram-sha-256
 host replication replicator samenet scram-sha-256
@@ -29,16 +28,23 @@ ssl = on
 ssl_cert_file = '/etc/postgresql/server.crt'
 ssl_key_file = '/etc/postgresql/server.key'
 """
-CERTIFICATE = ("openssl req -x509 -newkey ec -noenc -days 365 -subj /CN=db "
+CERTIFICATE = ("openssl req -x509 -newkey ec -noenc -days 365 "
                "-pkeyopt ec_paramgen_curve:prime256v1 -keyout - -out - "
-               "-addext subjectAltName=IP:10.0.0.10,IP:10.0.0.11,IP:10.0.0.12")
+               "-addext subjectAltName=IP:10.0.0.10,IP:10.0.0.11,IP:10.0.0.12,"
+               "IP:10.0.0.100")
 
 
-def commands_of(heading, page="secure-pair.md"):
-    text = (DOC / page).read_text()
-    section = text.split(f"## {heading}\n")[1].split("\n## ")[0]
-    lines = re.findall(r"^    (.*)$", section.replace("\\\n", " "), re.M)
-    return [line for line in lines if not line.startswith("#")]
+def new_identity(name):
+    """A key, and a certificate that is its own CA."""
+    pem = subprocess.run([*CERTIFICATE.split(), "-subj", f"/CN={name}"],
+                         text=True, check=True, capture_output=True).stdout
+    return re.findall(r"-----BEGIN.*?END.*?\n", pem, re.S)
+
+
+def install_identity(server, key, certificate):
+    for name, text in ("crt", certificate), ("key", key):
+        server.must("install -m 600 -o postgres /dev/stdin "
+                    f"/etc/postgresql/server.{name}", text)
 
 
 class SecurePairTest(unittest.TestCase):
@@ -54,14 +60,11 @@ class SecurePairTest(unittest.TestCase):
             self.addCleanup(machine.remove)
             self.by_address[machine.address] = machine
             machine.power_on()
-        pem = subprocess.run(CERTIFICATE.split(), text=True, check=True,
-                             capture_output=True).stdout
-        key, certificate = re.findall(r"-----BEGIN.*?END.*?\n", pem, re.S)
+        self.ca = self.proxies[0].root / "etc/pgweir/pgweir-ca.crt"
+        key, certificate = new_identity("db")
         self.proxies[0].must("cat > servers-ca.crt", certificate)
         for server in self.servers:
-            for name, text in ("crt", certificate), ("key", key):
-                server.must("install -m 600 -o postgres /dev/stdin "
-                            f"/etc/postgresql/server.{name}", text)
+            install_identity(server, key, certificate)
             server.create_cluster(TLS, HBA)
         self.servers[0].systemctl("start")
         self.servers[0].must(PSQL, OBJECTS)
@@ -88,10 +91,9 @@ class SecurePairTest(unittest.TestCase):
         return text
 
     def connect(self, host="10.0.0.100"):
-        ca = self.proxies[0].root / "etc/pgweir/pgweir-ca.crt"
         connection = psycopg2.connect(
             f"host={host} port=9999 user=app password=app dbname=app "
-            f"sslmode=verify-full sslrootcert={ca} keepalives=0 "
+            f"sslmode=verify-full sslrootcert={self.ca} keepalives=0 "
             "connect_timeout=3")
         connection.autocommit = True
         return connection
@@ -139,7 +141,7 @@ class SecurePairTest(unittest.TestCase):
 
     def test_the_manual(self):
         self.rows = 0
-        commands = commands_of("Set it up")
+        commands = commands_of("Set it up", PAGE)
         self.assertLessEqual(len(commands), 12)
         for command in commands:
             self.type(command)
@@ -151,6 +153,11 @@ class SecurePairTest(unittest.TestCase):
         with self.under_load():
             self.a_standby_is_added_and_removed()
         self.a_dead_proxy_is_replaced()
+        with self.under_load():
+            self.the_certificate_for_clients_changes()
+            self.the_passwords_change()
+            self.the_servers_ca_changes()
+        self.wd_authkey_changes()
         self.the_log_is_rotated_without_a_debian_program()
         self.pgweir_is_removed()
         self.assertGreaterEqual(int(self.servers[1].sql(
@@ -209,16 +216,17 @@ class SecurePairTest(unittest.TestCase):
 
     def a_standby_is_added_and_removed(self):
         self.type("ssh root@10.0.0.12 apt install")
-        for command in commands_of("Add a standby"):
+        for command in commands_of("Add a standby", PAGE):
             self.type(command)
         wait_for("the new node", lambda: re.search(
             r"10.0.0.12,5432,up,up,.*,standby,standby",
             self.console("SHOW POOL_NODES")))
         self.expect_healthy()
-        for_primary = commands_of("Remove a standby")[0].replace("2", "1")
+        removal = commands_of("Remove a standby", PAGE)
+        for_primary = removal[0].replace("2", "1")
         self.assertIn("SWITCHOVER", self.proxies[0].run(for_primary).stdout)
         self.assertTrue(self.write())
-        for command in commands_of("Remove a standby"):
+        for command in removal:
             self.type(command)
         self.assertNotIn("10.0.0.12", self.console("SHOW POOL_NODES"))
         self.expect_healthy()
@@ -230,12 +238,64 @@ class SecurePairTest(unittest.TestCase):
         wait_for("the loss",
                  lambda: "LOST" in self.console("SHOW POOL_WATCHDOG"))
         with self.under_load():
-            for command in commands_of("Replace a proxy"):
+            for command in commands_of("Replace a proxy", PAGE):
                 self.type(command)
             self.expect_healthy()
         self.connect("10.0.0.4").close()
         self.assertNotIn("to replace node", self.proxies[2].must(
             "cat /var/log/pgweir/pgweir.log"))
+
+    def distribute(self, steps=slice(None), verb="reload"):
+        for command in commands_of("Change the configuration", PAGE)[steps]:
+            self.type(command.replace("10.0.0.3", "10.0.0.4")
+                      .replace("reload", verb))
+
+    def expect_new_connections(self):
+        """Both proxies and the standby have to log in again."""
+        self.servers[1].sql(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+            "WHERE usename ~ '^pgweir'")
+        self.console("RECONNECT")
+        for proxy in self.proxies[0], self.proxies[2]:
+            self.assertNotIn("PROBLEM", proxy.run("pgweir doctor").stdout)
+        self.expect_healthy()
+
+    def the_certificate_for_clients_changes(self):
+        key, certificate = new_identity("proxy")
+        self.proxies[0].must("cat > /etc/pgweir/pgweir.key", key)
+        self.proxies[0].must("cat > /etc/pgweir/pgweir.crt", certificate)
+        self.distribute()
+        self.ca = self.proxies[0].root / "etc/pgweir/pgweir.crt"
+        self.expect_healthy()
+
+    def the_passwords_change(self):
+        for role in "pgweir", "pgweir_auth":
+            self.type(f"sed -i 's/^{role}:.*/{role}:changed/' "
+                      "/etc/pgweir/pool_passwd")
+            self.distribute(slice(1))
+            self.servers[1].must(PSQL, f"ALTER ROLE {role} PASSWORD 'changed'")
+            self.distribute(slice(1, None))
+        self.expect_new_connections()
+
+    def the_servers_ca_changes(self):
+        key, certificate = new_identity("renewed")
+        self.proxies[0].must("cat >> /etc/pgweir/servers-ca.crt", certificate)
+        self.distribute()
+        for server in self.servers[:2]:
+            self.type(f"pgweir export --server | ssh root@{server.address} "
+                      "pgweir prepare --overwrite")
+        for server in self.servers[:2]:
+            install_identity(server, key, certificate)
+            server.systemctl("reload")
+        self.expect_new_connections()
+
+    def wd_authkey_changes(self):
+        self.type("sed -i \"s/^wd_authkey = '/&changed/\" "
+                  "/etc/pgweir/pgweir.conf")
+        self.assertIn("wd_authkey = 'changed",
+                      self.proxies[0].must("cat /etc/pgweir/pgweir.conf"))
+        self.distribute(verb="restart")
+        self.expect_healthy()
 
     def the_log_is_rotated_without_a_debian_program(self):
         rule = self.type("cat /etc/logrotate.d/pgweir")

@@ -154,6 +154,32 @@ TEST(ChangedFilesTest, good_files_apply_and_a_bad_one_keeps_its_contents) {
       config, [](const Row& row) { return row[0] == "default_pool_size" && row[1] == "77"; }));
 }
 
+// Kubernetes updates a mounted Secret by pointing the link ..data to another folder.
+TEST(ChangedFilesTest, a_secret_applies_when_its_link_is_replaced) {
+  const TlsFiles files;
+  const auto mount = [&](const std::string& password) {
+    std::filesystem::create_directory(files.folder.path(password));
+    files.write(password + "/users", "app:" + password + "\n");
+    std::filesystem::create_directory_symlink(password, files.folder.path("..data_tmp"));
+    std::filesystem::rename(files.folder.path("..data_tmp"), files.folder.path("..data"));
+  };
+  mount("first");
+  std::filesystem::create_symlink("..data/users", files.folder.path("users"));
+  Pgweir weir(Cluster::shared(),
+              {{"reload_security_files", "on"},
+               {"auth_type", "scram-sha-256"},
+               {"pool_passwd", files.quoted("users")}},
+              Pgweir::Unstarted{});
+  weir.launch();
+  ASSERT_TRUE(weir.wait_ready());
+  const auto logs_in = [&](const std::string& password) {
+    return Connection(weir.conninfo() + " password=" + password).ok();
+  };
+  ASSERT_TRUE(logs_in("first"));
+  mount("second");
+  expect_soon("the new password", [&] { return logs_in("second") && !logs_in("first"); });
+}
+
 TEST(ChangedFilesTest, only_a_line_without_effect_refuses_a_file) {
   const Cluster& cluster = Cluster::shared();
   Pgweir weir(cluster, {}, Pgweir::Unstarted{});
@@ -190,6 +216,7 @@ TEST_F(ReplicasTest, slow_the_rolling_restart_of_the_manual_keeps_synchronous_re
   const Pgweir next(cluster_,
                     {{"so_reuseport", "on"},
                      {"auto_promote", "off"},
+                     {"recovery_user", "'postgres'"},
                      {"logfile", "'log'"},
                      {"port", std::to_string(weir_->port())}},
                     Pgweir::Unstarted{});
@@ -198,11 +225,19 @@ TEST_F(ReplicasTest, slow_the_rolling_restart_of_the_manual_keeps_synchronous_re
   const char* script = R"sh(ln -s "$1" old; ln -s "$2" new; pgweir() { "$0" "$@"; }
     eval "$(sed -n '/^## Rolling restart/,/^## Reload/s/^    //p' page)"
     pgweir -f new/pgweir.conf console SHOW POOL_NODES
+    sed -i '/^auto_promote/d' new/pgweir.conf
+    printf '%s = on\n' auto_promote synchronous_mode >> new/pgweir.conf
+    pgweir -f new/pgweir.conf reload
+    for try in $(seq 200); do
+      pgweir -f new/pgweir.conf console --csv SHOW POOL_FAILOVER | grep 'armed,.*,none' && break
+      sleep 0.1
+    done
     pgweir -f new/pgweir.conf -m fast stop)sh";
   const Output done =
       run({.argv = {"/bin/sh", "-c", script, next.binary(), weir_->folder(), next.folder()},
            .folder = folder.path("")});
   EXPECT_TRUE(contains(done.out, "it is detached")) << done.out;
+  EXPECT_TRUE(contains(done.out, "armed,")) << done.out;
   EXPECT_EQ(weir_->wait_end(), 0);
   EXPECT_FALSE(next.logged("reset synchronous_standby_names"));
   EXPECT_TRUE(contains(sql(0, "SHOW synchronous_standby_names"), "n1"));
