@@ -142,12 +142,17 @@ bool may_pin(const Resolution& text) {
 }
 
 int pin_likelihood(const Resolution& text, admin::Pin pin) {
-  const auto lacks_returning = [](const parser::Statement& one) {
-    return one.kind == parser::StatementKind::Insert && !one.returning;
-  };
-  if (pin == admin::Pin::Sequences && text.sequences.draws &&
-      std::ranges::any_of(text.facts->facts.statements, lacks_returning))
-    return 3;
+  using enum parser::StatementKind;
+  const auto& statements = text.facts->facts.statements;
+  if (pin == admin::Pin::Sequences && text.sequences.draws) {
+    const auto lacks_returning = [](const parser::Statement& one) {
+      return one.kind == Insert && !one.returning;
+    };
+    if (std::ranges::any_of(statements, lacks_returning)) return 3;
+    // Other writes pin only a session that has called lastval() because of another statement.
+    const auto writes = [](const auto& one) { return is_one_of(one.kind, Insert, Update, Delete); };
+    if (std::ranges::all_of(statements, writes)) return 0;
+  }
   if (declares(text, pin)) return 2;
   return text.effects.opaque_state ? 1 : 0;
 }

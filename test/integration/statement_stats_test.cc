@@ -324,6 +324,17 @@ TEST_F(StatementStatsTest, a_sequence_pin_counts_for_the_insert_without_returnin
     client_->must(step);
   expect_soon("the pin", [&] { return row_with("(v) SELECT")["pins"] == "1"; });
   EXPECT_EQ(row_with("RETURNING")["pins"], "0");
+
+  Connection reader(weir_->conninfo());
+  client_.reset();
+  reader.exec("SELECT lastval()");
+  reader.must("UPDATE written SET v = v WHERE false");
+  expect_soon("its pin", [&] {
+    return std::ranges::any_of(show("PINS"), [](const StatsRow& row) {
+      return row.at("reason") == "sequences" && std::stoi(row.at("total")) >= 2;
+    });
+  });
+  EXPECT_EQ(row_with("UPDATE")["pins"], "0");
 }
 
 TEST_F(StatementStatsTest, a_full_table_keeps_the_expensive_statement_and_all_calls) {
