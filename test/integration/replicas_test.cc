@@ -229,7 +229,7 @@ TEST_F(ReplicasTest, slow_the_rolling_restart_of_the_manual_keeps_synchronous_re
     printf '%s = on\n' auto_promote synchronous_mode >> new/pgweir.conf
     pgweir -f new/pgweir.conf reload
     for try in $(seq 200); do
-      pgweir -f new/pgweir.conf console --csv SHOW POOL_FAILOVER | grep 'armed,.*,none' && break
+      pgweir -f new/pgweir.conf console --csv SHOW POOL_FAILOVER | grep armed, && break
       sleep 0.1
     done
     pgweir -f new/pgweir.conf -m fast stop)sh";

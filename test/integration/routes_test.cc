@@ -252,6 +252,9 @@ TEST_P(RoutesTest, a_failover_never_lets_a_standby_client_write) {
   Connection clients[] = {reader("application_name=one"), reader("application_name=two")};
   ASSERT_EQ(node_of(clients[0]), 1);
   ASSERT_EQ(node_of(clients[1]), 2);
+  // A write is repeated on another standby only if its table has been looked up.
+  for (Connection& client : clients) ASSERT_EQ(client.exec(kWrite).sqlstate, "25006");
+  for (const int node : {1, 2}) expect_reads_on(node);
   cluster_.kill_hard(0);
   std::set<std::string> outcomes;
   expect_soon("a new primary", [&] {

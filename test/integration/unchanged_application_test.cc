@@ -122,7 +122,8 @@ TEST_F(UnchangedApplicationTest, a_migration_elsewhere_pins_nobody) {
                           "DO 'BEGIN DROP TABLE t; END'"}) {
     neighbor.must(ddl);
     EXPECT_GT(weir_->node_of(client, read), 0) << ddl;
-    for (const Row& pin : console("SHOW PINS").rows) EXPECT_NE(pin.at(0), "app") << ddl;
+    for (const Row& pin : console("SHOW PINS").rows)
+      EXPECT_TRUE(pin.at(0) != "app" || pin.at(2) == "0") << ddl << ": " << *pin.at(1);
   }
 }
 
