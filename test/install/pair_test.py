@@ -313,6 +313,11 @@ class SecurePairTest(unittest.TestCase):
         commands = commands_of("Remove it", "installation.md")
         self.assertEqual(self.proxies[0].run(commands[-1].replace(
             "SECRET", "secret")).returncode, 1)
+        # A server sends no keepalives while a reply is unacknowledged.
+        for server in standby, primary:
+            server.sql("SELECT pg_terminate_backend(pid) "
+                       "FROM pg_stat_activity WHERE client_addr = '10.0.0.3' "
+                       "AND application_name <> 'pgweir service'")
         for command in commands:
             self.type(command.replace("10.0.0.3", "10.0.0.4"))
         for server in standby, primary:

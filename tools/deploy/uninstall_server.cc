@@ -43,7 +43,7 @@ Status check_unused(const rejoin::LocalServer& server, const std::string& addres
           "a client is connected from {}, whose rule would be removed, so nothing was changed",
           address),
       fmt::format(
-          "Stop pgweir there. To keep the rule for an application, add a comment to the line with \"all all {}\" in pg_hba.conf.",
+          "Stop pgweir there, or end the sessions of a lost machine with pg_terminate_backend(). To keep the rule for an application, add a comment to the line with \"all all {}\" in pg_hba.conf.",
           address));
 }
 
