@@ -7,7 +7,7 @@
 #include "analysis/object_lists.h"
 #include "analysis/reason.h"
 #include "analysis/resolve.h"
-#include "common/shmem/catalog_view.h"
+#include "common/shmem/views/catalog_view.h"
 
 namespace weir::lb {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "analysis/object_relations.h"
-#include "common/config/pattern.h"
+#include "common/config/syntax/pattern.h"
 
 namespace weir::lb {
 

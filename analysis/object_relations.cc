@@ -4,7 +4,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
-#include "common/config/object_pair.h"
+#include "common/config/syntax/object_pair.h"
 
 namespace weir::lb {
 namespace {

@@ -13,7 +13,7 @@ struct ReasonRow {
 
 constexpr std::array kReasons = {
 #define REASON(name, text) ReasonRow{#name, text},
-#include "analysis/reasons.def"
+#include "common/shmem/views/reasons.def"
 #undef REASON
 };
 

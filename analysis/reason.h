@@ -9,13 +9,13 @@ namespace weir::lb {
 
 enum class Reason : std::uint8_t {
 #define REASON(name, text) name,
-#include "analysis/reasons.def"
+#include "common/shmem/views/reasons.def"
 #undef REASON
 };
 inline constexpr std::size_t kReasonCount =
     std::initializer_list<Reason>{
 #define REASON(name, text) Reason::name,
-#include "analysis/reasons.def"
+#include "common/shmem/views/reasons.def"
 #undef REASON
     }
         .size();

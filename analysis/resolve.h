@@ -13,7 +13,7 @@
 #include "analysis/object_lists.h"
 #include "analysis/reason.h"
 #include "analysis/table_set.h"
-#include "common/shmem/catalog_view.h"
+#include "common/shmem/views/catalog_view.h"
 #include "parser/facts.h"
 
 namespace weir::lb {

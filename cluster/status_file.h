@@ -21,7 +21,7 @@
 
 #include "cluster/failover/failover_plan.h"
 #include "common/config/config.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "common/base/wal_history.h"
-#include "common/shmem/replication_delay.h"
+#include "common/shmem/views/replication_delay.h"
 
 namespace weir::health {
 

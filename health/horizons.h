@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 #include "health/outage_positions.h"
 #include "health/replay_delay.h"
 #include "health/sample_schedule.h"

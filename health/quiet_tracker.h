@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string>
 
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 #include "health/flush_history.h"
 
 namespace weir::health {

@@ -11,8 +11,8 @@
 #include "common/base/clock.h"
 #include "common/command/command.h"
 #include "common/config/config.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 #include "health/delay_meter.h"
 #include "health/probe.h"
 

@@ -5,7 +5,7 @@
 #include <array>
 #include <cstdint>
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 #include "lb/algorithm.h"
 #include "lb/eligible.h"
 

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "common/shmem/replication_delay.h"
+#include "common/shmem/views/replication_delay.h"
 
 namespace weir::lb {
 

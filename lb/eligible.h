@@ -3,7 +3,7 @@
 
 #include <bitset>
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::lb {
 

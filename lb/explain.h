@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "analysis/resolve.h"
-#include "common/shmem/catalog_view.h"
+#include "common/shmem/views/catalog_view.h"
 #include "lb/policy.h"
 #include "lb/session_routing.h"
 #include "lb/target.h"

@@ -6,7 +6,7 @@
 #include "common/base/sqlstate.h"
 #include "common/base/text.h"
 #include "common/config/effective.h"
-#include "common/config/pattern.h"
+#include "common/config/syntax/pattern.h"
 
 namespace weir::lb {
 namespace {

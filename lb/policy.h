@@ -1,5 +1,5 @@
 // The routing settings, compiled once per (re)load and then only read. Patterns:
-// common/config/pattern.h.
+// common/config/syntax/pattern.h.
 #pragma once
 
 #include <cstdint>

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <span>
 
-#include "common/shmem/node_view.h"
-#include "common/shmem/replication_delay.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/replication_delay.h"
 #include "lb/choose.h"
 #include "lb/eligible.h"
 #include "lb/policy.h"

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <span>
 
-#include "common/shmem/node_view.h"
-#include "common/shmem/recent_writes.h"
-#include "common/shmem/replication_delay.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/recent_writes.h"
+#include "common/shmem/views/replication_delay.h"
 
 namespace weir::lb {
 

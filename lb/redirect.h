@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "common/base/result.h"
-#include "common/config/pattern.h"
 #include "common/config/redirect.h"
+#include "common/config/syntax/pattern.h"
 #include "lb/eligible.h"
 
 namespace weir::lb {

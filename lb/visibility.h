@@ -1,11 +1,11 @@
 // What a read must see, and what a standby lacks of that (rules 38 and 39). Pure. Times are as in
-// common/shmem/wal_positions.h.
+// common/shmem/views/wal_positions.h.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 
 namespace weir::lb {
 

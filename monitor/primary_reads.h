@@ -11,7 +11,7 @@ struct PrimaryReads {
   std::uint64_t count = 0;
 };
 
-// Since pgweir started. In the order of analysis/reasons.def.
+// Since pgweir started. In the order of common/shmem/views/reasons.def.
 std::vector<PrimaryReads> primary_reads(const Snapshot& now);
 
 } // namespace weir::monitor

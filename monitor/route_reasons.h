@@ -7,7 +7,7 @@ namespace weir::monitor {
 
 inline constexpr admin::ReasonText kRouteReasons[] = {
 #define REASON(name, text) {#name, text},
-#include "analysis/reasons.def"
+#include "common/shmem/views/reasons.def"
 #undef REASON
 };
 static_assert(std::size(kRouteReasons) <= shmem::kMaxReasons);

@@ -13,7 +13,7 @@
 #include "common/admin/show_processes.h"
 #include "common/admin/show_status.h"
 #include "common/base/result.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 #include "pcp/pcp_protocol.h"
 
 namespace weir::pcp {

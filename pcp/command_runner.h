@@ -11,7 +11,7 @@
 #include "common/config/config.h"
 #include "common/process/role_context.h"
 #include "common/shmem/node_request.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 #include "pcp/answers.h"
 #include "pcp/pcp_protocol.h"
 #include "pcp/user_file.h"

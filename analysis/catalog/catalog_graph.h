@@ -6,7 +6,7 @@
 
 #include "analysis/catalog/reachability.h"
 #include "analysis/resolve.h"
-#include "common/shmem/catalog_view.h"
+#include "common/shmem/views/catalog_view.h"
 
 namespace weir::lb {
 

@@ -17,8 +17,8 @@
 #include "common/ledger/ledger.h"
 #include "common/shmem/budget_board.h"
 #include "common/shmem/counters/connection_events.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/pooler_state.h"
+#include "common/shmem/views/node_view.h"
 #include "common/shmem/warnings.h"
 
 namespace weir::admin {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "child/backend/service_client.h"
-#include "common/shmem/primary_samples.h"
+#include "common/shmem/views/primary_samples.h"
 
 namespace weir::child {
 

@@ -2,7 +2,7 @@
 #include "child/pool/hand_over.h"
 #include "child/protocol/reported_parameters.h"
 #include "common/base/record.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::child {
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 
 namespace weir::child {
 

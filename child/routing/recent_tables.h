@@ -7,7 +7,7 @@
 #include "analysis/resolve.h"
 #include "child/servers/cluster.h"
 #include "common/shmem/pending_writes.h"
-#include "common/shmem/recent_writes.h"
+#include "common/shmem/views/recent_writes.h"
 #include "lb/recent.h"
 
 namespace weir::child {

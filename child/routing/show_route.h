@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "common/admin/rowset.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 #include "lb/eligible.h"
 #include "lb/explain.h"
 #include "lb/target.h"
@@ -33,8 +33,9 @@ struct RouteAnswer {
 std::vector<int> route_nodes(const lb::Target& target, const shmem::NodeView& view, int held,
                              int reader, const lb::NodeSet& excluded);
 
-// target, nodes ("1,2"), reason and cause as codes of analysis/reasons.def, explanation in words,
-// statements (int4), facts: a line for each name and for each thing that counts of the session.
+// target, nodes ("1,2"), reason and cause as codes of common/shmem/views/reasons.def, explanation
+// in words, statements (int4), facts: a line for each name and for each thing that counts of the
+// session.
 std::vector<admin::Column> route_columns();
 admin::Rowset show_route(const RouteAnswer& answer);
 

@@ -11,7 +11,7 @@
 namespace weir::child {
 namespace {
 
-// The reason lies in one statement's text. In analysis/reasons.def those come last.
+// The reason lies in one statement's text. In common/shmem/views/reasons.def those come last.
 bool is_about_one_statement(lb::Reason reason) {
   using enum lb::Reason;
   return reason >= Unparsable && !is_one_of(reason, BeginReadWrite, LikelyWrite);
@@ -122,7 +122,7 @@ std::shared_ptr<const shmem::Obstacle> find_obstacle(const Resolver& resolver, C
                                                      const Resolution& text) {
   const lb::Reason reason = text.own_reason.value_or(lb::Reason::PlainRead);
   const bool folds = text.resolved.code.has(parser::Effect::FoldsSetting);
-  // In analysis/reasons.def, the reasons that are about an object come last.
+  // In common/shmem/views/reasons.def, the reasons that are about an object come last.
   const bool has_object =
       reason == lb::Reason::WriteFunctionList || reason >= lb::Reason::SystemCatalog;
   if (!has_object && !folds) return nullptr;

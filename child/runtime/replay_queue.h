@@ -7,7 +7,7 @@
 #include "child/runtime/runtime.h"
 #include "common/base/io/event.h"
 #include "common/base/io/precise_timer.h"
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 
 namespace weir::child {
 

@@ -12,9 +12,9 @@
 #include "child/runtime/shared_rows.h"
 #include "child/servers/isolation.h"
 #include "child/servers/primary_history.h"
-#include "common/shmem/node_view.h"
-#include "common/shmem/replication_delay.h"
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/replication_delay.h"
+#include "common/shmem/views/wal_positions.h"
 #include "lb/choose.h"
 #include "lb/cluster_load.h"
 

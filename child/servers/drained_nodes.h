@@ -1,7 +1,7 @@
 // What DRAIN NODE means for a child's copy of the node table. Pure.
 #pragma once
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::child {
 

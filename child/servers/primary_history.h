@@ -4,7 +4,7 @@
 #pragma once
 
 #include "common/base/wal_history.h"
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 
 namespace weir::child {
 

@@ -8,8 +8,8 @@
 
 #include "cluster/synchronous/commit_proof.h"
 #include "cluster/synchronous/replica.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

@@ -8,7 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/pgclient/server_query.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

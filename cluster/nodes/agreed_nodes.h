@@ -9,8 +9,8 @@
 #include <optional>
 #include <vector>
 
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 #include "common/shmem/watchdog_board.h"
 
 namespace weir::cluster {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "cluster/nodes/rival_primary.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

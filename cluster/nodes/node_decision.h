@@ -5,7 +5,7 @@
 #include <string>
 
 #include "common/shmem/node_request.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "common/base/enum_text.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

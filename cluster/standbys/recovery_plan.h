@@ -10,8 +10,8 @@
 
 #include "common/base/enum_text.h"
 #include "common/config/config.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::cluster {
 

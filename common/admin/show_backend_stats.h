@@ -8,7 +8,7 @@
 
 #include "common/admin/rowset.h"
 #include "common/shmem/counters/statement_counts.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::admin {
 

@@ -6,7 +6,7 @@
 
 #include "common/admin/rowset.h"
 #include "common/shmem/counters/check_counts.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::admin {
 

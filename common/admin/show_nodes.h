@@ -7,8 +7,8 @@
 
 #include "common/admin/rowset.h"
 #include "common/admin/show_text.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::admin {
 

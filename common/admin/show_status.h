@@ -8,8 +8,8 @@
 
 #include "common/admin/rowset.h"
 #include "common/config/config.h"
-#include "common/shmem/node_view.h"
-#include "common/shmem/replication_delay.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/replication_delay.h"
 
 namespace weir::admin {
 

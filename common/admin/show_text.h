@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/shmem/node_view.h"
-#include "common/shmem/replication_delay.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/replication_delay.h"
 
 namespace weir::admin {
 

@@ -8,10 +8,10 @@
 #include <utility>
 
 #include "common/config/database_route.h"
-#include "common/config/object_pair.h"
-#include "common/config/pattern.h"
 #include "common/config/redirect.h"
 #include "common/config/statement_limits.h"
+#include "common/config/syntax/object_pair.h"
+#include "common/config/syntax/pattern.h"
 
 namespace weir::config {
 namespace {

@@ -23,9 +23,9 @@
 #include "common/config/indexed.h"
 #include "common/config/legacy.h"
 #include "common/config/parameter.h"
-#include "common/config/pattern.h"
 #include "common/config/pgbouncer.h"
 #include "common/config/syntax/ini_lexer.h"
+#include "common/config/syntax/pattern.h"
 #include "common/config/syntax/sections.h"
 #include "common/config/tenants.h"
 

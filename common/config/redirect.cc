@@ -7,7 +7,7 @@
 #include "common/base/ascii.h"
 #include "common/base/number.h"
 #include "common/base/text.h"
-#include "common/config/pattern.h"
+#include "common/config/syntax/pattern.h"
 
 namespace weir::config {
 namespace {

@@ -22,8 +22,8 @@
 #include <vector>
 
 #include "common/ledger/ledger.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/robust_mutex.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::ledger::detail {
 

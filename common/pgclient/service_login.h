@@ -6,7 +6,7 @@
 
 #include "common/config/config.h"
 #include "common/security/libpq_tls.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::security {
 

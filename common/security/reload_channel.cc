@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "common/base/sqlstate.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::security {
 

@@ -9,8 +9,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "common/shmem/node_view.h"
 #include "common/shmem/robust_mutex.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

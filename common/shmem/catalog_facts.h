@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "common/shmem/catalog_checks.h"
-#include "common/shmem/catalog_view.h"
+#include "common/shmem/views/catalog_view.h"
 
 namespace weir::shmem {
 

@@ -6,7 +6,7 @@
 #include <atomic>
 #include <cstdint>
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

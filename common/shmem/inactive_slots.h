@@ -4,7 +4,7 @@
 #include <array>
 #include <cstdint>
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

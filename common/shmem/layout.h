@@ -41,7 +41,7 @@
 #include "common/shmem/suspicions.h"
 #include "common/shmem/table_locks.h"
 #include "common/shmem/usage_table.h"
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 #include "common/shmem/warnings.h"
 #include "common/shmem/watchdog_board.h"
 

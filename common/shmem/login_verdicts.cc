@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "common/shmem/atomic_max.h"
+#include "common/base/atomic_max.h"
 
 namespace weir::shmem {
 namespace {

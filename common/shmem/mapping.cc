@@ -14,7 +14,7 @@
 #include "common/base/sqlstate.h"
 #include "common/shmem/catalog_facts.h"
 #include "common/shmem/counters/statement_table.h"
-#include "common/shmem/recent_writes.h"
+#include "common/shmem/views/recent_writes.h"
 
 namespace weir::shmem {
 namespace {

@@ -17,8 +17,8 @@
 #include <optional>
 
 #include "common/base/enum_text.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/pooler_state.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

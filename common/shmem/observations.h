@@ -9,10 +9,10 @@
 
 #include "common/shmem/counters/check_counts.h"
 #include "common/shmem/inactive_slots.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
-#include "common/shmem/replication_delay.h"
 #include "common/shmem/replication_facts.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/replication_delay.h"
 
 namespace weir::shmem {
 

@@ -7,8 +7,8 @@
 #include <new>
 #include <span>
 
+#include "common/base/atomic_max.h"
 #include "common/base/check.h"
-#include "common/shmem/atomic_max.h"
 
 namespace weir::shmem {
 namespace {

@@ -7,9 +7,9 @@
 #include <atomic>
 #include <cstdint>
 
+#include "common/base/atomic_max.h"
 #include "common/base/server_identity.h"
-#include "common/shmem/atomic_max.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

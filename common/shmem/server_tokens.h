@@ -13,8 +13,8 @@
 
 #include "common/base/clock.h"
 #include "common/base/result.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/robust_mutex.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

@@ -6,8 +6,8 @@
 #include <atomic>
 #include <cstdint>
 
-#include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

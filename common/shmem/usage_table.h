@@ -8,8 +8,8 @@
 #include <cstdint>
 
 #include "common/shmem/counters/database_counts.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 
 #include "common/base/enum_text.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

@@ -9,8 +9,8 @@
 
 #include "common/base/enum_text.h"
 #include "common/shmem/node_request.h"
-#include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

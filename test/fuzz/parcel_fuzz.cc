@@ -5,7 +5,7 @@
 
 #include "child/pool/hand_over.h"
 #include "common/base/check.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir;

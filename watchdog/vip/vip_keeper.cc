@@ -3,7 +3,7 @@
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/shmem/mapping.h"
-#include "common/shmem/recent_writes.h"
+#include "common/shmem/views/recent_writes.h"
 #include "watchdog/agreement/lease_clock.h"
 #include "watchdog/settings.h"
 

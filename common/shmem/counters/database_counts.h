@@ -12,7 +12,7 @@
 #include <string_view>
 
 #include "common/shmem/counters/histogram.h"
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

@@ -15,9 +15,9 @@
 #include <string_view>
 #include <vector>
 
-#include "common/shmem/node_view.h"
 #include "common/shmem/published.h"
 #include "common/shmem/recent_runs.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 

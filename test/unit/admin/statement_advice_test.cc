@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::string_view kAllReasons[] = {
 #define REASON(name, text) #name,
-#include "analysis/reasons.def"
+#include "common/shmem/views/reasons.def"
 #undef REASON
 };
 

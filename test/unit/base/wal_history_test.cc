@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/lsn.h"
-#include "common/shmem/wal_positions.h"
+#include "common/shmem/views/wal_positions.h"
 
 namespace weir {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "common/config/pattern.h"
+#include "common/config/syntax/pattern.h"
 
 namespace weir::config {
 namespace {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "common/shmem/node_view.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::lb {
 

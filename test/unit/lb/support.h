@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/shmem/catalog_view.h"
+#include "common/shmem/views/catalog_view.h"
 #include "parser/facts.h"
 
 namespace weir::lb {

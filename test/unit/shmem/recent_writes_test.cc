@@ -1,4 +1,4 @@
-#include "common/shmem/recent_writes.h"
+#include "common/shmem/views/recent_writes.h"
 
 #include <gtest/gtest.h>
 

@@ -72,7 +72,7 @@ std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
             {"discovery", "failover", "nodes", "scripts", "standbys", "synchronous"});
   add_parts(table, "common/base", {"io", "tls"});
   add_parts(table, "common/config", {"reference", "syntax"});
-  add_parts(table, "common/shmem", {"counters"});
+  add_parts(table, "common/shmem", {"counters", "views"});
   add_parts(table, "parser", {"routines", "settings"});
   add_parts(table, "watchdog", {"agreement", "etcd_member", "vip"});
   return with_child_folders(std::move(table));
@@ -115,15 +115,12 @@ const std::map<std::string, Rule>& rules() {
         {},
         {"pg_query", "protobuf-c/", "boost/", "fmt/", "pthread.h"}}}, // a stack of its own
       {"analysis",
-       {{"common/base", "parser"},
-        {"common/shmem/catalog_view.h", "common/config/pattern.h", "common/config/object_pair.h"},
+       {{"common/base", "common/config/syntax", "common/shmem/views", "parser"},
+        {},
         {"re2/", "boost/", "fmt/"}}},
       {"lb",
-       {{"common/base", "parser", "analysis"},
-        {"common/shmem/node_view.h", "common/shmem/replication_delay.h",
-         "common/shmem/catalog_view.h", "common/config/config.h", "common/config/pattern.h",
-         "common/config/effective.h", "common/config/redirect.h", "common/shmem/recent_writes.h",
-         "common/shmem/wal_positions.h"},
+       {{"common/base", "common/config", "common/shmem/views", "parser", "analysis"},
+        {},
         {"re2/", "boost/", "fmt/"}}},
       {"child",
        {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
@@ -157,7 +154,7 @@ const std::map<std::string, Rule>& rules() {
       {"monitor",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
          "common/admin"},
-        {"analysis/reasons.def"},
+        {},
         {"boost/json", "event2/", "fmt/"}}},
       {"tools/password", {{"common/base", "common/config", "common/auth"}, {}, {}}},
       {"cluster",
@@ -267,6 +264,7 @@ TEST(layering, every_include_is_allowed) {
         continue;
       }
       EXPECT_TRUE(from == folder || from == rule.same_layer || contains(rule.folders, from) ||
+                  contains(rule.folders, folder_of(include.header)) ||
                   contains(rule.headers, include.header))
           << include.file << " may not include \"" << include.header << "\"";
     }

@@ -1,4 +1,4 @@
-#include "common/config/object_pair.h"
+#include "common/config/syntax/object_pair.h"
 
 #include <fmt/format.h>
 

@@ -1,10 +1,10 @@
-#include "common/shmem/recent_writes.h"
+#include "common/shmem/views/recent_writes.h"
 
 #include <algorithm>
 #include <atomic>
 #include <new>
 
-#include "common/shmem/atomic_max.h"
+#include "common/base/atomic_max.h"
 
 namespace weir::shmem {
 namespace {

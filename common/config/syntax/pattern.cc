@@ -1,4 +1,4 @@
-#include "common/config/pattern.h"
+#include "common/config/syntax/pattern.h"
 
 #include <re2/re2.h>
 

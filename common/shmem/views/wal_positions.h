@@ -13,10 +13,10 @@
 #include <bit>
 #include <cstdint>
 
+#include "common/base/atomic_max.h"
 #include "common/base/server_identity.h"
-#include "common/shmem/atomic_max.h"
-#include "common/shmem/node_view.h"
-#include "common/shmem/primary_samples.h"
+#include "common/shmem/views/node_view.h"
+#include "common/shmem/views/primary_samples.h"
 
 namespace weir::shmem {
 
