@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/auth/service_password.h"
 #include "common/base/io/host_resolver.h"
 #include "common/base/log.h"
 #include "common/base/server_defaults.h"
@@ -15,6 +14,7 @@
 #include "common/ledger/other_clients.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
+#include "common/security/service_password.h"
 #include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "health/node_watch.h"

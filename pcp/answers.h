@@ -14,7 +14,7 @@
 #include "common/admin/show_status.h"
 #include "common/base/result.h"
 #include "common/shmem/views/node_view.h"
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 
 namespace weir::pcp {
 

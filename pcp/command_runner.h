@@ -13,7 +13,7 @@
 #include "common/shmem/node_request.h"
 #include "common/shmem/views/node_view.h"
 #include "pcp/answers.h"
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 #include "pcp/user_file.h"
 
 namespace weir::pcp {

@@ -19,7 +19,7 @@
 #include "common/config/log_settings.h"
 #include "common/shmem/mapping.h"
 #include "pcp/command_runner.h"
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 #include "pcp/pcp_session.h"
 
 namespace weir::pcp {

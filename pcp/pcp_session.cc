@@ -11,7 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
-#include "pcp/credentials.h"
+#include "pcp/messages/credentials.h"
 
 namespace weir::pcp {
 namespace {

@@ -13,7 +13,7 @@
 #include "common/base/io/event.h"
 #include "common/base/io/stream.h"
 #include "pcp/command_runner.h"
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 
 namespace weir::pcp {
 

@@ -1,6 +1,6 @@
 #include "common/pgclient/service_login.h"
 
-#include "common/auth/service_password.h"
+#include "common/security/service_password.h"
 
 namespace weir::security {
 

@@ -15,7 +15,7 @@
 #include "common/base/address.h"
 #include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
-#include "pcp/credentials.h"
+#include "pcp/messages/credentials.h"
 
 namespace weir::pcp {
 namespace {

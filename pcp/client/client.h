@@ -7,7 +7,7 @@
 
 #include "common/base/result.h"
 #include "common/base/unique_fd.h"
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 
 namespace weir::pcp {
 

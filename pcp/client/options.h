@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 
 namespace weir::pcp {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "pcp/credentials.h"
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/credentials.h"
+#include "pcp/messages/pcp_protocol.h"
 
 namespace {
 

@@ -4,7 +4,7 @@
 
 #include "common/auth/aes_password.h"
 #include "common/auth/key_cache.h"
-#include "common/auth/service_password.h"
+#include "common/security/service_password.h"
 
 namespace weir::auth {
 namespace {

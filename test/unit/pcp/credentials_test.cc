@@ -1,4 +1,4 @@
-#include "pcp/credentials.h"
+#include "pcp/messages/credentials.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 
 #include <gtest/gtest.h>
 
@@ -33,7 +33,7 @@ TEST(PcpProtocol, requests_byte_by_byte) {
 TEST(PcpProtocol, every_request_is_understood_again) {
   constexpr Command kAll[] = {
 #define COMMAND(name, ...) Command::name,
-#include "pcp/commands.def"
+#include "pcp/messages/commands.def"
 #undef COMMAND
   };
   for (const Command command : kAll) {

@@ -23,7 +23,7 @@
 #include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "pcp/client/client.h"
-#include "pcp/credentials.h"
+#include "pcp/messages/credentials.h"
 #include "pcp/pcp_main.h"
 #include "test/unit/shmem/shared_object.h"
 

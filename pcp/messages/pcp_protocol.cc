@@ -1,4 +1,4 @@
-#include "pcp/pcp_protocol.h"
+#include "pcp/messages/pcp_protocol.h"
 
 #include <algorithm>
 #include <iterator>
@@ -23,7 +23,7 @@ struct Row {
 constexpr Row kRows[] = {
 #define COMMAND(name, letter, arguments, answer)                                                   \
   {Command::name, letter, Arguments::arguments, answer},
-#include "pcp/commands.def"
+#include "pcp/messages/commands.def"
 #undef COMMAND
 };
 

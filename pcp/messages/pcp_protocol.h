@@ -21,7 +21,7 @@ namespace weir::pcp {
 
 enum class Command : std::uint8_t {
 #define COMMAND(name, ...) name,
-#include "pcp/commands.def"
+#include "pcp/messages/commands.def"
 #undef COMMAND
 };
 

@@ -1,4 +1,4 @@
-#include "common/auth/service_password.h"
+#include "common/security/service_password.h"
 
 #include <fmt/format.h>
 
