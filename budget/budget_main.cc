@@ -14,6 +14,7 @@
 #include "budget/starvation.h"
 #include "common/base/log.h"
 #include "common/config/log_settings.h"
+#include "common/config/topology.h"
 #include "common/ledger/listener_budget.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
@@ -155,8 +156,7 @@ private:
 
   void enforce(const Proxies& proxies) {
     const bool wanted = config::plans_budget(*config_) || roles_.has_changes();
-    if (!wanted || !security::knows_roles(*config_) ||
-        std::ranges::count(nodes_, view_.primary) == 0)
+    if (!wanted || !config::knows_roles(*config_) || std::ranges::count(nodes_, view_.primary) == 0)
       return;
     roles_.update(login(view_.primary, security::ServiceRole::Admin),
                   config_->budget_enforce_roles ? role_limits(*config_, proxies)

@@ -18,6 +18,7 @@
 #include "common/config/loader.h"
 #include "common/config/log_settings.h"
 #include "common/config/reference/listing.h"
+#include "common/config/topology.h"
 #include "parent/failover_warnings.h"
 #include "parent/passphrase.h"
 #include "parent/password_key.h"
@@ -36,7 +37,6 @@
 #include "tools/rejoin/rejoin.h"
 #include "watchdog/settings.h"
 #include "watchdog/vip/vip.h"
-#include "watchdog/watchdog_main.h"
 #include "watchdog/witness.h"
 
 namespace {
@@ -97,7 +97,7 @@ weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create
   // If an instance runs, this start fails later and must not move its files.
   if (create && !config.backends.empty() &&
       weir::parent::running_pid(config.resolve_path(config.pid_file_name), true) == 0) {
-    const int member = config.use_watchdog ? weir::watchdog::read_own_id(config).value_or(-1) : -1;
+    const int member = config.use_watchdog ? weir::config::read_own_id(config).value_or(-1) : -1;
     outcome.notices.push_back(
         fmt::format("work_dir is not set: using \"{}\"{}", directory->string(),
                     ::access(directory->c_str(), F_OK) == 0
@@ -189,7 +189,7 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
 
 // The third vote of a pair: no clients, no nodes, one process.
 int run_witness(const weir::config::Config& config, const Options& options) {
-  const auto self = weir::watchdog::read_own_id(config);
+  const auto self = weir::config::read_own_id(config);
   const std::string file = config.resolve_path(config.pid_file_name);
   weir::Status possible = self ? weir::parent::pid_file_possible(file) : weir::fail(self.error());
   if (possible && weir::parent::running_pid(file, true) != 0)

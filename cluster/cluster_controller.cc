@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "watchdog/watchdog_main.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 
@@ -11,7 +11,7 @@ ClusterController::ClusterController(ClusterHost host)
       recovery_(
           cluster_.host.loop, cluster_.host.mapping, cluster_.nodes,
           [this](int node) { return cluster_.address(node).login; }, cluster_.host.update_soon) {
-  if (watchdog::is_pair(cluster_.config())) cluster_.nodes.heed_standbys_at_start();
+  if (config::is_pair(cluster_.config())) cluster_.nodes.heed_standbys_at_start();
   poll_.set(cluster_.host.loop, cluster_.host.update_soon);
 }
 
@@ -39,7 +39,7 @@ void ClusterController::update() {
     cluster_.publish();
 
   // Then the decisions that need a current table. Each publishes what it changes.
-  if (security::knows_roles(cluster_.config())) {
+  if (config::knows_roles(cluster_.config())) {
     upkeep_.update(change_.state());
     followers_.repoint_latecomers(change_.state().is_free());
     change_.update();

@@ -11,6 +11,7 @@
 #include "common/config/config.h"
 #include "common/config/log_settings.h"
 #include "common/config/tenants.h"
+#include "common/config/topology.h"
 #include "common/ledger/other_clients.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
@@ -166,7 +167,7 @@ private:
   }
 
   std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
-    if (!security::knows_roles(*config_) || shmem::has_client_roles(view) ||
+    if (!config::knows_roles(*config_) || shmem::has_client_roles(view) ||
         std::cmp_greater_equal(node, config_->backends.size()))
       return std::nullopt;
     return security::service_login(*config_, view, node,
@@ -239,7 +240,7 @@ private:
         own ? backend.health_check_password : config_->sr_check_password,
         own ? backend.health_check_database : config_->sr_check_database);
     targets.fresh.login_only = true;
-    targets.fresh.identifies = security::knows_roles(*config_) && id != nodes_seen_.primary;
+    targets.fresh.identifies = config::knows_roles(*config_) && id != nodes_seen_.primary;
     kept.replication = replication_.wants_rows(id);
     kept.slots = nodes_.at(static_cast<std::size_t>(id)).slots.is_due(monotonic_now());
     kept.pids = orphans_.pids(id);

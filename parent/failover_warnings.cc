@@ -4,16 +4,15 @@
 #include <fmt/format.h>
 
 #include "cluster/scripts/node_commands.h"
-#include "common/pgclient/service_login.h"
+#include "common/config/topology.h"
 #include "parent/state_directory.h"
-#include "watchdog/watchdog_main.h"
 
 namespace weir::cli {
 
 std::vector<std::string> failover_warnings(const config::Config& config,
                                            const std::string& state_directory) {
   std::vector<std::string> warnings;
-  const bool has_standbys = security::knows_roles(config) && config.backends.size() > 1;
+  const bool has_standbys = config::knows_roles(config) && config.backends.size() > 1;
   const bool by_command = cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
   const bool any_is_exempt = std::ranges::any_of(
       config.backends, [](const auto& node) { return !node.allow_to_failover; });
@@ -30,7 +29,7 @@ std::vector<std::string> failover_warnings(const config::Config& config,
         "to a persistent directory",
         state_directory));
   if (config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() == 2 &&
-      !watchdog::is_pair(config))
+      !config::is_pair(config))
     warnings.emplace_back(
         "this pair stops serving when either member fails. To avoid that it needs "
         "streaming_replication mode with sr_check_user, or a witness");

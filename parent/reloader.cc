@@ -10,13 +10,13 @@
 #include "common/config/environment.h"
 #include "common/config/pgbouncer.h"
 #include "common/config/tenants.h"
+#include "common/config/topology.h"
 #include "common/security/load.h"
 #include "common/security/reload_channel.h"
 #include "common/shmem/mapping.h"
 #include "parent/passphrase.h"
 #include "parent/systemd.h"
 #include "watchdog/settings.h"
-#include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
 
@@ -156,7 +156,7 @@ Status Reloader::read_config() {
   }
   if (const auto error = config::nothing_to_serve(*loaded_.config))
     return invalid_setting(conf_error_text(*error));
-  if (context_.pgweir_id >= 0 && !watchdog::is_listed(context_.pgweir_id, *loaded_.config)) {
+  if (context_.pgweir_id >= 0 && !config::is_listed(context_.pgweir_id, *loaded_.config)) {
     return invalid_setting(fmt::format("this member (pgpool_node_id {}) is missing from the new "
                                        "member list; stop it before you remove it from the list",
                                        context_.pgweir_id));

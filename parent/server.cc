@@ -17,11 +17,11 @@
 #include "common/base/version.h"
 #include "common/config/log_settings.h"
 #include "common/config/modes.h"
+#include "common/config/topology.h"
 #include "common/process/descriptors.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
 #include "watchdog/vip/vip.h"
-#include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
 namespace {
@@ -108,7 +108,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   WEIR_TRY(open_sockets(*replaced));
   WEIR_TRY(log_rotation_.start(*config_));
   if (config_->use_watchdog) {
-    const Result<int> id = watchdog::read_own_id(*config_);
+    const Result<int> id = config::read_own_id(*config_);
     if (!id) return fail(id.error());
     context_.pgweir_id = *id;
   }

@@ -11,7 +11,7 @@
 #include "common/base/address.h"
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
-#include "watchdog/watchdog_main.h"
+#include "common/config/topology.h"
 
 namespace weir::watchdog {
 namespace {
@@ -60,20 +60,6 @@ Status check_external_store(const config::Config& config) {
 }
 
 } // namespace
-
-Result<int> own_id(std::string_view text, const config::Config& config) {
-  const std::size_t begin = std::min(text.find_first_not_of(" \t\r\n"), text.size());
-  text = text.substr(begin, text.find_last_not_of(" \t\r\n") + 1 - begin);
-  const auto id = parse_number<int>(text);
-  if (!id)
-    return fail(make_fatal(sqlstate::kInvalidParameterValue,
-                           "the file pgpool_node_id must contain this member's number"));
-  if (!is_listed(*id, config))
-    return fail(
-        make_fatal(sqlstate::kInvalidParameterValue,
-                   fmt::format("pgpool_node_id is {}, but hostname{} is not set", *id, *id)));
-  return *id;
-}
 
 LeaseTimes lease_times(const config::Config& config) {
   LeaseTimes times;

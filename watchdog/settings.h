@@ -17,10 +17,6 @@
 
 namespace weir::watchdog {
 
-// The number in the file pgpool_node_id, of which TEXT is the content. An error if there is no such
-// pgweir in CONFIG.
-Result<int> own_id(std::string_view text, const config::Config& config);
-
 // INSTANCE: different at each start.
 // wd_heartbeat_deadtime counts only if it is set, and cannot shorten the default.
 LeaseTimes lease_times(const config::Config& config);

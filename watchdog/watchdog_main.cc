@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <fstream>
 #include <iterator>
 #include <memory>
 #include <optional>
@@ -16,6 +15,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/config/log_settings.h"
+#include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
 #include "common/shmem/mapping.h"
@@ -128,7 +128,7 @@ private:
   // The node that arbitrates the VIP. Without roles the members might not agree on one.
   int primary() const {
     const bool configured = table_.primary < std::ssize(config_->backends);
-    return configured && security::knows_roles(*config_) ? table_.primary : -1;
+    return configured && config::knows_roles(*config_) ? table_.primary : -1;
   }
 
   // The nodes may be others now. If the number of members or this member's entry has changed,
@@ -487,30 +487,6 @@ int watchdog_main(process::RoleContext& context) {
   log::set_process_name("watchdog");
   std::signal(SIGPIPE, SIG_IGN);
   return Watchdog(context).run();
-}
-
-Result<int> read_own_id(const config::Config& config) {
-  if (config.own_member) return *config.own_member;
-  const std::string path = config.resolve_path("pgpool_node_id");
-  std::ifstream file(path);
-  if (!file)
-    return fail(make_fatal(sqlstate::kInvalidParameterValue,
-                           fmt::format("cannot read \"{}\": use_watchdog needs this file, which "
-                                       "must contain this member's number (N of hostnameN)",
-                                       path)));
-  std::string text;
-  std::getline(file, text);
-  return own_id(text, config);
-}
-
-bool is_pair(const config::Config& config) {
-  return config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() == 2 &&
-         security::knows_roles(config);
-}
-
-bool is_listed(int id, const config::Config& config) {
-  return id >= 0 && id < std::ssize(config.pgweirs) &&
-         !config.pgweirs[static_cast<std::size_t>(id)].hostname.empty();
 }
 
 } // namespace weir::watchdog

@@ -9,6 +9,7 @@
 #include "common/process/role_context.h"
 #include "common/shmem/client_counts.h"
 #include "common/shmem/counters/statement_counts.h"
+#include "common/shmem/mapping.h"
 #include "common/shmem/session_rows.h"
 #include "lb/choose.h"
 

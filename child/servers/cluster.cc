@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "child/servers/drained_nodes.h"
-#include "common/pgclient/service_login.h"
+#include "common/config/topology.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -124,7 +124,7 @@ Endpoint Cluster::endpoint(int node) const {
 }
 
 bool Cluster::knows_roles() const {
-  return security::knows_roles(runtime_.config()) || shmem::has_client_roles(nodes_);
+  return config::knows_roles(runtime_.config()) || shmem::has_client_roles(nodes_);
 }
 
 bool Cluster::nothing_reachable() const {

@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/config/loader.h"
 #include "common/config/tenants.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -30,7 +31,7 @@ std::string_view discovery_obstacle(const config::Config& config) {
     return "the proxies of a shared connection budget must have the same node numbers";
   if (config::discovery_mode(config) == config::DiscoveryMode::Off)
     return "it requires backend_clustering_mode = streaming_replication";
-  if (!security::knows_roles(config))
+  if (!config::knows_roles(config))
     return "it has no role to log in with; set sr_check_user and sr_check_password, or auth_user";
   return {};
 }

@@ -10,7 +10,7 @@
 #include "cluster/failover/drain_state.h"
 #include "cluster/nodes/node_decision.h"
 #include "common/base/log.h"
-#include "watchdog/watchdog_main.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -57,7 +57,7 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
     return "another change of the primary is in progress: the "
            "standbys are being pointed to the new primary";
   if (!state_.is_free()) return "another change of the primary is in progress";
-  if (!security::knows_roles(cluster_.config())) return "sr_check_user is not set";
+  if (!config::knows_roles(cluster_.config())) return "sr_check_user is not set";
   if (members.alone() && cluster_.view().primary >= 0)
     return "the other member of the pair is absent";
   if (members.alone() && request.action != NodeAction::ForcePromoteStandby)
@@ -382,7 +382,7 @@ void PrimaryChange::agree() {
     end(TaskState::Failed, status.error().message);
   };
   Coordinator& members = *cluster_.coordinator;
-  if (failover && cluster_.can_fence_peer() && watchdog::is_pair(cluster_.config()))
+  if (failover && cluster_.can_fence_peer() && config::is_pair(cluster_.config()))
     return members.fence_peer(cluster_.config(), agreed);
   const bool forced = !failover && command_.request.action == NodeAction::ForcePromoteStandby;
   if (forced && members.alone()) return agreed({});

@@ -6,7 +6,7 @@
 
 #include "cluster/failover/failover_pause.h"
 #include "common/base/log.h"
-#include "common/pgclient/service_login.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -109,7 +109,7 @@ bool NodeDrains::has_become_idle(int node, const config::Config& config) {
 bool NodeDrains::has_final_position(const config::Config& config) {
   shmem::WalPositions& positions = mapping_.wal_positions();
   if (config.causal_reads == "off" && !positions.requests().any()) return true;
-  if (!security::knows_roles(config)) return true;
+  if (!config::knows_roles(config)) return true;
   const Monotonic now = monotonic_now();
   if (!writes_ended_at_) writes_ended_at_ = now;
   const std::int64_t ended_at = monotonic_milliseconds(*writes_ended_at_);

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -100,7 +101,7 @@ void PrimaryMarker::update(bool decides, const std::vector<shmem::Observation>& 
 
 void PrimaryMarker::write(Task& task) {
   // update() is no longer called after a reload has removed the check user.
-  if (!security::knows_roles(cluster_.config()) || task.mark.node >= cluster_.view().count) return;
+  if (!config::knows_roles(cluster_.config()) || task.mark.node >= cluster_.view().count) return;
   task.query =
       std::make_unique<ServerQuery>(cluster_.host.loop, cluster_.address(task.mark.node).login);
   task.query->ask(mark_sql(task.mark, task.mark.chosen ? cluster_.view().count - 1 : 0),

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/pgclient/service_login.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -20,7 +20,7 @@ bool all_are_out(const shmem::NodeView& view) {
 void ScriptCalls::table_changed(const config::Config& config, bool leads,
                                 bool fails_over_by_command) {
   // Without roles there is no PrimaryChange, so all commands run from here.
-  const bool sees_roles = security::knows_roles(config);
+  const bool sees_roles = config::knows_roles(config);
   for (const auto& [event, change] : events_.look(view_)) {
     if (event == NodeEvent::PrimaryLost) {
       last_loss_ = change;

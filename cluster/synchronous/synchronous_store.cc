@@ -2,13 +2,13 @@
 
 #include <utility>
 
-#include "watchdog/watchdog_main.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 
 void SynchronousStore::update(const config::Config& config) {
   if (!members_.has_members()) return;
-  peer_promotes_alone_ = watchdog::is_pair(config) && !config.wd_fence_command.empty();
+  peer_promotes_alone_ = config::is_pair(config) && !config.wd_fence_command.empty();
   const shmem::SharedSynchronous shared = members_.shared_synchronous();
   const SynchronousSet in_etcd = set_in(shared.text.view());
   const bool offer_is_stored = !offer_.next.view().empty() && offer_.next == shared.text;

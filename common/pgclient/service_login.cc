@@ -44,9 +44,4 @@ ServiceLogin service_login(const config::Config& config, const config::BackendCo
   return login;
 }
 
-bool knows_roles(const config::Config& config) {
-  return config.backend_clustering_mode == "streaming_replication" &&
-         (!config.sr_check_user.empty() || !config.health_check_user.empty());
-}
-
 } // namespace weir::security

@@ -29,7 +29,4 @@ ServiceLogin service_login(const config::Config& config, const config::BackendCo
                            std::string_view address, const ServiceCredentials& credentials,
                            ServiceRole role);
 
-// Streaming replication, with a user that can tell the primary from the standbys.
-bool knows_roles(const config::Config& config);
-
 } // namespace weir::security

@@ -8,6 +8,7 @@
 #include "common/base/text_lines.h"
 #include "common/config/database_route.h"
 #include "common/config/loader.h"
+#include "common/config/topology.h"
 #include "parent/reloader.h"
 #include "tools/deploy/commands.h"
 #include "tools/deploy/member_certificate.h"
@@ -16,7 +17,6 @@
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/report.h"
 #include "watchdog/surroundings.h"
-#include "watchdog/watchdog_main.h"
 
 namespace weir::setup {
 namespace {
@@ -88,7 +88,7 @@ Status check_replacement(const config::Config& config, std::size_t id, const std
   if (host != config.pgweirs[id].hostname &&
       std::ranges::count(config.pgweirs, host, &config::PgweirConfig::hostname) > 0)
     return rejoin::refusal("that host is another member");
-  if (watchdog::read_own_id(config) == static_cast<int>(id))
+  if (config::read_own_id(config) == static_cast<int>(id))
     return rejoin::refusal(fmt::format("member {} is this machine", id),
                            "Run the command on a member that stays.");
   for (const auto& row : console_rows(config, "SHOW POOL_WATCHDOG")) {

@@ -11,6 +11,7 @@
 #include "cluster/failover/rights.h"
 #include "common/base/findings.h"
 #include "common/base/sqlstate.h"
+#include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
 #include "common/process/descriptors.h"
 #include "common/security/certificate_expiry.h"
@@ -32,7 +33,6 @@
 #include "tools/setup_connection.h"
 #include "watchdog/settings.h"
 #include "watchdog/vip/vip.h"
-#include "watchdog/watchdog_main.h"
 
 namespace weir::cli {
 namespace {
@@ -173,7 +173,7 @@ private:
 
   void check_watchdog() {
     // The others may be witnesses, which have no clients.
-    const auto self = static_cast<std::size_t>(watchdog::read_own_id(config_).value_or(0));
+    const auto self = static_cast<std::size_t>(config::read_own_id(config_).value_or(0));
     for (const std::string& host : setup::members_missing_in_certificate(config_)) {
       if (host == config_.pgweirs.at(self).hostname)
         DoctorReport::warn("the certificate for clients does not name this member, " + host,

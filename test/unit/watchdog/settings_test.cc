@@ -1,3 +1,4 @@
+#include "common/config/topology.h"
 #include "watchdog/settings.h"
 
 #include <gtest/gtest.h>

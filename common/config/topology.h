@@ -1,0 +1,28 @@
+// What the configuration says about the servers' roles and the watchdog's members.
+#pragma once
+
+#include <string_view>
+
+#include "common/base/result.h"
+#include "common/config/config.h"
+
+namespace weir::config {
+
+// Streaming replication, with a user that can tell the primary from the standbys.
+bool knows_roles(const Config& config);
+
+// The number in the file pgpool_node_id, of which TEXT is the content. An error if there is no such
+// pgweir in CONFIG.
+Result<int> own_id(std::string_view text, const Config& config);
+
+// The parent, before it forks: this pgweir's number, of the file pgpool_node_id beside the
+// configuration.
+Result<int> read_own_id(const Config& config);
+
+// Two members with their own etcd, whose VIP the primary can arbitrate.
+bool is_pair(const Config& config);
+
+// CONFIG has a pgweir of that number.
+bool is_listed(int id, const Config& config);
+
+} // namespace weir::config
