@@ -36,7 +36,6 @@
 #include "tools/init/init.h"
 #include "tools/rejoin/rejoin.h"
 #include "watchdog/settings.h"
-#include "watchdog/vip/vip.h"
 #include "watchdog/witness.h"
 
 namespace {
@@ -135,8 +134,7 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
   for (const std::string& warning : failover_warnings(*outcome.config))
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
-  const std::string obstacle =
-      weir::watchdog::vip_obstacle(weir::watchdog::vip_settings(*outcome.config));
+  const std::string obstacle = weir::watchdog::vip_obstacle(*outcome.config);
   if (outcome.config->use_watchdog && !obstacle.empty())
     fmt::print(stderr, "warning: this machine cannot take the virtual IP: {}\n", obstacle);
   return 0;

@@ -11,6 +11,7 @@
 #include "common/admin/event_report.h"
 #include "common/admin/show_version.h"
 #include "common/base/invariant.h"
+#include "common/base/io/inet_address.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
@@ -21,7 +22,6 @@
 #include "common/process/descriptors.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
-#include "watchdog/vip/vip.h"
 
 namespace weir::parent {
 namespace {
@@ -133,7 +133,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   mapping_->status().started_at = epoch_seconds(wall_now());
   mapping_->status().parent_pid = getpid();
   // After a crash, the VIP stays on this machine for a moment. Its new clients would be stranded.
-  if (config_->use_watchdog && watchdog::has_address(config_->delegate_ip))
+  if (config_->use_watchdog && has_address(config_->delegate_ip))
     mapping_->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now());
   mapping_->status().instance_id = secure_random_u64();
   wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake +

@@ -7,7 +7,6 @@
 #include "common/base/server_defaults.h"
 #include "common/config/database_route.h"
 #include "watchdog/settings.h"
-#include "watchdog/vip/vip.h"
 
 namespace weir::parent {
 namespace {
@@ -111,7 +110,7 @@ void WarningReporter::look(const config::Config& config, shmem::Mapping& mapping
   if (config.use_watchdog) {
     const auto word = std::make_unique<shmem::WatchdogWord>();
     if (mapping.watchdog().watchdog.read(*word)) facts.cluster = word->findings;
-    facts.vip_obstacle = watchdog::vip_obstacle(watchdog::vip_settings(config));
+    facts.vip_obstacle = watchdog::vip_obstacle(config);
   }
   facts.file_refusal = std::move(file_refusal);
   read_defaults(mapping, facts);

@@ -12,6 +12,7 @@
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
 #include "common/config/topology.h"
+#include "watchdog/vip/vip.h"
 
 namespace weir::watchdog {
 namespace {
@@ -117,6 +118,10 @@ VipSettings vip_settings(const config::Config& config) {
   made.arping_path = config.arping_path;
   made.arping_cmd = own("arping_cmd", config.arping_cmd);
   return made;
+}
+
+std::string vip_obstacle(const config::Config& config) {
+  return vip_obstacle(vip_settings(config));
 }
 
 SurroundingsSettings surroundings_settings(const config::Config& config) {

@@ -24,6 +24,8 @@ ParticipantSettings participant_settings(const config::Config& config, int self,
                                          std::string instance);
 MemberSettings member_settings(const config::Config& config, int self);
 VipSettings vip_settings(const config::Config& config);
+// See vip/vip.h.
+std::string vip_obstacle(const config::Config& config);
 SurroundingsSettings surroundings_settings(const config::Config& config);
 // Of an external etcd. TEXTS: those of the three files, in PEM.
 Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts);

@@ -8,6 +8,7 @@
 #include <fstream>
 #include <utility>
 
+#include "common/base/address.h"
 #include "common/base/log.h"
 #include "common/command/placeholders.h"
 
@@ -34,13 +35,6 @@ bool is_up(const std::filesystem::path& device) {
 }
 
 } // namespace
-
-bool is_host(std::string_view name) {
-  return !name.empty() && name.front() != '-' && std::all_of(name.begin(), name.end(), [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view(".:-_%").find(c) != std::string_view::npos;
-  });
-}
 
 bool has_link(const std::string& devices, const std::vector<std::string>& interfaces) {
   if (interfaces.empty()) return true;

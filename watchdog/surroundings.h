@@ -21,8 +21,6 @@ struct SurroundingsSettings {
   std::string devices = "/sys/class/net";
 };
 
-// Names are a shell's words: letters, digits and . : - _ % alone.
-bool is_host(std::string_view name);
 // That network interface has a link; one that is not there has none. DEVICES: where the kernel
 // tells of them.
 bool has_link(const std::string& devices, const std::vector<std::string>& interfaces);

@@ -100,7 +100,7 @@ public:
     tidy_.arm(kTidy);
     apart_.set(loop_, [this] {
       apart_.arm(kApart);
-      lacks_vip_means_ = !vip_obstacle(vip_settings(*config_)).empty();
+      lacks_vip_means_ = !vip_obstacle(*config_).empty();
       if (member_ != nullptr && pgweir_ != nullptr && pgweir_->may_hold_address())
         member_->leave_lead_to_another();
     });
@@ -467,7 +467,7 @@ private:
   std::string token_;       // under which it lies with the others
   Agreed agreed_;
   shmem::NodeView table_;
-  bool lacks_vip_means_ = !vip_obstacle(vip_settings(*config_)).empty();
+  bool lacks_vip_means_ = !vip_obstacle(*config_).empty();
   bool stands_aside_ = false;
   bool stopping_ = false;
   std::optional<Monotonic> begins_anew_;

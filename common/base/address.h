@@ -4,8 +4,11 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 
+#include <algorithm>
+#include <cctype>
 #include <memory>
 #include <string>
+#include <string_view>
 
 namespace weir {
 
@@ -28,6 +31,14 @@ inline FoundAddresses find_addresses(const char* host, int port, int flags = 0) 
   addrinfo* first = nullptr;
   const int error = getaddrinfo(host, std::to_string(port).c_str(), &hints, &first);
   return {{first, &freeaddrinfo}, error};
+}
+
+// Names are a shell's words: letters, digits and . : - _ % alone.
+inline bool is_host(std::string_view name) {
+  return !name.empty() && name.front() != '-' && std::all_of(name.begin(), name.end(), [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view(".:-_%").find(c) != std::string_view::npos;
+  });
 }
 
 } // namespace weir

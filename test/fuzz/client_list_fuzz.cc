@@ -8,7 +8,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace weir::watchdog;
   for (const char* address : {"10.0.0.100", "fd00::100"}) {
-    const InetAddress vip = InetAddress::parse(address).value();
+    const auto vip = weir::InetAddress::parse(address).value();
     const ClientList clients = read_client_list(vip, {reinterpret_cast<const char*>(data), size});
     WEIR_CHECK(clients.size() <= kMaxVipClients);
     WEIR_CHECK(read_client_list(vip, client_list_text(vip, clients)) == clients);

@@ -4,10 +4,10 @@
 #include <boost/json.hpp>
 #include <filesystem>
 
+#include "common/base/address.h"
 #include "common/base/text_lines.h"
 #include "common/etcd/etcd_answers.h"
 #include "tools/rejoin/report.h"
-#include "watchdog/surroundings.h"
 
 namespace weir::setup {
 namespace {
@@ -33,7 +33,7 @@ Result<Bundle> read_bundle_fields(const json::object& fields) {
   bundle.target = fields.at("for") == "server" ? Bundle::For::Server : Bundle::For::Proxy;
   for (const json::value& member : fields.at("members").as_array()) {
     const std::string& host = bundle.members.emplace_back(std::string_view(member.as_string()));
-    if (!host.empty() && !watchdog::is_host(host))
+    if (!host.empty() && !is_host(host))
       return rejoin::refusal("the input has an invalid host name");
   }
   for (const json::key_value_pair& file : fields.at("files").as_object()) {

@@ -6,7 +6,7 @@
 #include <array>
 
 #include "common/base/address.h"
-#include "watchdog/vip/vip.h"
+#include "common/base/io/inet_address.h"
 
 namespace weir::setup {
 
@@ -29,7 +29,7 @@ std::optional<std::size_t> own_host(const std::vector<std::string>& hosts) {
     const std::vector<std::string> addresses = addresses_of(hosts[i]);
     // Debian gives a machine's own name the address 127.0.1.1, which is on no interface.
     const auto is_own = [](const std::string& address) {
-      return address == "127.0.1.1" || watchdog::has_address(address);
+      return address == "127.0.1.1" || has_address(address);
     };
     if (std::ranges::any_of(addresses, is_own)) own.push_back(i);
   }

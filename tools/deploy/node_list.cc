@@ -5,6 +5,7 @@
 
 #include "cluster/standbys/conninfo.h"
 #include "cluster/status_file.h"
+#include "common/base/address.h"
 #include "common/base/text_lines.h"
 #include "common/config/database_route.h"
 #include "common/config/loader.h"
@@ -16,7 +17,6 @@
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/report.h"
-#include "watchdog/surroundings.h"
 
 namespace weir::setup {
 namespace {
@@ -83,7 +83,7 @@ bool is_primary_node(const config::Config& config, std::size_t id) {
 Status check_replacement(const config::Config& config, std::size_t id, const std::string& host) {
   constexpr std::size_t kState = 4;
   if (id >= config.pgweirs.size()) return rejoin::refusal(fmt::format("there is no member {}", id));
-  if (!watchdog::is_host(host) || host == config.delegate_ip)
+  if (!is_host(host) || host == config.delegate_ip)
     return rejoin::refusal("the host must be the machine's own name or address, without a port");
   if (host != config.pgweirs[id].hostname &&
       std::ranges::count(config.pgweirs, host, &config::PgweirConfig::hostname) > 0)
@@ -139,7 +139,7 @@ Status add_node(const Options& options) {
     listed.push_back({backend.hostname, std::to_string(backend.port)});
   const Address node = rejoin::parse_address(options.node, {});
   const std::uint64_t port = rejoin::number_in(node.port); // loading checks its range
-  if (!watchdog::is_host(node.host) || port == 0 || std::to_string(port) != node.port)
+  if (!is_host(node.host) || port == 0 || std::to_string(port) != node.port)
     return rejoin::refusal("the address must be HOST, HOST:PORT or [HOST]:PORT");
   for (std::size_t id = 0; id < listed.size(); ++id) {
     if (listed[id].host == node.host && listed[id].port == node.port)

@@ -10,6 +10,7 @@
 
 #include "cluster/failover/rights.h"
 #include "common/base/findings.h"
+#include "common/base/io/inet_address.h"
 #include "common/base/sqlstate.h"
 #include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
@@ -32,7 +33,6 @@
 #include "tools/doctor/doctor_replication.h"
 #include "tools/setup_connection.h"
 #include "watchdog/settings.h"
-#include "watchdog/vip/vip.h"
 
 namespace weir::cli {
 namespace {
@@ -184,16 +184,16 @@ private:
             "install etcd 3.4 or later (Debian: etcd-server; RHEL: see doc/installation.md)");
     if (config_.delegate_ip.empty()) return;
     if (config_.sources.contains("if_up_cmd")) {
-      const std::string obstacle = watchdog::vip_obstacle(watchdog::vip_settings(config_));
+      const std::string obstacle = watchdog::vip_obstacle(config_);
       const auto unusable = findings::finding<findings::Kind::VipUnusable>(obstacle);
       if (!obstacle.empty()) report_.problem(unusable.cause, unusable.fix);
       return;
     }
     check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
-    check(!watchdog::interface_for(config_.delegate_ip).empty(),
+    check(!interface_for(config_.delegate_ip).empty(),
           "an interface in the network of " + config_.delegate_ip,
           "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
-    if (!watchdog::may_set_addresses())
+    if (!may_set_addresses())
       warn(
           "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
   }

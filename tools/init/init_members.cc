@@ -4,13 +4,12 @@
 #include <set>
 
 #include "cluster/standbys/conninfo.h"
+#include "common/base/address.h"
 #include "common/base/random.h"
 #include "common/config/loader.h"
 #include "common/etcd/trust.h"
 #include "tools/deploy/hosts.h"
 #include "tools/rejoin/report.h"
-#include "watchdog/surroundings.h"
-#include "watchdog/vip/client_list.h"
 
 namespace weir::cli {
 namespace {
@@ -41,9 +40,9 @@ Status check_member_options(const InitOptions& options) {
   const std::vector<std::string>& hosts = options.members;
   if (hosts.empty() && options.vip.empty() && options.vip_names.empty()) return {};
   const std::size_t distinct = std::set(hosts.begin(), hosts.end()).size();
-  if (distinct < 2 || distinct != hosts.size() || !std::ranges::all_of(hosts, watchdog::is_host))
+  if (distinct < 2 || distinct != hosts.size() || !std::ranges::all_of(hosts, is_host))
     return rejoin::refusal("--members needs two or more different hosts, separated by commas");
-  if (!watchdog::InetAddress::parse(options.vip) || std::ranges::count(hosts, options.vip) > 0)
+  if (!is_ip_literal(options.vip) || std::ranges::count(hosts, options.vip) > 0)
     return rejoin::refusal(
         "--vip needs an unused IP address in the members' network, without a prefix length");
   if (!setup::own_host(hosts))

@@ -4,10 +4,10 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "common/base/io/inet_address.h"
 #include "common/base/text.h"
 #include "common/pgclient/server_conninfo.h"
 #include "common/security/system_authorities.h"
-#include "watchdog/vip/vip.h"
 
 namespace weir::cli {
 namespace {
@@ -64,8 +64,7 @@ public:
     if (row.at(2) == "t") return on_same_host();
     InitNode remote = on_other_host(row.at(0).value_or(""), row.at(1).value_or(""));
     // Over a Unix socket, the server does not report its own address.
-    const bool may_be_local =
-        uses_unix_socket(nodes_.front()) && watchdog::has_address(remote.host);
+    const bool may_be_local = uses_unix_socket(nodes_.front()) && has_address(remote.host);
     return !remote.verified && may_be_local ? on_same_host() : remote;
   }
 
@@ -93,9 +92,9 @@ private:
     node.application_name = application_name;
     const SetupConnection server = conninfo_.connect(
         {{"host", address}, {"hostaddr", address}, {"port", std::to_string(node.port)}});
-    node.verified = server.ok() ? is_our_standby(server)
-                                : PQconnectionNeedsPassword(server.get()) != 0 &&
-                                      !watchdog::has_address(address);
+    node.verified = server.ok()
+                        ? is_our_standby(server)
+                        : PQconnectionNeedsPassword(server.get()) != 0 && !has_address(address);
     return node;
   }
 

@@ -30,24 +30,6 @@ std::uint32_t sum_of_words(std::span<const unsigned char> bytes) {
 
 } // namespace
 
-std::optional<InetAddress> InetAddress::parse(std::string_view text) {
-  for (const int family : {AF_INET, AF_INET6}) {
-    InetAddress address{family};
-    if (::inet_pton(family, std::string(text).c_str(), address.bytes.data()) == 1) return address;
-  }
-  return std::nullopt;
-}
-
-std::size_t InetAddress::size() const {
-  return family == AF_INET ? sizeof(in_addr) : sizeof(in6_addr);
-}
-
-std::string InetAddress::text() const {
-  std::array<char, INET6_ADDRSTRLEN> out{};
-  ::inet_ntop(family, bytes.data(), out.data(), out.size());
-  return out.data();
-}
-
 std::string client_list_text(const InetAddress& vip, const ClientList& clients) {
   std::string text = vip.text();
   const VipClient* last = nullptr;

@@ -7,22 +7,13 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/base/io/inet_address.h"
+
 namespace weir::watchdog {
-
-struct InetAddress {
-  int family = 0; // AF_INET uses the first four bytes
-  std::array<unsigned char, 16> bytes{};
-
-  static std::optional<InetAddress> parse(std::string_view text);
-  std::size_t size() const;
-  std::string text() const;
-  auto operator<=>(const InetAddress&) const = default;
-};
 
 struct VipClient {
   InetAddress address;

@@ -1,27 +1,20 @@
 #include "watchdog/vip/vip.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <ifaddrs.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <array>
-#include <bit>
 #include <csignal>
-#include <cstring>
 #include <filesystem>
-#include <fstream>
-#include <memory>
-#include <optional>
 #include <sstream>
 #include <utility>
 
+#include "common/base/io/inet_address.h"
 #include "common/base/log.h"
 #include "watchdog/vip/announcement.h"
-#include "watchdog/vip/client_list.h"
 
 namespace weir::watchdog {
 namespace {
@@ -39,37 +32,7 @@ constexpr std::chrono::minutes kUnable{10};
 constexpr std::array kAnnouncements{Milliseconds{0}, Milliseconds{500}, Milliseconds{2000},
                                     Milliseconds{5000}};
 
-using Address = decltype(InetAddress::bytes);
-
-std::optional<Address> bytes_of(const sockaddr* address, int family) {
-  if (address == nullptr || address->sa_family != family) return std::nullopt;
-  Address bytes{};
-  if (family == AF_INET)
-    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, 4);
-  if (family == AF_INET6)
-    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, 16);
-  return bytes;
-}
-
-template <typename Look> void each_address(Look look) {
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return;
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
-  for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) look(*each);
-}
-
 } // namespace
-
-bool may_set_addresses() {
-  if (geteuid() == 0) return true;
-  constexpr unsigned kNetAdmin = 12; // CAP_NET_ADMIN
-  std::ifstream status("/proc/self/status");
-  for (std::string line; std::getline(status, line);) {
-    if (line.starts_with("CapAmb:"))
-      return (std::strtoull(line.c_str() + 7, nullptr, 16) >> kNetAdmin & 1U) != 0;
-  }
-  return false;
-}
 
 std::string vip_obstacle(const VipSettings& settings) {
   if (settings.delegate_ip.empty()) return {};
@@ -86,39 +49,6 @@ std::string vip_obstacle(const VipSettings& settings) {
     if (::access(file.c_str(), F_OK) == 0) return {};
   }
   return fmt::format("the program {} does not exist", commands->program);
-}
-
-std::string interface_for(const std::string& address) {
-  const InetAddress wanted = InetAddress::parse(address).value_or(InetAddress{});
-  std::string best;
-  int longest = -1;
-  each_address([&](const ifaddrs& each) {
-    const auto own = bytes_of(each.ifa_addr, wanted.family);
-    const auto mask = bytes_of(each.ifa_netmask, wanted.family);
-    if (!own || !mask || (each.ifa_flags & IFF_UP) == 0 || *own == wanted.bytes) return;
-    int length = 0;
-    for (std::size_t i = 0; i < wanted.size(); ++i) {
-      if (((*own)[i] & (*mask)[i]) != (wanted.bytes[i] & (*mask)[i])) return;
-      length += std::popcount((*mask)[i]);
-    }
-    if (length <= longest) return;
-    longest = length;
-    best = each.ifa_name;
-  });
-  return best;
-}
-
-std::string interface_with(const std::string& address) {
-  const InetAddress wanted = InetAddress::parse(address).value_or(InetAddress{});
-  std::string found;
-  each_address([&](const ifaddrs& each) {
-    if (bytes_of(each.ifa_addr, wanted.family) == wanted.bytes) found = each.ifa_name;
-  });
-  return found.substr(0, found.find(':')); // without a label
-}
-
-bool has_address(const std::string& address) {
-  return !interface_with(address).empty();
 }
 
 Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)

@@ -86,12 +86,4 @@ private:
 
 // Why this machine could not take the VIP, as far as that shows without trying. Otherwise empty.
 std::string vip_obstacle(const VipSettings& settings);
-// The interface that is up and has ADDRESS in its network, the smallest of those; empty: none.
-std::string interface_for(const std::string& address);
-// The interface that has ADDRESS; empty: none.
-std::string interface_with(const std::string& address);
-bool has_address(const std::string& address);
-// By this process and the commands that it runs, without sudo.
-bool may_set_addresses();
-
 } // namespace weir::watchdog

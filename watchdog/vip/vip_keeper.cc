@@ -1,5 +1,6 @@
 #include "watchdog/vip/vip_keeper.h"
 
+#include "common/base/io/inet_address.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/shmem/mapping.h"

@@ -17,7 +17,6 @@ namespace test = weir::test;
 
 struct Rule {
   std::vector<std::string> folders; // of which every header may be included
-  std::vector<std::string> headers; // single headers beside those
   std::vector<std::string>
       third_party; // prefixes of what may stand in angle brackets, beside the standard library's
   std::string same_layer = {}; // a folder whose subfolders may all be included
@@ -82,106 +81,82 @@ const std::map<std::string, Rule>& rules() {
   static const std::map<std::string, Rule> table{
       {"common/base",
        {{},
-        {},
         {"event2/", "liburing.h", "openssl/", "fmt/", "tl/", "boost/describe", "boost/mp11",
          "boost/pfr", "boost/json", "boost/locale/utf.hpp", "protozero/"}}},
-      {"common/wire", {{"common/base"}, {}, {}}},
-      {"common/config", {{"common/base"}, {}, {"re2/", "boost/describe", "fmt/"}}},
-      {"common/shmem", {{"common/base"}, {}, {"boost/", "pthread.h"}}},
-      {"common/ledger", {{"common/base", "common/config", "common/shmem"}, {}, {"boost/", "fmt/"}}},
-      {"common/process",
-       {{"common/base", "common/config", "common/shmem"}, {}, {"bsd/", "event2/"}}},
-      {"common/command", {{"common/base"}, {}, {"boost/process/v2", "boost/asio", "fmt/"}}},
+      {"common/wire", {{"common/base"}, {}}},
+      {"common/config", {{"common/base"}, {"re2/", "boost/describe", "fmt/"}}},
+      {"common/shmem", {{"common/base"}, {"boost/", "pthread.h"}}},
+      {"common/ledger", {{"common/base", "common/config", "common/shmem"}, {"boost/", "fmt/"}}},
+      {"common/process", {{"common/base", "common/config", "common/shmem"}, {"bsd/", "event2/"}}},
+      {"common/command", {{"common/base"}, {"boost/process/v2", "boost/asio", "fmt/"}}},
       {"common/auth",
        {{"common/base", "common/wire", "common/config"},
-        {},
         {"openssl/", "stringprep.h", "fmt/", "re2/", "ldap.h", "security/"}}},
       {"common/security",
        {{"common/base", "common/config", "common/shmem", "common/command", "common/auth"},
-        {},
         {"libpq-fe.h", "openssl/", "fmt/"}}},
       {"common/pgclient",
        {{"common/base", "common/config", "common/shmem", "common/security"},
-        {},
         {"libpq-fe.h", "fmt/"}}},
       {"common/etcd",
-       {{"common/base"},
-        {},
-        {"boost/json", "boost/describe", "event2/", "openssl/", "fmt/", "tl/"}}},
+       {{"common/base"}, {"boost/json", "boost/describe", "event2/", "openssl/", "fmt/", "tl/"}}},
       {"common/admin",
-       {{"common/base", "common/config", "common/shmem", "common/ledger"}, {}, {"fmt/"}}},
+       {{"common/base", "common/config", "common/shmem", "common/ledger"}, {"fmt/"}}},
       {"parser",
        {{"common/base"},
-        {},
         {"pg_query", "protobuf-c/", "boost/", "fmt/", "pthread.h"}}}, // a stack of its own
       {"analysis",
        {{"common/base", "common/config/syntax", "common/shmem/views", "parser"},
-        {},
         {"re2/", "boost/", "fmt/"}}},
       {"lb",
        {{"common/base", "common/config", "common/shmem/views", "parser", "analysis"},
-        {},
         {"re2/", "boost/", "fmt/"}}},
       {"child",
        {{"common/base", "common/wire", "common/config", "common/shmem", "common/ledger",
          "common/process", "common/auth", "common/security", "common/admin", "parser", "lb",
          "analysis"},
-        {},
         {"boost/", "event2/", "fmt/", "openssl/", "bsd/"}}},
       {"health",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
          "common/command", "common/security", "common/pgclient"},
-        {},
         {"libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"pcp",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
          "common/admin", "pcp/messages"},
-        {},
         {"event2/", "fmt/"}}},
-      {"pcp/messages", {{"common/base", "common/auth"}, {}, {"fmt/"}}},
-      {"pcp/client", {{"common/base", "pcp/messages"}, {}, {"fmt/", "boost/json"}}},
+      {"pcp/messages", {{"common/base", "common/auth"}, {"fmt/"}}},
+      {"pcp/client", {{"common/base", "pcp/messages"}, {"fmt/", "boost/json"}}},
       {"watchdog",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/command",
          "common/security", "common/pgclient", "common/etcd"},
-        {},
         {"boost/json", "boost/describe", "boost/mp11", "event2/", "openssl/", "fmt/", "tl/",
          "bsd/"}}},
       {"budget",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/security", "common/pgclient", "common/etcd"},
-        {"watchdog/settings.h"},
+         "common/security", "common/pgclient", "common/etcd", "watchdog"},
         {"boost/describe", "fmt/"}}},
       {"monitor",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
          "common/admin"},
-        {},
         {"boost/json", "event2/", "fmt/"}}},
-      {"tools/password", {{"common/base", "common/config", "common/auth"}, {}, {}}},
+      {"tools/password", {{"common/base", "common/config", "common/auth"}, {}}},
       {"cluster",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/command",
          "common/security", "common/pgclient", "common/admin"},
-        {},
         {"libpq-fe.h", "fmt/"}}},
       {"parent",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/command", "common/security", "common/pgclient", "cluster"},
-        {"budget/budget_main.h", "child/child_main.h", "health/health_main.h", "pcp/pcp_main.h",
-         "monitor/monitor_main.h", "watchdog/vip/vip.h", "watchdog/watchdog_main.h",
-         "watchdog/settings.h", "common/admin/show_version.h", "common/admin/pooler_rules.h",
-         "common/admin/traffic.h", "common/admin/event_report.h"},
+         "common/command", "common/security", "common/pgclient", "common/admin", "watchdog",
+         "cluster"},
         {"openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"cli",
-       {{"common/base", "common/config", "parent", "tools"},
-        {"watchdog/vip/vip.h", "watchdog/watchdog_main.h", "watchdog/settings.h",
-         "watchdog/witness.h", "common/admin/show_version.h", "parser/pg_version.h"},
+       {{"common/base", "common/config", "common/admin", "parser", "watchdog", "parent", "tools"},
         {"CLI/", "event2/", "openssl/crypto.h", "fmt/", "bsd/"}}},
+      // doctor runs the very queries of the health checks and the catalog lookups.
       {"tools",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
-         "common/command", "common/security", "common/pgclient", "cluster", "parent"},
-        {"health/check_queries.h", "watchdog/vip/vip.h", "watchdog/watchdog_main.h",
-         "watchdog/settings.h", "analysis/catalog/catalog_query.h", "common/etcd/trust.h",
-         "common/etcd/etcd_answers.h", "watchdog/surroundings.h", "watchdog/vip/client_list.h",
-         "parser/pg_version.h"},
+         "common/command", "common/security", "common/pgclient", "common/etcd", "parser",
+         "analysis", "health", "watchdog", "cluster", "parent"},
         {"CLI/", "boost/algorithm/", "boost/json", "openssl/", "re2/", "libpq-fe.h", "event2/",
          "fmt/", "bsd/"}}},
   };
@@ -263,24 +238,14 @@ TEST(layering, every_include_is_allowed) {
             << include.file << " sees " << include.header;
         continue;
       }
-      EXPECT_TRUE(from == folder || from == rule.same_layer || contains(rule.folders, from) ||
-                  contains(rule.folders, folder_of(include.header)) ||
-                  contains(rule.headers, include.header))
+      const bool is_own = from == folder || from == rule.same_layer;
+      // The subfolders of the watchdog are its own.
+      const bool is_listed = contains(rule.folders, folder_of(include.header)) ||
+                             (contains(rule.folders, from) && from != "watchdog");
+      const bool starts_process = folder == "parent" && include.header.ends_with("_main.h");
+      EXPECT_TRUE(is_own || is_listed || starts_process)
           << include.file << " may not include \"" << include.header << "\"";
     }
-  }
-}
-
-TEST(layering, every_single_header_is_needed) {
-  std::map<std::string, std::vector<std::string>> included; // by the top folder
-  const auto top = [](const std::string& folder) { return folder.substr(0, folder.find('/')); };
-  for (const auto& [folder, rule] : rules()) {
-    for (const Include& include : includes_of(folder))
-      included[top(folder)].push_back(include.header);
-  }
-  for (const auto& [folder, rule] : rules()) {
-    for (const std::string& header : rule.headers)
-      EXPECT_TRUE(contains(included[top(folder)], header)) << folder << " does not need " << header;
   }
 }
 

@@ -1,3 +1,4 @@
+#include "common/base/address.h"
 #include "watchdog/surroundings.h"
 
 #include <gtest/gtest.h>
