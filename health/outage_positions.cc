@@ -12,9 +12,9 @@ bool answers(const OutageStandby& standby) {
   return standby.sample.sent_at_us != 0 && !standby.promoted;
 }
 
-// A silent standby may be the only one that confirmed a commit, or may have been promoted.
-std::string_view unheard_standby(std::span<const OutageStandby> standbys,
-                                 const SynchronousStandbys& synchronous) {
+std::string_view unmet_condition(std::span<const OutageStandby> standbys,
+                                 const SynchronousStandbys& synchronous, bool received_flushed) {
+  // A silent standby may be the only one that confirmed a commit, or may have been promoted.
   const auto is_silent = [](const OutageStandby& one) {
     return !one.name.empty() && !answers(one);
   };
@@ -22,22 +22,15 @@ std::string_view unheard_standby(std::span<const OutageStandby> standbys,
     return std::ranges::count(standbys, name, &OutageStandby::name) >=
            std::ranges::count(synchronous.names, name);
   };
+  if (synchronous.names.empty())
+    return "replication is not known to be synchronous (check synchronous_standby_names, "
+           "synchronous_commit, and that sr_check_user has pg_monitor)";
+  if (std::ranges::none_of(standbys, answers)) return "no standby responds";
   if (std::ranges::any_of(standbys, &OutageStandby::promoted)) return "a standby has been promoted";
   if (std::ranges::any_of(standbys, is_silent))
     return "a standby that was streaming does not respond";
   if (!std::ranges::all_of(synchronous.names, is_among_nodes))
     return "a synchronous standby is not among the streaming nodes";
-  return {};
-}
-
-std::string_view unmet_condition(std::span<const OutageStandby> standbys,
-                                 const SynchronousStandbys& synchronous, bool received_flushed) {
-  if (synchronous.names.empty())
-    return "replication is not known to be synchronous (check synchronous_standby_names, "
-           "synchronous_commit, and that sr_check_user has pg_monitor)";
-  if (std::ranges::none_of(standbys, answers)) return "no standby responds";
-  if (const std::string_view unheard = unheard_standby(standbys, synchronous); !unheard.empty())
-    return unheard;
   return received_flushed ? "" : "no standby has received all WAL that the primary had flushed";
 }
 
