@@ -88,14 +88,10 @@ void Replication::run_command(const config::Config& config) {
                                 : "it " + outcome.problem);
     }
     command_failed_ = !delays;
-    command_told(then, nodes, delays ? *delays : std::vector<std::int64_t>(nodes.size(), -1));
+    const std::int64_t now = monotonic_milliseconds(monotonic_now());
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      publish(then, {nodes[i], {-1, delays ? (*delays)[i] : -1, now}});
   });
-}
-
-void Replication::command_told(const config::Config& config, const std::vector<int>& nodes,
-                               const std::vector<std::int64_t>& delays) {
-  const std::int64_t now = monotonic_milliseconds(monotonic_now());
-  for (std::size_t i = 0; i < nodes.size(); ++i) publish(config, {nodes[i], {-1, delays[i], now}});
 }
 
 bool Replication::answered(const config::Config& config, int node, const ProbeAnswer& answer,

@@ -41,8 +41,6 @@ public:
 private:
   void learn_rows(const config::Config& config, const std::vector<ReplicationRow>& rows);
   void run_command(const config::Config& config);
-  void command_told(const config::Config& config, const std::vector<int>& nodes,
-                    const std::vector<std::int64_t>& delays);
   void publish(const config::Config& config, const DelayMeter::Measured& measured);
 
   shmem::Observations& observations_;
