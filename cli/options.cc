@@ -14,6 +14,7 @@
 #include "parent/password_key.h"
 #include "parent/pgpool_paths.h"
 #include "parser/pg_version.h"
+#include "tools/command_line.h"
 #include "tools/deploy/commands.h"
 #include "tools/rejoin/options.h"
 
@@ -113,15 +114,6 @@ void fall_back_to_environment(Options& options) {
   options.foreground = true;
 }
 
-std::string roff(const std::string& text) {
-  std::string out;
-  for (char c : text) {
-    if (c == '-') out += '\\';
-    out += c;
-  }
-  return out;
-}
-
 constexpr std::string_view kConsoleManual = R"(.TP
 .B console [COMMAND]
 Runs COMMAND, such as SHOW POOLS or SHOW HELP, on the admin console of the instance on this machine.
@@ -131,17 +123,12 @@ Without COMMAND it reads commands from standard input. Run it as root, or as the
 Exits with status 1 if a command fails, and 2 if there is no connection.
 )";
 
-std::string rejoin_manual() {
-  std::string out =
-      ".SH REJOIN\n.B pgweir rejoin\n[OPTIONS] [VERSION/NAME] [CONNINFO]\n.PP\n"
-      "Makes the PostgreSQL server on this machine a standby of the current primary, with pg_rewind or pg_basebackup.\n"
-      "CONNINFO is a connection string that lists all servers. The command does not read pgweir.conf.\n"
-      "Exits with 0 when the server streams, 1 after a failure, 2 if it refuses and has changed nothing,\n"
-      "and 3 if the server is a standby but does not stream.\n";
-  for (const rejoin::OptionHelp& option : rejoin::option_help())
-    out += ".TP\n.B " + roff(option.synopsis) + "\n" + roff(option.description) + "\n";
-  return out;
-}
+constexpr std::string_view kRejoinManual =
+    ".SH REJOIN\n.B pgweir rejoin\n[OPTIONS] [VERSION/NAME] [CONNINFO]\n.PP\n"
+    "Makes the PostgreSQL server on this machine a standby of the current primary, with pg_rewind or pg_basebackup.\n"
+    "CONNINFO is a connection string that lists all servers. The command does not read pgweir.conf.\n"
+    "Exits with 0 when the server streams, 1 after a failure, 2 if it refuses and has changed nothing,\n"
+    "and 3 if the server is a standby but does not stream.\n";
 
 } // namespace
 
@@ -160,12 +147,7 @@ std::string options_manual() {
       ".SH DESCRIPTION\npgweir pools connections, balances reads over the standbys by weight, and sends all other statements to the primary.\n"
       "Without a command, pgweir starts in the background and returns when clients can connect. With \\-n it stays in the foreground.\n"
       "If it cannot start, it prints the reason and exits with status 1.\n.SH OPTIONS\n";
-  for (const CLI::Option* option : app.get_options()) {
-    if (option->get_group().empty() || option->get_positional()) continue;
-    out += ".TP\n.B " + roff(option->get_name(false, true)) +
-           (option->get_type_name().empty() ? "" : " " + option->get_type_name()) + "\n" +
-           roff(option->get_description()) + "\n";
-  }
+  out += manual_entries(app);
   out +=
       ".SH COMMANDS\n.TP\n.B stop\nStops the instance that uses this configuration, and waits until it has exited.\n.TP\n.B reload\n"
       "Reloads the configuration of that instance. If a file has an error, nothing is changed and the exit status is 1.\n"
@@ -182,7 +164,7 @@ std::string options_manual() {
       ".TP\n.B uninstall CONNINFO, uninstall \\-\\-server\nUndo init on the servers, and prepare on this machine. They change nothing without \\-\\-apply.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n" +
-      std::string(kConsoleManual) + rejoin_manual() +
+      std::string(kConsoleManual) + std::string(kRejoinManual) + rejoin::options_manual() +
       ".SH PGBOUNCER DIALECT\nWith a file that has a [pgbouncer] section, with \\-\\-dialect=pgbouncer or under the name pgbouncer,\n"
       "the options are PgBouncer's: \\-d detaches, \\-q logs nothing to standard error, \\-v logs more,\n"
       "\\-u switches the user, \\-R replaces a running instance and \\-V prints the version.\n"
@@ -205,15 +187,8 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
   Words given;
   CLI::App app = new_app();
   declare(app, options, given);
-  try {
-    std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
-    app.parse(reversed);
-  } catch (const CLI::CallForHelp&) {
-    options.action = Options::Action::Help;
-    parsed.text = app.help();
-    return parsed;
-  } catch (const CLI::ParseError& error) {
-    parsed.error = error.what();
+  if (!read_arguments(app, arguments, parsed.text, parsed.error)) {
+    if (parsed.error.empty()) options.action = Options::Action::Help;
     return parsed;
   }
   if (app.get_option("-f")->count() == 0) {

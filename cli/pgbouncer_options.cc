@@ -12,6 +12,7 @@
 #include "common/base/version.h"
 #include "common/config/loader.h"
 #include "common/config/syntax/ini_lexer.h"
+#include "tools/command_line.h"
 
 namespace weir::cli {
 namespace {
@@ -61,15 +62,8 @@ ParsedOptions parse_pgbouncer_options(const std::vector<std::string>& arguments)
   app.add_flag("-V,--version", version, "print the version");
   app.add_option("--dialect")->group("");
   app.add_option("file", options.config_file, "configuration file")->type_name("");
-  try {
-    std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
-    app.parse(reversed);
-  } catch (const CLI::CallForHelp&) {
-    options.action = Options::Action::Help;
-    parsed.text = app.help();
-    return parsed;
-  } catch (const CLI::ParseError& error) {
-    parsed.error = error.what();
+  if (!read_arguments(app, arguments, parsed.text, parsed.error)) {
+    if (parsed.error.empty()) options.action = Options::Action::Help;
     return parsed;
   }
   options.foreground = !daemon;

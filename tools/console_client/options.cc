@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
 
+#include "tools/command_line.h"
+
 namespace weir::console_command {
 namespace {
 
@@ -52,15 +54,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
       ->type_name("");
   app.footer("Run it as root, or as the user that runs pgweir.\n"
              "Exit status: 0 on success, 1 if a command fails, 2 if there is no connection.");
-  try {
-    app.parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
-  } catch (const CLI::CallForHelp&) {
-    parsed.help = app.help();
-    return parsed;
-  } catch (const CLI::ParseError& error) {
-    parsed.error = error.what();
-    return parsed;
-  }
+  if (!cli::read_arguments(app, arguments, parsed.help, parsed.error)) return parsed;
   if (!dialect.empty())
     options.dialect = dialect == "pgpool" ? config::Dialect::Native : config::Dialect::PgBouncer;
   if (const auto name = std::ranges::find(words, "console"); name != words.end()) words.erase(name);

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "tools/command_line.h"
 #include "tools/rejoin/standby_names.h"
 
 namespace weir::rejoin {
@@ -93,15 +94,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   CLI::App app("Makes the PostgreSQL server on this machine a standby of the current primary.",
                "pgweir rejoin");
   declare_rejoin(app, options, words);
-  try {
-    app.parse(std::vector<std::string>(arguments.rbegin(), arguments.rend()));
-  } catch (const CLI::CallForHelp&) {
-    parsed.help = app.help();
-    return parsed;
-  } catch (const CLI::ParseError& error) {
-    parsed.error = error.what();
-    return parsed;
-  }
+  if (!cli::read_arguments(app, arguments, parsed.help, parsed.error)) return parsed;
   if (words.before_start) options.mode = Mode::BeforeStart;
   if (words.no_start) options.mode = Mode::NoStart;
   if (words.start_only) options.mode = Mode::StartOnly;
@@ -113,19 +106,12 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   return parsed;
 }
 
-std::vector<OptionHelp> option_help() {
+std::string options_manual() {
   Options options;
   RejoinWords words;
   CLI::App app;
   declare_rejoin(app, options, words);
-  std::vector<OptionHelp> help;
-  for (const CLI::Option* option : app.get_options()) {
-    if (option->get_positional()) continue;
-    const std::string type = option->get_type_name();
-    help.push_back({option->get_name(false, true) + (type.empty() ? "" : " " + type),
-                    option->get_description()});
-  }
-  return help;
+  return cli::manual_entries(app);
 }
 
 } // namespace weir::rejoin

@@ -51,11 +51,7 @@ struct ParsedOptions {
 // `arguments` are those after the word "rejoin".
 ParsedOptions parse_options(const std::vector<std::string>& arguments);
 
-struct OptionHelp {
-  std::string synopsis;
-  std::string description;
-};
-// For the manual page.
-std::vector<OptionHelp> option_help();
+// The options as paragraphs of the manual page.
+std::string options_manual();
 
 } // namespace weir::rejoin
