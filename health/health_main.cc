@@ -152,13 +152,11 @@ private:
 
   std::unique_ptr<NodeWatch> watch(int id) {
     return std::make_unique<NodeWatch>(
-        loop_, context_.mapping->observations(), id,
+        loop_, context_, id,
         NodeWatch::Owner{[this, id] { return targets(id); }, [this, id] { return policy(id); },
                          [this, id](const ProbeAnswer& answer, shmem::Observation& seen) {
                            told(id, answer, seen);
                          },
-                         [this] { wake_children(); },
-                         [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); },
                          [this, id](const std::string& address) {
                            resolver_.failed(
                                config_->backends.at(static_cast<std::size_t>(id)).hostname,
@@ -175,14 +173,10 @@ private:
                                    security::ServiceRole::Monitor);
   }
 
-  void wake_children() const {
-    for (std::size_t i = process::RoleContext::kFirstChildWake; i < context_.wakes->size(); ++i)
-      context_.wakes->at(i).notify();
-  }
-
   void look_after_orphans() {
     if (orphans_timer_.armed()) return;
-    orphans_.expire_direct();
+    // No check can see the servers of [databases] entries, so their leases are freed by age.
+    orphans_.answered(shmem::kDirectNode, {});
     const std::vector<int> nodes = orphans_.nodes();
     for (const int id : nodes) look_at(id);
     if (!nodes.empty()) orphans_timer_.arm(Orphans::kPause);

@@ -1,5 +1,6 @@
 #include "health/node_watch.h"
 #include "common/base/log.h"
+#include "common/shmem/mapping.h"
 
 #include <fmt/format.h>
 
@@ -35,8 +36,9 @@ bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
 
 } // namespace
 
-NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int node, Owner owner)
-    : loop_(loop), observations_(observations), node_(node), owner_(std::move(owner)),
+NodeWatch::NodeWatch(EventLoop& loop, const process::RoleContext& context, int node, Owner owner)
+    : loop_(loop), context_(context), observations_(context.mapping->observations()), node_(node),
+      owner_(std::move(owner)),
       kept_(loop, [this](const ProbeAnswer& answer) { kept_answered(answer); }),
       fresh_(loop, [this](const ProbeAnswer& answer) { fresh_answered(answer); }) {
   next_.set(loop, [this] { check(); });
@@ -48,7 +50,7 @@ NodeWatch::NodeWatch(EventLoop& loop, shmem::Observations& observations, int nod
     check_soon();
   });
   shmem::CheckCounts counts;
-  if (observations.read_checks(node, counts)) tally_ = CheckTally(counts);
+  if (observations_.read_checks(node, counts)) tally_ = CheckTally(counts);
 }
 
 void NodeWatch::tick() {
@@ -97,7 +99,7 @@ void NodeWatch::follow_name(const Targets& targets) {
             "the connections to it when they are free",
             node_, targets.kept.host);
   observations_.count_dropped_address();
-  owner_.dropped_address();
+  context_.wake_children(); // they must read the earlier addresses again
 }
 
 void NodeWatch::note_address(const ProbeAnswer& answer) {
@@ -179,8 +181,7 @@ void NodeWatch::check() {
   if (targets.kept.address.empty()) return unresolved();
   // that is the check, and says when the next one is due
   if (kept_.connecting() || fresh_.connecting()) return;
-  const bool there = kept_.idle() || kept_.unanswered_since();
-  there ? fresh_.ask(targets.fresh) : kept_.ask(targets.kept);
+  (kept_.idle() || kept_.unanswered_since()) ? fresh_.ask(targets.fresh) : kept_.ask(targets.kept);
 }
 
 // A name server that does not answer is no verdict: the address that was known last goes on being
@@ -387,7 +388,7 @@ void NodeWatch::publish() {
   observations_.publish(node_, seen_);
   const bool news = is_news(seen_, published_);
   published_ = seen_;
-  if (news) owner_.changed();
+  if (news) context_.wakes->at(process::RoleContext::kParentWake).notify();
 }
 
 } // namespace weir::health

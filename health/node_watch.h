@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "common/base/io/event.h"
+#include "common/process/role_context.h"
 #include "common/shmem/observations.h"
 #include "common/shmem/server_reports.h"
 #include "health/check_schedule.h"
@@ -43,14 +44,10 @@ public:
     // An answer of the connection that is kept. May add to the observation, which is published
     // then.
     std::function<void(const ProbeAnswer&, shmem::Observation&)> told;
-    // The children must read the node's earlier addresses again.
-    std::function<void()> dropped_address;
-    // The parent has something new to read.
-    std::function<void()> changed;
     // No server has answered at this address, nor at any other.
     std::function<void(const std::string&)> unreachable;
   };
-  NodeWatch(EventLoop& loop, shmem::Observations& observations, int node, Owner owner);
+  NodeWatch(EventLoop& loop, const process::RoleContext& context, int node, Owner owner);
 
   // Once a second; the first one begins.
   void tick();
@@ -89,6 +86,7 @@ private:
   std::int64_t now_ms() const { return monotonic_milliseconds(loop_.now()); }
 
   EventLoop& loop_;
+  const process::RoleContext& context_;
   shmem::Observations& observations_;
   int node_;
   Owner owner_;

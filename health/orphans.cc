@@ -56,10 +56,6 @@ std::vector<std::pair<std::int32_t, std::int64_t>> Orphans::overdue(int node) co
   return all;
 }
 
-void Orphans::expire_direct() {
-  answered(shmem::kDirectNode, {});
-}
-
 void Orphans::answered(int node, const ProbeAnswer& answer) {
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   for (const ledger::Orphan& orphan : context_.ledger->orphans()) {

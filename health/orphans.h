@@ -38,8 +38,6 @@ public:
   std::vector<std::int32_t> pids(int node) const;
   // Those to be ended, and how many ms ago their child was gone; a few at a time.
   std::vector<std::pair<std::int32_t, std::int64_t>> overdue(int node) const;
-  // No check can see the servers of [databases] entries, so their leases are freed by age.
-  void expire_direct();
   void answered(int node, const ProbeAnswer& answer);
 
 private:
