@@ -181,7 +181,7 @@ void NodeWatch::check() {
   if (targets.kept.address.empty()) return unresolved();
   // that is the check, and says when the next one is due
   if (kept_.connecting() || fresh_.connecting()) return;
-  (kept_.idle() || kept_.unanswered_since()) ? fresh_.ask(targets.fresh) : kept_.ask(targets.kept);
+  kept_.is_established() ? fresh_.ask(targets.fresh) : kept_.ask(targets.kept);
 }
 
 // A name server that does not answer is no verdict: the address that was known last goes on being
@@ -380,8 +380,7 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
 
   // A server that shuts down in its "smart" way waits for its last client to leave.
   if (finding == Finding::Starting && kept_.idle()) kept_.close();
-  if (fresh != nullptr)
-    next_.arm(until_next_check(health_, kept_.idle() || kept_.unanswered_since(), policy.times));
+  if (fresh != nullptr) next_.arm(until_next_check(health_, kept_.is_established(), policy.times));
 }
 
 void NodeWatch::publish() {

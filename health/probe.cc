@@ -44,7 +44,7 @@ Probe::Probe(EventLoop& loop, Done done)
     if (state_ == State::Identifying) return logged_in();
     ProbeAnswer answer;
     answer.answer = shmem::Answer::Silent;
-    answer.fresh = !(state_ == State::Asking && reused_);
+    answer.fresh = !unanswered_since();
     answer.asked = asked_;
     close();
     finish(std::move(answer));
@@ -108,10 +108,9 @@ void Probe::replace_token(ProbeAnswer refusal) {
 }
 
 void Probe::connect_to_address() {
-  if (target_.user.empty()) return connect_bare();
   state_ = State::Connecting;
   deadline_.arm(target_.connect_timeout);
-  connection_.connect(PQERRORS_VERBOSE);
+  target_.user.empty() ? connect_bare() : connection_.connect(PQERRORS_VERBOSE);
 }
 
 void Probe::on_outcome(AsyncConnection::Outcome outcome) {
@@ -281,8 +280,6 @@ void Probe::connect_bare() {
   sockaddr_storage address{};
   const socklen_t size = process::socket_address(target_.address, target_.port, address);
   bare_.reset(::socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  state_ = State::Bare;
-  deadline_.arm(target_.connect_timeout);
   const int connected = ::connect(bare_.get(), reinterpret_cast<sockaddr*>(&address), size);
   if (connected == 0 || errno != EINPROGRESS) return bare_connected(connected == 0 ? 0 : errno);
   bare_writable_.watch_write(loop_, bare_.get(), [this] {

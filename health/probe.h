@@ -108,14 +108,13 @@ public:
   std::optional<Monotonic> unanswered_since() const {
     return state_ == State::Asking && reused_ ? std::optional(asked_) : std::nullopt;
   }
+  // It has a connection that has completed a check.
+  bool is_established() const { return idle() || unanswered_since(); }
   // A new connection is being tried.
-  bool connecting() const {
-    return state_ == State::Connecting || state_ == State::Bare || state_ == State::SettingUp ||
-           state_ == State::Identifying || (state_ == State::Asking && !reused_);
-  }
+  bool connecting() const { return state_ != State::Closed && !is_established(); }
 
 private:
-  enum class State { Closed, Connecting, Bare, Identifying, SettingUp, Idle, Asking };
+  enum class State { Closed, Connecting, Identifying, SettingUp, Idle, Asking };
 
   void connect();
   void fetch_token();
