@@ -26,6 +26,7 @@
 #include "parent/pid_file.h"
 #include "parent/reloader.h"
 #include "parent/server.h"
+#include "parent/start_failure.h"
 #include "parent/state_directory.h"
 #include "parent/systemd.h"
 #include "tools/console_client/console.h"
@@ -160,8 +161,7 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
   if (!activation) return exit_status(weir::fail(activation.error()));
   const int passed = static_cast<int>(activation->sockets.size());
   if (options.reboot && passed > 0)
-    return exit_status(
-        weir::fail(weir::make_fatal("XX000", "-R does not work with sockets from systemd")));
+    return exit_status(weir::parent::cannot_start("-R does not work with sockets from systemd"));
   auto accepted = load_security(outcome, inputs, options);
   if (!accepted) return exit_status(weir::fail(accepted.error()));
   if (options.as_pgbouncer &&
@@ -191,8 +191,8 @@ int run_witness(const weir::config::Config& config, const Options& options) {
   const std::string file = config.resolve_path(config.pid_file_name);
   weir::Status possible = self ? weir::parent::pid_file_possible(file) : weir::fail(self.error());
   if (possible && weir::parent::running_pid(file, true) != 0)
-    possible = weir::fail(weir::make_fatal(
-        "XX000", fmt::format("pid file \"{}\" found, is another pgweir running?", file)));
+    possible = weir::parent::cannot_start(
+        fmt::format("pid file \"{}\" found, is another pgweir running?", file));
   if (!possible) return exit_status(possible);
   // A witness has no clients, so sockets are closed again.
   const auto watchdog_limit =

@@ -9,16 +9,11 @@
 #include <cerrno>
 #include <cstring>
 
-#include "common/base/sqlstate.h"
+#include "parent/start_failure.h"
 
 namespace weir::cli {
-namespace {
 
-tl::unexpected<Error> cannot_start(std::string message, std::string hint = {}) {
-  return fail(make_fatal(sqlstate::kInternalError, std::move(message), {}, std::move(hint)));
-}
-
-} // namespace
+using parent::cannot_start;
 
 Status switch_user(const config::Config& config) {
   if (config.user.empty()) return {};

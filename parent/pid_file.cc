@@ -9,17 +9,16 @@
 #include <cstring>
 #include <fstream>
 
-#include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
+#include "parent/start_failure.h"
 
 namespace weir::parent {
 namespace {
 
 Status cannot_write_pid(const std::string& file) {
-  return fail(
-      make_fatal(sqlstate::kInternalError,
-                 fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
-                 {}, "Set pid_file_name to a file in a directory that pgweir can write to."));
+  return cannot_start(
+      fmt::format("cannot write the pid file \"{}\": {}", file, std::strerror(errno)),
+      "Set pid_file_name to a file in a directory that pgweir can write to.");
 }
 
 } // namespace

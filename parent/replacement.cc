@@ -15,19 +15,15 @@
 #include <sstream>
 #include <thread>
 
-#include "common/base/sqlstate.h"
 #include "common/command/command.h"
 #include "common/pgclient/libpq.h"
 #include "common/process/socket_options.h"
 #include "parent/listen_sockets.h"
 #include "parent/pid_file.h"
+#include "parent/start_failure.h"
 
 namespace weir::parent {
 namespace {
-
-tl::unexpected<Error> cannot_replace(std::string message, std::string hint = {}) {
-  return fail(make_fatal(sqlstate::kInternalError, std::move(message), {}, std::move(hint)));
-}
 
 // The process that listens in `directory`, if it belongs to this user. Otherwise 0.
 pid_t listening_process(const std::string& directory, std::int64_t port) {
@@ -127,13 +123,13 @@ Result<pid_t> find_replaceable(const config::Config& config) {
   if (old == 0) return 0;
   if (config.http_port != 0 || !config.pcp_listen_addresses.empty() ||
       !config.pcp_socket_dir.empty() || config.use_watchdog)
-    return cannot_replace("-R does not work with http_port, PCP or use_watchdog");
+    return cannot_start("-R does not work with http_port, PCP or use_watchdog");
 
   std::string version = console.empty() ? "" : version_of_console(console, config.port);
   if (version.empty()) version = version_of_program(old);
   version = version.substr(0, version.find_first_not_of("0123456789."));
   if (!waits_for_clients(version)) {
-    return cannot_replace(
+    return cannot_start(
         fmt::format("-R cannot replace process {}: {}, and PgBouncer before 1.23 disconnects all "
                     "clients when it is replaced",
                     old, version.empty() ? "its version is unknown" : "it is PgBouncer " + version),
@@ -145,7 +141,7 @@ Result<pid_t> find_replaceable(const config::Config& config) {
 
 Status replace_instance(pid_t old, const config::Config& config) {
   if (::kill(old, SIGTERM) != 0 && errno != ESRCH)
-    return cannot_replace(fmt::format("cannot signal process {}: {}", old, std::strerror(errno)));
+    return cannot_start(fmt::format("cannot signal process {}: {}", old, std::strerror(errno)));
   ::unlink(config.resolve_path(config.pid_file_name).c_str());
   for (const std::string& directory : config.unix_socket_directories)
     ::unlink(fmt::format("{}/.s.PGSQL.{}", directory, config.port).c_str());

@@ -22,6 +22,7 @@
 #include "common/process/descriptors.h"
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
+#include "parent/start_failure.h"
 
 namespace weir::parent {
 namespace {
@@ -85,14 +86,12 @@ Status Server::open_sockets(pid_t replaced) {
         fmt::format("{}: there is no backend node: set backend_hostname0 and backend_port0",
                     config_->file)));
   if (const pid_t pid = running_pid(pid_file(), true); pid != 0 && pid != replaced) {
-    return fail(make_fatal(
-        sqlstate::kInternalError,
-        fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid)));
+    return cannot_start(
+        fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid));
   }
   WEIR_TRY(pid_file_possible(pid_file()));
   if (context_.client_capacity == 0)
-    return fail(
-        make_fatal(sqlstate::kInternalError, descriptor_shortage(descriptor_limit_, *config_)));
+    return cannot_start(descriptor_shortage(descriptor_limit_, *config_));
   warn_of_few_descriptors(descriptor_limit_, *config_);
   if (replaced == 0) WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
@@ -141,9 +140,8 @@ Status Server::prepare(const security::Inputs& inputs) {
   for (int slot = 0; slot < plan.children; ++slot) {
     int pair[2] = {-1, -1};
     if (::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
-      return fail(make_fatal(
-          sqlstate::kInternalError,
-          fmt::format("could not create a socket for child processes: {}", std::strerror(errno))));
+      return cannot_start(
+          fmt::format("could not create a socket for child processes: {}", std::strerror(errno)));
     }
     parcels_.push_back({UniqueFd(pair[0]), UniqueFd(pair[1])});
   }

@@ -11,8 +11,8 @@
 #include <fstream>
 
 #include "cluster/status_file.h"
-#include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
+#include "parent/start_failure.h"
 
 namespace weir::cli {
 namespace {
@@ -114,10 +114,9 @@ Status create_state_directory(const fs::path& directory, const config::Config& c
     if (!fs::exists(directory)) copy_state(directory, config, member);
     return {};
   } catch (const fs::filesystem_error& error) {
-    return fail(
-        make_fatal(sqlstate::kInternalError,
-                   fmt::format("could not create the state directory \"{}\": {}; set work_dir",
-                               directory.string(), error.code().message())));
+    return parent::cannot_start(
+        fmt::format("could not create the state directory \"{}\": {}; set work_dir",
+                    directory.string(), error.code().message()));
   }
 }
 
