@@ -1,5 +1,5 @@
 // Who the client is, and the services and configuration that apply to it.
-// ClientSession fills it at login. Components only read it.
+// SessionLogin fills it. Components only read it.
 #pragma once
 
 #include "child/login/login_result.h"

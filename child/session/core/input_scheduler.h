@@ -15,6 +15,7 @@ public:
   bool take_repeat() { return std::exchange(repeat_, false); }
   void leave() { running_ = false; }
 
+  void run_now() { run_(); }
   // Runs the loop at the end of this turn of the event loop.
   void run_soon() {
     repeat_ = running_;

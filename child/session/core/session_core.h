@@ -27,6 +27,9 @@ struct SessionCore {
     return phase == ClientState::Idle && transaction.idle() && exchange.at_sync_point() &&
            !output.mid_message();
   }
+  bool idle_for(Monotonic now, Milliseconds limit) const {
+    return phase == ClientState::Idle && now - timers.active_at() >= limit;
+  }
   bool server_is_full() const {
     return connections.active() != nullptr && connections.active()->pending() > kOutputHighMark;
   }
@@ -57,6 +60,9 @@ struct SessionCore {
   // server too.
   Step reject(Error error) const;
 
+  void restrict_messages() {
+    reader.restrict(client.config().max_packet_size, client.config().disable_pqexec);
+  }
   // Appends the reported parameters to `out`.
   void on_login(LoginResult& login, std::string& out);
   // Call on_answered(), next_batch() if the batch has ended, and then on_finished().
@@ -70,7 +76,7 @@ struct SessionCore {
   void restore(SessionSnapshot& snapshot);
 
   const ClientContext& client;
-  ClientState phase = ClientState::Startup; // only ClientSession changes it
+  ClientState phase = ClientState::Startup; // only RequestLoop changes it
   HalfClose half_close;
   BatchReader reader;
   ClientWriter output;

@@ -1,4 +1,4 @@
-// What the parts of a session ask of its loop. They decide, and only ClientSession acts.
+// What the parts of a session ask of its loop. They decide, and only RequestLoop acts.
 #pragma once
 
 #include "child/session/core/setup_runner.h"

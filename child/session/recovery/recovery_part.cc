@@ -110,7 +110,7 @@ bool RecoveryPart::on_nodes_changed(bool grown) {
 bool RecoveryPart::follow_nodes() {
   if (nodes.drop_failed()) return false;
   if (core_.phase == ClientState::Preparing || core_.connections.acquiring()) return true;
-  // See ClientSession::examine_moved_primary(). No lookup can save a session that has temporary
+  // See RequestLoop::examine_moved_primary(). No lookup can save a session that has temporary
   // objects.
   close_outdated(tracking_.effects.awaits_catalog() &&
                  !tracking_.effects.pins().has(Pin::Temporary));

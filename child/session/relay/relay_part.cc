@@ -107,13 +107,16 @@ void RelayPart::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   sender.send(backend, batch, plan);
 }
 
-void RelayPart::on_prelude_refused(Backend& backend, PoolingPart& pooling) {
+PreludeAnswers::Step RelayPart::read_prelude(Backend& backend, Bytes bytes) {
+  const PreludeAnswers::Step step = tracking_.sync.read_prelude(backend, bytes);
+  if (step.outcome != PreludeAnswers::Outcome::Refused) return step;
   const bool was_canceled = tracking_.sync.prelude_cancelled();
   core_.cancel.set_postponed(was_canceled);
-  pooling.close(backend, was_canceled ? CloseCause::Canceled : CloseCause::SetupFailed);
+  pooling_.close(backend, was_canceled ? CloseCause::Canceled : CloseCause::SetupFailed);
   client_.services.runtime.count_retry(RetryCause::SetupFailed);
   core_.transaction.detach();
   core_.attempt.choose_again();
+  return step;
 }
 
 bool RelayPart::on_prelude_done() {

@@ -22,12 +22,13 @@ struct RelayComponents {
 class RelayPart : RelayComponents {
 public:
   RelayPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing,
-            SetupPart& setup, StatisticsPart& statistics, RecoveryPart& recovery)
+            SetupPart& setup, StatisticsPart& statistics, PoolingPart& pooling,
+            RecoveryPart& recovery)
       : RelayComponents(core, tracking.components(), prepared.components(), recovery.components(),
                         statistics.components().meter),
         core_(core), client_(core.client), tracking_(tracking.components()),
         prepared_(prepared.components()), routing_(routing.components()),
-        setup_(setup.components()), meter_(statistics.components().meter),
+        setup_(setup.components()), meter_(statistics.components().meter), pooling_(pooling),
         failures_(recovery.components().failures) {}
   RelayComponents& components() { return *this; }
 
@@ -48,11 +49,8 @@ public:
   void send(Backend& backend, Batch& batch, const RoutePlan& plan);
 
   bool in_prelude() const { return tracking_.sync.in_prelude(); }
-  PreludeAnswers::Step read_prelude(Backend& backend, Bytes bytes) {
-    return tracking_.sync.read_prelude(backend, bytes);
-  }
-  // Closes the connection and prepares a retry.
-  void on_prelude_refused(Backend& backend, PoolingPart& pooling);
+  // After Refused, the connection is closed and a retry is prepared.
+  PreludeAnswers::Step read_prelude(Backend& backend, Bytes bytes);
   // True if the batch need not be kept any longer.
   bool on_prelude_done();
 
@@ -81,6 +79,7 @@ private:
   RoutingComponents& routing_;
   const SetupComponents& setup_;
   StatementMeter& meter_;
+  PoolingPart& pooling_;
   Recovery& failures_;
 };
 

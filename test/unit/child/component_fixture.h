@@ -94,22 +94,20 @@ struct ComponentFixture : SessionFixture, StreamHandler, WaitingRead, ReadHost {
   SocketPair to_client, to_primary;
   ClientContext client{worker().services(), 1};
   Stream stream{client.loop(), std::move(to_client.near), *this};
-  SessionCore core{client, stream};
-  TrackingPart tracking{core, [] {}};
-  PreparedPart prepared_part{core, tracking};
-  RoutingPart routing{core, tracking, prepared_part, *this};
-  SetupPart setup_part{core, tracking, prepared_part, routing};
-  StatisticsPart statistics{core, tracking};
-  AdmissionPart admission{core, prepared_part, routing, setup_part, statistics};
-  PoolingPart pooling{core, client, tracking, routing, setup_part, statistics};
-  RecoveryPart recovery_part{core, tracking, routing, statistics, pooling};
-  RelayPart relay_part{core,       tracking,   prepared_part, routing,
-                       setup_part, statistics, recovery_part};
-  ReadPath read_path{core,       tracking,   prepared_part, routing,
-                     setup_part, statistics, relay_part,    *this};
   InputScheduler scheduler{client.loop(), [] {}};
-  LocalPart local_part{core,      tracking,         prepared_part, routing,
-                       read_path, client.overrides, scheduler};
+  SessionParts parts{client, stream, scheduler, *this, *this};
+  SessionCore& core = parts.core;
+  TrackingPart& tracking = parts.tracking;
+  PreparedPart& prepared_part = parts.prepared;
+  RoutingPart& routing = parts.routing;
+  SetupPart& setup_part = parts.setup;
+  StatisticsPart& statistics = parts.statistics;
+  AdmissionPart& admission = parts.admission;
+  PoolingPart& pooling = parts.pooling;
+  RecoveryPart& recovery_part = parts.recovery;
+  RelayPart& relay_part = parts.relay;
+  ReadPath& read_path = parts.reads;
+  LocalPart& local_part = parts.local;
   ReadVerdict read_verdict{core, tracking.components(), prepared_part.components().statements,
                            routing.components()};
 

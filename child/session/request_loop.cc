@@ -1,0 +1,247 @@
+#include "child/session/request_loop.h"
+
+namespace weir::child {
+
+bool RequestLoop::advance() {
+  Step step = relay.read();
+  if (step == Step::Next) step = serve(core.reader.batch());
+  return step == Step::Restart || take(std::move(step));
+}
+
+void RequestLoop::after_input() {
+  if (core.cancel.take_postponed()) cancel_batch();
+  if (!tracking.listens()) return;
+  enforce_limits();
+  if (tracking.deliver_notifications()) release();
+}
+
+// One pass for one batch. After a wait the batch starts again from the top, so each step must be
+// repeatable. The replies arrive in on_backend_bytes(), which relays, finishes and releases.
+Step RequestLoop::serve(Batch& batch) {
+  RoutePlan plan;
+  core.timers.on_query(client_.now());
+  if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
+  if (Step step = on_batch(); step != Step::Next) return step;
+  if (Step step = reads.start(batch); step != Step::Next) return step;
+  const bool is_plain = reads.active();
+  if (Step step = is_plain ? Step::Next : route(batch, plan); step != Step::Next) return step;
+  if (Step step = admission.admit(batch, plan, is_plain); step != Step::Next) return step;
+  if (Step step = acquire(); step != Step::Next) return step;
+  Backend& backend = *core.connections.at(core.attempt.node());
+  if (Step step = set_up(backend, batch, plan); step != Step::Next) return step;
+  return send(backend, batch, plan);
+}
+
+// Code that the session ran counts as lost state unless it is examined before its connection
+// closes.
+Step RequestLoop::examine_moved_primary() {
+  if (!recovery.node_changes().has_moved_primary()) return Step::Next;
+  tracking.verify();
+  if (Step step = tracking.await_lookups(); step != Step::Next) return step;
+  release();
+  return blocked() ? Step::Wait : Step::Next;
+}
+
+Step RequestLoop::route(Batch& batch, RoutePlan& plan) {
+  if (Step step = examine_moved_primary(); step != Step::Next) return step;
+  recovery.close_outdated(false);
+  if (!tracking.verify()) enforce_limits();
+  if (closing()) return Step::Wait;
+  local.resolve(batch);
+  // After an error the server ignores everything up to Sync.
+  if (core.exchange.replies().skipping()) return send(*core.connections.active(), batch, plan);
+  if (Step step = local.answer(batch); step != Step::Next) return step;
+  if (Step step = setup.locate_signalled(batch); step != Step::Next) return step;
+  if (Step step = routing.route(batch, plan); step != Step::Next) return step;
+  return pooling.check_startup(batch);
+}
+
+Step RequestLoop::acquire() {
+  if (reads.active() && reads.share()) return Step::sleep(ClientState::Sharing);
+  const int node = core.attempt.node();
+  Backend* backend = core.connections.at(node);
+  if (backend == nullptr) return request_connection(node);
+  if (Step step = pooling.reuse(*backend); step != Step::Next) return step;
+  if (!pooling.is_evicted(*backend)) return Step::Next;
+  if (Step step = tracking.await_lookups(); step != Step::Next) return step;
+  release();
+  return core.connections.at(node) == backend && !core.connections.is_busy(*backend) && !blocked()
+             ? Step::Next
+             : Step::Restart;
+}
+
+Step::Kind RequestLoop::request_connection(int node) {
+  if (client_.is_rerouted() && follow_route()) return Step::Restart;
+  BackendCache::Acquired got = pooling.request(node, resolves_commit(), *this);
+  if (got.backend != nullptr) {
+    hold(std::move(got.backend));
+    return core.connections.at(node) != nullptr ? Step::Next : Step::Restart;
+  }
+  if (got.full) return Step::Restart;
+  if (got.failure) on_backend_failed(node, *got.failure);
+  if (core.connections.acquiring()) set_phase(ClientState::AwaitBackend);
+  if (core.connections.acquiring() && reads.active()) reads.on_queued();
+  pooling.on_unserved(got.queued);
+  if (core.connections.empty() &&
+      client_.services.control.state().shutdown == shmem::PoolerAction::WaitForServers)
+    kill("server shutting down");
+  return Step::Wait;
+}
+
+void RequestLoop::hold(std::unique_ptr<Backend> backend) {
+  backend->session_slot = slot_;
+  if (!backend->row_is_old) client_.services.backend_rows.note_lent(*backend);
+  if (!pooling.hold(std::move(backend), *this)) fail_internally();
+}
+
+[[gnu::always_inline]] inline Step RequestLoop::set_up(Backend& backend, Batch& batch,
+                                                       const RoutePlan& plan) {
+  if (client_.standby_only && recovery.leave_former_standby()) return Step::Restart;
+  if (Step step = setup.check(backend, reads.active()); step != Step::Next) return step;
+  return reads.active() ? reads.prepare(backend, batch) : setup.prepare(backend, batch, plan);
+}
+
+Step RequestLoop::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  if (reads.active() && reads.share(&backend)) return Step::sleep(ClientState::Sharing);
+  if (!relay.activate(backend, *this)) {
+    fail_internally();
+    return Step::Wait;
+  }
+  set_phase(ClientState::InExchange);
+  on_send(backend, batch, plan);
+  return Step::Restart;
+}
+
+std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
+  if (closing()) return bytes.size();
+  if (&backend == core.connections.active()) {
+    if (relay.in_prelude()) return relay_prelude(backend, bytes);
+    if (reads.take_reply(backend, bytes)) {
+      finish_read(Outcome::Relayed);
+      return bytes.size();
+    }
+    routing.on_reply(backend);
+  }
+  const bool was_withholding = relay.is_withholding();
+  const std::size_t taken = relay_replies(backend, bytes);
+  stream_.uncork();
+  if (closing()) return bytes.size();
+  relay.on_fed(backend, *this);
+  if (core.exchange.idle() || core.half_close.active() || was_withholding) resume();
+  if (taken == bytes.size()) {
+    release();
+  } else if (core.exchange.idle()) {
+    scheduler_.defer([this] { release(); }); // when the connection has stored the remainder
+  }
+  return taken;
+}
+
+std::size_t RequestLoop::relay_prelude(Backend& backend, Bytes bytes) {
+  const auto [outcome, taken] = relay.read_prelude(backend, bytes);
+  switch (outcome) {
+  case PreludeAnswers::Outcome::Pending: return taken;
+  case PreludeAnswers::Outcome::Invalid:
+    lose(backend,
+         make_error(sqlstate::kProtocolViolation,
+                    fmt::format("node {} sent an unexpected message", backend.node())),
+         CloseCause::UnexpectedData);
+    return bytes.size();
+  case PreludeAnswers::Outcome::Refused: finish(Outcome::Retry); return bytes.size();
+  case PreludeAnswers::Outcome::Done: break;
+  }
+  if (relay.on_prelude_done()) {
+    next_batch();
+    resume();
+  }
+  return taken < bytes.size() ? taken + on_backend_bytes(backend, bytes.subspan(taken)) : taken;
+}
+
+std::size_t RequestLoop::relay_replies(Backend& backend, Bytes bytes) {
+  using Event = ReplyRelay::Event;
+  for (std::size_t taken = 0; taken < bytes.size() && !closing();) {
+    const auto [event, count] = relay.feed(backend, bytes.subspan(taken));
+    client_.traffic.count(shmem::Traffic::Sent, count);
+    taken += count;
+    switch (event) {
+    case Event::NeedMore: return taken;
+    case Event::Ready: on_ready(backend); break;
+    case Event::RestoreStartup:
+      start(relay.restore_startup(backend, [this, &backend] { on_ready(backend); }));
+      return taken;
+    case Event::Lost: lose(backend, relay.take_error(), relay.loss_cause()); return bytes.size();
+    case Event::Disconnect: fail(relay.take_error()); break;
+    }
+  }
+  return bytes.size();
+}
+
+void RequestLoop::on_ready(Backend& backend) {
+  if (relay.on_ready(backend) == Outcome::Retry) return finish(Outcome::Retry);
+  if (core.attempt.aside()) return finish_aside(core.exchange.failed());
+  local.on_ready(backend);
+  finish(Outcome::Relayed);
+}
+
+void RequestLoop::finish(Outcome outcome) {
+  on_finished(outcome);
+  if (core.exchange.at_sync_point()) set_phase(ClientState::Idle);
+  resume();
+}
+
+// The end of every read that ReadPath has answered. It has not changed the session, so a connection
+// that was acquired for it needs no probe.
+void RequestLoop::finish_read(Outcome outcome) {
+  finish(outcome);
+  const bool is_free =
+      outcome == Outcome::Relayed || (core.transaction.idle() && core.connections.empty());
+  if (is_free && client_.shares_connections()) release_unpinned(Pin::None);
+}
+
+void RequestLoop::on_read_done(Monotonic sent_at) {
+  client_.traffic.asks(sent_at, !core.transaction.idle(), false);
+  finish_read(Outcome::Local);
+}
+
+// Returns the connections to the pool if the session is between transactions and not pinned.
+void RequestLoop::release() {
+  const bool shares = client_.shares_connections();
+  if (tracking.awaits_lookups() && !closing() && (shares || client_.servers->knows_roles()))
+    client_.services.waiters.wait(*this);
+  // A transaction may have left its standby or its anchor open until now.
+  if (core.exchange.at_sync_point() && core.phase == ClientState::Idle) roll_back_abandoned();
+  if (Step step = setup.before_release(*this); step != Step::Next) {
+    if (step == Step::Query) start(std::move(step.query));
+    return;
+  }
+  if (shares) release_unpinned(pooling.pin());
+  reads.judge_session();
+}
+
+[[gnu::always_inline]] inline void RequestLoop::release_unpinned(Pin pin) {
+  if (!pooling.release_unpinned(pin)) return fail_internally();
+  if (!core.connections.empty()) return;
+  if (client_.is_rerouted()) follow_route();
+  client_.services.host.on_idle();
+  if (move_to_ >= 0) client_.services.host.migrate_soon(slot_);
+}
+
+void RequestLoop::resume() {
+  if (core.reader.has_input() || !stream_.reading() || tracking.listens()) scheduler_.run_soon();
+}
+
+void RequestLoop::set_phase(ClientState phase) {
+  using enum ClientState;
+  const ClientState old = std::exchange(core.phase, phase);
+  if (old == phase) return;
+  if (old == AwaitBackend || old == AwaitFill) reads.stop_waiting();
+  // These change with every transaction. The worker's tick publishes them within a second.
+  const auto is_brief = [](ClientState one) { return is_one_of(one, Idle, InExchange, Sharing); };
+  if (client_.shares_connections() && is_brief(old) && is_brief(phase)) return;
+  WEIR_CHECK(old != Closing);
+  core.waits() ? client_.traffic.waits(client_.now())
+               : client_.traffic.waits_no_more(client_.now());
+  const SessionReport& report = statistics.describe();
+  old == Startup || closing() ? report.publish(slot_) : report.publish_phase(slot_);
+}
+
+} // namespace weir::child

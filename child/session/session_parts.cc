@@ -1,0 +1,67 @@
+#include "child/session/session_parts.h"
+
+namespace weir::child {
+
+void SessionParts::on_lost() {
+  reads.next_batch();
+  setup.on_lost();
+  tracking.on_lost();
+}
+
+void SessionParts::on_config_changed() {
+  core.restrict_messages();
+  prepared.on_config_changed();
+  routing.on_config_changed();
+}
+
+void SessionParts::on_end() {
+  tracking.on_end();
+  recovery.on_end();
+  setup.on_lost();
+  routing.on_end();
+}
+
+std::optional<Error> SessionParts::fatal_error(std::size_t console) const {
+  if (auto error = tracking.fatal_error()) return error;
+  const auto error = client_.check_memory(relay.session_memory() + local.memory() + console);
+  return error != nullptr ? std::optional(*error) : std::nullopt;
+}
+
+StateSize SessionParts::state_size(std::size_t console) const {
+  const std::array<StateSize, 4> parts{{
+      {prepared.memory(), "prepared statements and portals"},
+      {core.state.memory(), "settings and savepoints"},
+      {tracking.memory(), "LISTEN channels"},
+      {local.memory() + console, "results of SHOW"},
+  }};
+  StateSize size;
+  for (const StateSize& part : parts) size.bytes += part.bytes;
+  if (size.bytes > 0)
+    size.largest_part = std::ranges::max(parts, {}, &StateSize::bytes).largest_part;
+  return size;
+}
+
+bool SessionParts::save(SessionSnapshot& snapshot) const {
+  // Encoding copies everything, and the result would be too large to keep or send.
+  constexpr std::size_t kMaxMemory = 8U << 20U;
+  if (relay.session_memory() > kMaxMemory || !core.save(snapshot)) return false;
+  client_.save(snapshot);
+  tracking.save(snapshot);
+  routing.save(snapshot);
+  prepared.save(snapshot);
+  return true;
+}
+
+void SessionParts::restore(SessionSnapshot& snapshot, Monotonic active_at) {
+  core.phase = ClientState::Idle;
+  client_.restore(snapshot);
+  core.restrict_messages();
+  core.restore(snapshot);
+  tracking.restore(snapshot);
+  routing.restore(snapshot, active_at);
+  prepared.restore(snapshot);
+  core.timers.on_activity(active_at);
+  core.timers.schedule();
+}
+
+} // namespace weir::child
