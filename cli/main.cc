@@ -111,10 +111,6 @@ weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create
   return {};
 }
 
-std::vector<std::string> failover_warnings(const weir::config::Config& config) {
-  return weir::cli::failover_warnings(config, config.resolve_path(config.work_dir));
-}
-
 int check_config(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
                  const Options& options) {
   for (const std::string& notice : outcome.notices)
@@ -133,7 +129,7 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
   }
   for (const std::string& warning : accepted->security->warnings)
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
-  for (const std::string& warning : failover_warnings(*outcome.config))
+  for (const std::string& warning : weir::cli::failover_warnings(*outcome.config))
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
   const std::string obstacle = weir::watchdog::vip_obstacle(*outcome.config);
   if (outcome.config->use_watchdog && !obstacle.empty())
@@ -177,7 +173,7 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
   weir::parent::Server server(*std::move(accepted), ready_pipe, flags, *std::move(activation));
   if (const weir::Status prepared = server.prepare(inputs); !prepared) return exit_status(prepared);
   weir::parent::log_load_messages(outcome, *settings);
-  for (const std::string& warning : failover_warnings(*outcome.config))
+  for (const std::string& warning : weir::cli::failover_warnings(*outcome.config))
     weir::log::warning("{}", warning);
   settings.reset(); // old keys and passwords must not outlive a reload
   inputs = {};

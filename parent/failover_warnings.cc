@@ -9,8 +9,7 @@
 
 namespace weir::cli {
 
-std::vector<std::string> failover_warnings(const config::Config& config,
-                                           const std::string& state_directory) {
+std::vector<std::string> failover_warnings(const config::Config& config) {
   std::vector<std::string> warnings;
   const bool has_standbys = config::knows_roles(config) && config.backends.size() > 1;
   const bool by_command = cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
@@ -22,19 +21,19 @@ std::vector<std::string> failover_warnings(const config::Config& config,
         std::string(any_is_exempt ? "unless the primary has DISALLOW_TO_FAILOVER, " : "") +
         "automatic promotion is armed, because auto_promote is not set and defaults to on. Unlike "
         "Pgpool-II, pgweir promotes a standby without a failover_command. Set auto_promote to on or off");
+  const std::string state_directory = config.resolve_path(config.work_dir);
   const bool fences = has_standbys && (config.auto_promote || by_command);
   if ((fences || config.use_watchdog) && is_volatile(state_directory))
     warnings.push_back(fmt::format(
         "\"{}\" may be emptied at boot, and pgweir could then write to a replaced primary. Set work_dir "
         "to a persistent directory",
         state_directory));
-  if (config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() == 2 &&
-      !config::is_pair(config))
+  const bool runs_etcd = config.use_watchdog && config.wd_etcd == "managed";
+  if (runs_etcd && config.pgweirs.size() == 2 && !config::is_pair(config))
     warnings.emplace_back(
         "this pair stops serving when either member fails. To avoid that it needs "
         "streaming_replication mode with sr_check_user, or a witness");
-  const bool needs_majority =
-      config.use_watchdog && config.wd_etcd == "managed" && config.pgweirs.size() > 2;
+  const bool needs_majority = runs_etcd && config.pgweirs.size() > 2;
   if (needs_majority && config.wd_remove_shutdown_nodes)
     warnings.emplace_back(
         "wd_remove_shutdown_nodes keeps a minority of the members serving only while the machines "

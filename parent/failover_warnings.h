@@ -9,8 +9,7 @@
 
 namespace weir::cli {
 
-// `state_directory` is the effective work_dir. Pure.
-std::vector<std::string> failover_warnings(const config::Config& config,
-                                           const std::string& state_directory);
+// Call it with the effective work_dir. Pure.
+std::vector<std::string> failover_warnings(const config::Config& config);
 
 } // namespace weir::cli

@@ -75,9 +75,7 @@ public:
       DoctorReport::warn(
           text,
           "set causal_reads = strict on all proxies, or global if all writes pass through one");
-    for (const std::string& text :
-         failover_warnings(config_, config_.resolve_path(config_.work_dir)))
-      warn(text);
+    for (const std::string& text : failover_warnings(config_)) warn(text);
     for (int id = 0; id < std::ssize(config_.backends); ++id) {
       if (config_.backends[static_cast<std::size_t>(id)].port != 0) check_node(id);
     }
