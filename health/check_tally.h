@@ -16,22 +16,18 @@ public:
   explicit CheckTally(const shmem::CheckCounts& counts) : counts_(counts) {}
   const shmem::CheckCounts& counts() const { return counts_; }
 
-  // The first try of a check, or one more.
-  void asked(std::int64_t now_ms) {
-    if (!running_) begun_ms_ = now_ms;
-    running_ = true;
-  }
-  // Its answer. FINAL: a bad one is not tried again, but counts. NOW: epoch seconds.
-  void answered(bool good, bool final, std::int64_t now_ms, std::int64_t now) {
+  // One try of a check, which began at ASKED_MS. FINAL: a bad answer is not tried again, but
+  // counts. NOW: epoch seconds.
+  void tried(std::int64_t asked_ms, bool good, bool final, std::int64_t now_ms, std::int64_t now) {
+    if (retries_ == 0) begun_ms_ = asked_ms;
     if (!good && !final) {
       ++retries_;
       ++counts_.retries;
       counts_.most_retries = std::max(counts_.most_retries, retries_);
       return;
     }
-    const std::int64_t took =
-        running_ ? std::clamp<std::int64_t>(now_ms - begun_ms_, 0, UINT32_MAX) : 0;
-    const auto ms = static_cast<std::uint32_t>(took);
+    const auto ms =
+        static_cast<std::uint32_t>(std::clamp<std::int64_t>(now_ms - begun_ms_, 0, UINT32_MAX));
     counts_.least_ms = counts_.total == 0 ? ms : std::min(counts_.least_ms, ms);
     counts_.most_ms = std::max(counts_.most_ms, ms);
     counts_.sum_ms += ms;
@@ -39,15 +35,13 @@ public:
     ++(good ? counts_.good : counts_.failed);
     counts_.last = now;
     (good ? counts_.last_good : counts_.last_failed) = now;
-    running_ = false;
     retries_ = 0;
   }
 
 private:
   shmem::CheckCounts counts_;
   std::int64_t begun_ms_ = 0;
-  std::uint32_t retries_ = 0;
-  bool running_ = false;
+  std::uint32_t retries_ = 0; // of the running check
 };
 
 } // namespace weir::health

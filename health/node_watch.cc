@@ -344,9 +344,8 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
     health_ = judge(before, finding, policy.rules, now_ms(), monotonic_milliseconds(since));
   }
   if (fresh != nullptr) {
-    tally_.asked(monotonic_milliseconds(fresh->begun));
-    tally_.answered(is_good(finding), health_.belief == shmem::Belief::Down, now_ms(),
-                    epoch_seconds(wall_now()));
+    tally_.tried(monotonic_milliseconds(fresh->begun), is_good(finding),
+                 health_.belief == shmem::Belief::Down, now_ms(), epoch_seconds(wall_now()));
     observations_.publish_checks(node_, tally_.counts());
   }
 
