@@ -46,7 +46,7 @@ WriteKeeps write_keeps_of(std::string_view mode) {
 } // namespace
 
 bool Policy::matches_primary_pattern_slow(std::string_view text) const {
-  if (ignore_leading_white_space_) text = skip_spaces(text);
+  if (settings_.ignore_leading_white_space) text = skip_spaces(text);
   if (any_matches(primary_queries_, text)) return true;
   std::string_view trimmed = text;
   while (!trimmed.empty() && (is_space(trimmed.back()) || trimmed.back() == ';'))
@@ -56,11 +56,7 @@ bool Policy::matches_primary_pattern_slow(std::string_view text) const {
 
 Result<Policy> compile_policy(const PolicySettings& settings) {
   Policy policy;
-  policy.load_balance_ = settings.load_balance_mode;
-  policy.write_keeps_ = settings.write_keeps;
-  policy.delay_limit_ = settings.delay_limit;
-  policy.algorithm_ = settings.algorithm;
-  policy.ignore_leading_white_space_ = settings.ignore_leading_white_space;
+  policy.settings_ = settings;
   std::string problems;
   policy.compile_lists(settings, problems);
   compile_into(policy.primary_queries_, settings.primary_routing_query_pattern_list,

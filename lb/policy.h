@@ -33,20 +33,20 @@ struct PolicySettings : ObjectListSettings {
   bool load_balance_mode = true;
   bool ignore_leading_white_space = true;
   WriteKeeps write_keeps = WriteKeeps::Transaction;
+  Algorithm algorithm = Algorithm::Weighted;
+  DelayLimit delay_limit;
   std::vector<std::string> primary_routing_query_pattern_list;
   RedirectSettings redirects;
-  DelayLimit delay_limit;
-  Algorithm algorithm = Algorithm::Weighted;
   std::vector<std::string> object_relations; // dml_adaptive_object_relationship_list
 };
 
 // By default, balancing is on and there are no lists.
 class Policy : public ObjectLists {
 public:
-  bool load_balance() const { return load_balance_; }
+  bool load_balance() const { return settings_.load_balance_mode; }
   // A node is drawn for each exchange; else one is drawn for each session and kept while it is
   // usable.
-  WriteKeeps write_keeps() const { return write_keeps_; }
+  WriteKeeps write_keeps() const { return settings_.write_keeps; }
 
   // True if TEXT must go to the primary by primary_routing_query_pattern_list. TEXT counts with and
   // without its blanks and semicolons at the end (and at the start, with
@@ -55,8 +55,8 @@ public:
     return !primary_queries_.empty() && matches_primary_pattern_slow(text);
   }
 
-  Algorithm algorithm() const { return algorithm_; }
-  const DelayLimit& delay_limit() const { return delay_limit_; }
+  Algorithm algorithm() const { return settings_.algorithm; }
+  const DelayLimit& delay_limit() const { return settings_.delay_limit; }
 
   // Where the redirect lists send the reads of such a session.
   Redirect redirect(std::string_view app_name, std::string_view database,
@@ -69,11 +69,7 @@ private:
 
   bool matches_primary_pattern_slow(std::string_view text) const;
 
-  bool load_balance_ = true;
-  WriteKeeps write_keeps_ = WriteKeeps::Transaction;
-  bool ignore_leading_white_space_ = true;
-  DelayLimit delay_limit_;
-  Algorithm algorithm_ = Algorithm::Weighted;
+  PolicySettings settings_;
   Patterns primary_queries_;
   RedirectLists redirects_;
 };
