@@ -278,8 +278,8 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
   case CheckQuery::Defaults: answer.facts.defaults.assign(first.text(0)); break;
   case CheckQuery::NextTransaction: answer.next_xid = first.number(0); break;
   case CheckQuery::ReplayPosition:
-    answer.facts.replayed = answer.replayed = first.number(0);
-    if (answer.in_recovery == 1) answer.lsn = std::max(answer.lsn, answer.replayed);
+    answer.facts.replayed = first.number(0);
+    if (answer.in_recovery == 1) answer.lsn = std::max(answer.lsn, answer.facts.replayed);
     break;
   case CheckQuery::ReceivePosition:
     answer.lsn = std::max(answer.lsn, first.number(0));
@@ -302,7 +302,6 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
   case CheckQuery::Settings:
     answer.max_connections = first.number<int>(0);
     answer.reserved_connections = first.number<int>(1);
-    answer.synchronous = *first.text(2) != '\0';
     [[fallthrough]];
   case CheckQuery::Commits:
   case CheckQuery::Logical:

@@ -298,7 +298,7 @@ private:
     report_slots(id, answer);
     follow_defaults(id, answer);
     if (answer.answer == shmem::Answer::Ok) {
-      const std::uint64_t position = answer.in_recovery == 1 ? answer.replayed : answer.lsn;
+      const std::uint64_t position = answer.in_recovery == 1 ? answer.facts.replayed : answer.lsn;
       nodes_[static_cast<std::size_t>(id)].lacks_position = position == 0 && !answer.errors.empty();
       ledger::OtherClients& others = nodes_[static_cast<std::size_t>(id)].others;
       if (answer.clients >= 0)

@@ -244,11 +244,11 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
     seen_.lsn_moved_at_ms = monotonic_milliseconds(answer.answered);
   }
   seen_.insert_lsn = answer.insert_lsn;
-  seen_.promoted_at_lsn = writable ? answer.replayed : 0;
+  seen_.promoted_at_lsn = writable ? answer.facts.replayed : 0;
   seen_.next_xid = answer.next_xid;
   if (answer.max_connections > 0) {
     seen_.max_connections = answer.max_connections;
-    seen_.synchronous = answer.synchronous;
+    seen_.synchronous = !answer.facts.synchronous_list.view().empty();
     seen_.replication = answer.facts;
     seen_.replication.confirmed_lsn = std::max(confirmed_before, answer.facts.confirmed_lsn);
   }

@@ -58,9 +58,7 @@ struct ProbeAnswer {
   std::int64_t certificate_expires_at = 0; // of the last connection that has logged in
   int in_recovery = -1;
   std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
-  std::uint64_t insert_lsn = 0; // of a writable server
-  std::uint64_t replayed =
-      0; // of a standby, or of a server that this connection saw being promoted
+  std::uint64_t insert_lsn = 0;    // of a writable server
   std::uint64_t next_xid = 0;      // no transaction has begun that has this number or a higher one
   std::int32_t receiver_pid = -1;  // of a standby that receives WAL; 0: it does not; -1: unknown
   bool restores = false;           // restore_command is set
@@ -70,7 +68,7 @@ struct ProbeAnswer {
   std::uint32_t timeline = 0;
   std::uint32_t least_timeline = 0; // of a standby, by its control file; 0: not told
   std::uint64_t system = 0;         // its system identifier; 0: not told
-  bool synchronous = false;         // it is told to wait for standbys at each commit
+  // Its `replayed` is of a standby, or of a server that this connection saw being promoted.
   shmem::ReplicationFacts facts;
   std::int64_t server_time = 0; // in epoch microseconds
   bool has_lazy_logins = false;

@@ -114,8 +114,8 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
     due_.at(index) |= is_partial && config.sr_check_period > 0;
   if (node == primary_ || answer.in_recovery != 1 || !due_.at(index)) return false;
   due_.at(index) = false;
-  if (answer.replayed == 0) return false; // unknown
-  meter_.standby_answered(node, {answer.replayed, asked, came, answer.commit_age});
+  if (answer.facts.replayed == 0) return false; // unknown
+  meter_.standby_answered(node, {answer.facts.replayed, asked, came, answer.commit_age});
   return true;
 }
 
