@@ -11,7 +11,8 @@ void check_disk(const config::Config& config, DoctorReport& report) {
   if (!disk) return;
   const auto shortage = disk->shortage();
   if (!shortage) return DoctorReport::ok("free space in " + disk->directory);
-  if (shortage->kind == findings::Kind::DiskLow)
+  if (findings::kList[static_cast<std::size_t>(shortage->kind)].urgency ==
+      findings::Urgency::Warning)
     return DoctorReport::warn(shortage->cause, shortage->fix);
   report.problem(shortage->cause, shortage->fix);
 }
