@@ -11,9 +11,8 @@ namespace weir::admin {
 Rowset show_peers(const config::Config& config) {
   Rowset out{{{"peer_id", kInt4}, {"host"}, {"port", kInt4}, {"pool_size", kInt4}}, {}};
   for (const auto& [id, peer] : config.settings.peers)
-    out.rows.push_back(Row{std::to_string(id), peer.host,
-                           std::to_string(peer.port.value_or(config.port)),
-                           std::to_string(peer.pool_size.value_or(config.default_pool_size))});
+    out.rows.push_back(to_row(id, peer.host, peer.port.value_or(config.port),
+                              peer.pool_size.value_or(config.default_pool_size)));
   return out;
 }
 
@@ -30,8 +29,7 @@ Rowset show_peer_pools(const ConsoleView& view) {
     sums[one.peer].waiting += one.waiting;
   }
   for (const auto& [id, sum] : sums)
-    out.rows.push_back(Row{std::to_string(id), std::to_string(sum.active),
-                           std::to_string(sum.waiting), std::to_string(sum.active), "0"});
+    out.rows.push_back(to_row(id, sum.active, sum.waiting, sum.active, "0"));
   return out;
 }
 
@@ -43,8 +41,7 @@ Rowset show_dns_hosts(const Census& census) {
     const CachedHost*& known = newest[one.host];
     if (known == nullptr || one.ttl > known->ttl) known = &one;
   }
-  for (const auto& [host, one] : newest)
-    out.rows.push_back(Row{host, std::to_string(one->ttl), one->addresses});
+  for (const auto& [host, one] : newest) out.rows.push_back(to_row(host, one->ttl, one->addresses));
   return out;
 }
 
@@ -57,10 +54,8 @@ Rowset show_mem(const Census& census) {
              {}};
   const std::int64_t page = ::sysconf(_SC_PAGESIZE);
   for (const ChildMemory& child : census.memory)
-    out.rows.push_back(
-        Row{"child_" + std::to_string(child.pid), std::to_string(page),
-            std::to_string(child.resident_pages), "0",
-            std::to_string(std::min<std::int64_t>(child.resident_pages * page, INT32_MAX))});
+    out.rows.push_back(to_row("child_" + std::to_string(child.pid), page, child.resident_pages, "0",
+                              std::min<std::int64_t>(child.resident_pages * page, INT32_MAX)));
   return out;
 }
 

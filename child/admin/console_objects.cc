@@ -28,69 +28,49 @@ template <typename NameOf> SumsByName sums_by(const ConsoleView& view, NameOf na
   return sums;
 }
 
-std::string limit_text(std::int32_t limit) {
-  return std::to_string(shown_limit(limit));
-}
-
 const shmem::Node* shown_node(const shmem::NodeView& nodes) {
   if (nodes.primary >= 0 && nodes.primary < nodes.count)
     return &nodes.nodes[static_cast<std::size_t>(nodes.primary)];
   return nodes.count > 0 ? &nodes.nodes[0] : nullptr;
 }
 
+std::optional<std::string_view> own_pool_mode(const config::SectionSettings& line) {
+  return line.pool_mode ? std::optional(config::pool_mode_text(*line.pool_mode)) : std::nullopt;
+}
+
 // The console itself among the databases.
 Row console_row(const ConsoleView& view, const std::string& name, const Sums& sums) {
   const bool limited = view.config->dialect == config::Dialect::PgBouncer;
-  const std::string most_clients =
-      std::to_string(limited ? view.config->max_db_client_connections : 0);
-  Row row{name,        std::nullopt, std::to_string(view.config->port),
-          name,        name,         "2",
-          "0",         std::nullopt, "0",
-          "statement", std::nullopt, "0",
-          "0",         most_clients, std::to_string(sums.clients),
-          "0",         "0",          "0",
-          "0"};
-  return row;
+  const std::int64_t most_clients = limited ? view.config->max_db_client_connections : 0;
+  return to_row(name, std::nullopt, view.config->port, name, name, 2, 0, std::nullopt, 0,
+                "statement", std::nullopt, 0, 0, most_clients, sums.clients, 0, 0, 0, 0);
 }
 
 Row database_row(const ConsoleView& view, const std::string& name, const Sums& sums) {
+  const config::SectionSettings nothing;
   const config::SectionSettings* line = config::database_settings(*view.config, name);
+  const config::SectionSettings& said = line != nullptr ? *line : nothing;
   const config::RuntimeOverrides overrides = view.overrides_for(name, "");
   const config::EffectivePool pool = config::effective_pool(*view.config, name, "", overrides);
   const config::EffectiveClient client =
       config::effective_client(*view.config, name, "", overrides);
   const shmem::Node* node = shown_node(*view.nodes);
-  const bool said = line != nullptr && line->pool_mode.has_value();
   const bool blocked =
       pool.pool_size == 0 || pool.max_db_connections == 0 || client.max_db_client_connections == 0;
-  Row row{name};
+  std::optional<std::string> host(node != nullptr ? node->hostname.view() : "");
+  std::int64_t port = node != nullptr ? node->port : 0;
   if (const auto route = config::database_route(*view.config, name); route && route->direct()) {
-    row.push_back(line->host);
-    row.emplace_back(std::to_string(route->port));
-  } else {
-    row.emplace_back(node != nullptr ? std::string(node->hostname.view()) : "");
-    row.emplace_back(node != nullptr ? std::to_string(node->port) : "0");
+    host = said.host;
+    port = route->port;
   }
-  row.emplace_back(line != nullptr && line->dbname ? *line->dbname : name);
-  row.push_back(line != nullptr && line->user ? std::optional(*line->user) : std::nullopt);
-  row.emplace_back(limit_text(pool.pool_size));
-  row.emplace_back(std::to_string(pool.min_pool_size));
-  row.emplace_back(limit_text(pool.reserve_pool_size));
-  row.emplace_back(std::to_string(pool.server_lifetime));
-  row.push_back(said ? std::optional(std::string(config::pool_mode_text(*line->pool_mode)))
-                     : std::nullopt);
-  row.push_back(host_order(*view.config, name));
-  row.emplace_back(limit_text(pool.max_db_connections));
-  row.emplace_back(std::to_string(sums.servers));
-  row.emplace_back(limit_text(client.max_db_client_connections));
-  row.emplace_back(std::to_string(sums.clients));
   const bool paused = view.pooler != nullptr && view.pooler->paused(name);
   const bool disabled = view.pooler != nullptr && view.pooler->of(name).disabled;
-  row.emplace_back(paused ? "1" : "0");
-  row.emplace_back(disabled ? "1" : "0");
-  row.emplace_back(blocked ? "1" : "0");
-  row.emplace_back(std::to_string(pool.reserve_pool_size));
-  return row;
+  return to_row(name, host, port, said.dbname.value_or(name), said.user,
+                shown_limit(pool.pool_size), pool.min_pool_size,
+                shown_limit(pool.reserve_pool_size), pool.server_lifetime, own_pool_mode(said),
+                host_order(*view.config, name), shown_limit(pool.max_db_connections), sums.servers,
+                shown_limit(client.max_db_client_connections), sums.clients, paused, disabled,
+                blocked, pool.reserve_pool_size);
 }
 
 std::set<std::string> database_names(const ConsoleView& view, const SumsByName& sums) {
@@ -200,14 +180,11 @@ Rowset show_users(const ConsoleView& view) {
         config::effective_client(*view.config, "", name, overrides);
     const bool blocked = overrides.user.pool_size == 0 || pool.max_user_connections == 0 ||
                          client.max_user_client_connections == 0;
-    out.rows.push_back(Row{name, own_size(overrides.user.pool_size, said.pool_size),
-                           own_size(overrides.user.reserve_pool_size, said.reserve_pool_size),
-                           said.pool_mode
-                               ? std::optional(std::string(config::pool_mode_text(*said.pool_mode)))
-                               : std::nullopt,
-                           limit_text(pool.max_user_connections), std::to_string(sum.servers),
-                           limit_text(client.max_user_client_connections),
-                           std::to_string(sum.clients), blocked ? "1" : "0"});
+    out.rows.push_back(to_row(name, own_size(overrides.user.pool_size, said.pool_size),
+                              own_size(overrides.user.reserve_pool_size, said.reserve_pool_size),
+                              own_pool_mode(said), shown_limit(pool.max_user_connections),
+                              sum.servers, shown_limit(client.max_user_client_connections),
+                              sum.clients, blocked));
   }
   return out;
 }
@@ -225,7 +202,7 @@ Rowset show_lists(const ConsoleView& view) {
   Rowset out;
   out.columns = {{"list"}, {"items", kInt4}};
   const auto add = [&](const char* name, std::size_t items) {
-    out.rows.push_back(Row{name, std::to_string(items)});
+    out.rows.push_back(to_row(name, items));
   };
   add("databases", database_names(view, by_database(view)).size());
   add("users", user_names(view, by_user(view)).size());

@@ -77,22 +77,18 @@ Rowset show_console_pools(const ConsoleView& view) {
     const bool console = is_console(pool.database);
     const config::EffectivePool limits = config::effective_pool(
         *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
-    Row row{pool.database, pool.user};
-    for (std::size_t i = 0; i < static_cast<std::size_t>(PoolCount::SvClosing); ++i)
-      row.emplace_back(std::to_string(pool.counts[i]));
-    row.emplace_back(std::to_string(pool.longest_wait_us / kMicroseconds));
-    row.emplace_back(std::to_string(pool.longest_wait_us % kMicroseconds));
-    row.emplace_back(
-        config::pool_mode_text(console ? config::PoolMode::Statement : limits.pool_mode));
-    row.push_back(host_order(*view.config, pool.database));
-    row.emplace_back(std::to_string(pool.of(PoolCount::SvClosing)));
-    row.emplace_back(std::to_string(leased(view, pool.database, pool.user)));
-    row.emplace_back(by_node(view, pool.database, pool.user));
-    row.emplace_back(std::to_string(console ? 0 : shown_limit(limits.pool_size)));
-    row.emplace_back(std::to_string(console ? 0 : limits.min_pool_size));
-    row.emplace_back(std::to_string(console ? 0 : shown_limit(limits.reserve_pool_size)));
-    row.emplace_back(!console && is_blocked(limits) ? "1" : "0");
-    out.rows.push_back(std::move(row));
+    using enum PoolCount;
+    out.rows.push_back(to_row(
+        pool.database, pool.user, pool.of(ClActive), pool.of(ClWaiting), pool.of(ClActiveCancelReq),
+        pool.of(ClWaitingCancelReq), pool.of(SvActive), pool.of(SvActiveCancel),
+        pool.of(SvBeingCanceled), pool.of(SvIdle), pool.of(SvUsed), pool.of(SvTested),
+        pool.of(SvLogin), pool.longest_wait_us / kMicroseconds,
+        pool.longest_wait_us % kMicroseconds,
+        config::pool_mode_text(console ? config::PoolMode::Statement : limits.pool_mode),
+        host_order(*view.config, pool.database), pool.of(SvClosing),
+        leased(view, pool.database, pool.user), by_node(view, pool.database, pool.user),
+        console ? 0 : shown_limit(limits.pool_size), console ? 0 : limits.min_pool_size,
+        console ? 0 : shown_limit(limits.reserve_pool_size), !console && is_blocked(limits)));
   }
   return out;
 }
@@ -112,13 +108,11 @@ Rowset show_leases(const ConsoleView& view) {
   for (const ledger::PoolRow& pool : view.leases) {
     const config::EffectivePool limits = config::effective_pool(
         *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
-    out.rows.push_back(Row{
+    out.rows.push_back(to_row(
         pool.database, pool.user, number_or_null(pool.node == shmem::kDirectNode ? -1 : pool.node),
-        std::to_string(pool.leased), std::to_string(pool.waiting),
-        std::to_string(shown_limit(limits.pool_size)),
-        std::to_string(shown_limit(limits.reserve_pool_size)),
-        std::to_string(shown_limit(limits.max_db_connections)),
-        std::to_string(shown_limit(limits.max_user_connections)), is_blocked(limits) ? "1" : "0"});
+        pool.leased, pool.waiting, shown_limit(limits.pool_size),
+        shown_limit(limits.reserve_pool_size), shown_limit(limits.max_db_connections),
+        shown_limit(limits.max_user_connections), is_blocked(limits)));
   }
   return out;
 }

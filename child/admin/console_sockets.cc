@@ -57,31 +57,14 @@ Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
   Rowset out{sockets_columns(), {}};
   out.rows.reserve(sockets.size());
   for (const SocketFacts& s : sockets) {
-    out.rows.push_back(Row{clients ? "C" : "S",
-                           s.user,
-                           s.database,
-                           s.replication,
-                           std::string(socket_state_text(s.state)),
-                           s.address,
-                           std::to_string(s.port),
-                           s.local_address,
-                           std::to_string(s.local_port),
-                           zoned_time_text(s.connected_at),
-                           zoned_time_text(s.requested_at),
-                           std::to_string(s.wait_us / kMicroseconds),
-                           std::to_string(s.wait_us % kMicroseconds),
-                           s.close_needed ? "1" : "0",
-                           pointer(s.self),
-                           pointer(s.link),
-                           std::to_string(s.remote_pid),
-                           s.tls,
-                           s.application_name,
-                           std::to_string(s.prepared_statements),
-                           std::to_string(s.id),
-                           std::to_string(s.child),
-                           number_or_null(s.node == shmem::kDirectNode ? -1 : s.node),
-                           s.held_for,
-                           number_or_null(s.held_us < 0 ? -1 : s.held_us / kMicroseconds)});
+    out.rows.push_back(
+        to_row(clients ? "C" : "S", s.user, s.database, s.replication, socket_state_text(s.state),
+               s.address, s.port, s.local_address, s.local_port, zoned_time_text(s.connected_at),
+               zoned_time_text(s.requested_at), s.wait_us / kMicroseconds,
+               s.wait_us % kMicroseconds, s.close_needed, pointer(s.self), pointer(s.link),
+               s.remote_pid, s.tls, s.application_name, s.prepared_statements, s.id, s.child,
+               number_or_null(s.node == shmem::kDirectNode ? -1 : s.node), s.held_for,
+               number_or_null(s.held_us < 0 ? -1 : s.held_us / kMicroseconds)));
   }
   return out;
 }
@@ -123,8 +106,8 @@ Rowset show_fds(const Census& census) {
                  {"child", kInt4}};
   for (const bool clients : {true, false}) {
     for (const SocketFacts& s : clients ? census.clients : census.servers) {
-      Row& row = out.rows.emplace_back(Row{std::to_string(s.fd), clients ? "client" : "server",
-                                           s.user, s.database, s.address, std::to_string(s.port)});
+      Row& row = out.rows.emplace_back(
+          to_row(s.fd, clients ? "client" : "server", s.user, s.database, s.address, s.port));
       row.resize(out.columns.size());
       row.back() = std::to_string(s.child);
     }
