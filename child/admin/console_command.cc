@@ -58,6 +58,24 @@ constexpr PoolerVerb kPoolerVerbs[] = {
     {"reload", "RELOAD", shmem::PoolerAction::Reload, PoolerVerb::Database::None},
     {"shutdown", "SHUTDOWN", shmem::PoolerAction::Shutdown, PoolerVerb::Database::None}};
 
+struct NodeVerb {
+  std::string_view verb;
+  std::string_view tag;
+  shmem::NodeAction action;
+  const char* form; // the hint of a syntax error
+};
+constexpr char kNodeForm[] =
+    "ATTACH NODE id, DETACH NODE id [GRACEFULLY], or RECOVER NODE id; SHOW POOL_NODES lists the nodes.";
+constexpr NodeVerb kNodeVerbs[] = {
+    {"attach", "ATTACH", shmem::NodeAction::Attach, kNodeForm},
+    {"detach", "DETACH", shmem::NodeAction::Detach, kNodeForm},
+    {"recover", "RECOVER", shmem::NodeAction::Recover, kNodeForm},
+    {"drain", "DRAIN", shmem::NodeAction::Drain,
+     "DRAIN NODE id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes."},
+    {"switchover", "SWITCHOVER", shmem::NodeAction::PromoteAndSwitchover,
+     "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes."},
+    {"promote", "PROMOTE", shmem::NodeAction::PromoteStandby, "PROMOTE NODE id [FORCE]"}};
+
 // What drivers ask for and set when they connect. An empty answer: it is only set.
 struct SessionParameter {
   std::string_view name;
@@ -279,27 +297,6 @@ Result<ConsoleCommand> parse_pooler(Words words, std::string_view text, const Po
   return words.at_end() ? Result<ConsoleCommand>(command) : invalid(text);
 }
 
-// Behind DRAIN.
-Result<ConsoleCommand> parse_drain(Words words, std::string_view text) {
-  ConsoleCommand command = node_command("DRAIN", shmem::NodeAction::Drain);
-  const bool good = words.take_word("node") && read_number(words.word(), command.node) &&
-                    read_timeout(words, command.timeout) && words.at_end();
-  if (!good)
-    return invalid(text, "DRAIN NODE id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes.");
-  return command;
-}
-
-// Behind SWITCHOVER.
-Result<ConsoleCommand> parse_switchover(Words words, std::string_view text) {
-  ConsoleCommand command = node_command("SWITCHOVER", shmem::NodeAction::PromoteAndSwitchover);
-  bool good = words.take_word("to");
-  words.take_word("node");
-  good = good && read_number(words.word(), command.node) && read_timeout(words, command.timeout);
-  if (!good || !words.at_end())
-    return invalid(text, "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes.");
-  return command;
-}
-
 // `words` follow HANDOVER.
 Result<ConsoleCommand> parse_handover(Words words, std::string_view text) {
   ConsoleCommand command = node_command("HANDOVER", shmem::NodeAction::HandOver);
@@ -310,15 +307,6 @@ Result<ConsoleCommand> parse_handover(Words words, std::string_view text) {
   if (!has_member || !read_timeout(words, command.timeout) || !words.at_end())
     return invalid(text,
                    "HANDOVER [TO member] [TIMEOUT seconds]; SHOW POOL_WATCHDOG lists the members.");
-  return command;
-}
-
-// Behind PROMOTE.
-Result<ConsoleCommand> parse_promote(Words words, std::string_view text) {
-  ConsoleCommand command = node_command("PROMOTE", shmem::NodeAction::PromoteStandby);
-  const bool good = words.take_word("node") && read_number(words.word(), command.node);
-  if (words.take_word("force")) command.action = shmem::NodeAction::ForcePromoteStandby;
-  if (!good || !words.at_end()) return invalid(text, "PROMOTE NODE id [FORCE]");
   return command;
 }
 
@@ -370,18 +358,19 @@ Result<ConsoleCommand> parse_cancel(Words words, std::string_view text) {
   return words.at_end() ? Result<ConsoleCommand>(command) : invalid(text, kForm);
 }
 
-// Behind ATTACH, DETACH or RECOVER.
-Result<ConsoleCommand> parse_node(Words words, std::string_view text, std::string_view tag,
-                                  shmem::NodeAction action) {
-  ConsoleCommand command = node_command(tag, action);
-  const bool node = words.take_word("node");
-  const bool number = read_number(words.word(), command.node);
-  if (action == shmem::NodeAction::Detach && words.take_word("gracefully"))
-    command.action = shmem::NodeAction::DetachGracefully;
-  if (!node || !number || !words.at_end())
-    return invalid(
-        text,
-        "ATTACH NODE id, DETACH NODE id [GRACEFULLY], or RECOVER NODE id; SHOW POOL_NODES lists the nodes.");
+// Behind one of kNodeVerbs.
+Result<ConsoleCommand> parse_node(Words words, std::string_view text, const NodeVerb& verb) {
+  using enum shmem::NodeAction;
+  ConsoleCommand command = node_command(verb.tag, verb.action);
+  const bool is_switchover = verb.action == PromoteAndSwitchover;
+  bool good = words.take_word(is_switchover ? "to" : "node");
+  if (is_switchover) words.take_word("node");
+  good = good && read_number(words.word(), command.node);
+  if (is_switchover || verb.action == Drain) good = good && read_timeout(words, command.timeout);
+  if (verb.action == Detach && words.take_word("gracefully")) command.action = DetachGracefully;
+  if (verb.action == PromoteStandby && words.take_word("force"))
+    command.action = ForcePromoteStandby;
+  if (!good || !words.at_end()) return invalid(text, verb.form);
   return command;
 }
 
@@ -438,13 +427,10 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
     return named_command(ConsoleCommand::Kind::ResetStatements);
   if (verb == "limit") return parse_statement_limit(words, text);
   if (verb == "cancel") return parse_cancel(words, text);
-  if (verb == "attach") return parse_node(words, text, "ATTACH", shmem::NodeAction::Attach);
-  if (verb == "detach") return parse_node(words, text, "DETACH", shmem::NodeAction::Detach);
-  if (verb == "drain") return parse_drain(words, text);
-  if (verb == "recover") return parse_node(words, text, "RECOVER", shmem::NodeAction::Recover);
-  if (verb == "switchover") return parse_switchover(words, text);
+  if (const auto* known = std::ranges::find(kNodeVerbs, verb, &NodeVerb::verb);
+      known != std::end(kNodeVerbs))
+    return parse_node(words, text, *known);
   if (verb == "handover") return parse_handover(words, text);
-  if (verb == "promote") return parse_promote(words, text);
   if ((verb == "pause" || verb == "resume") && words.take_word("failover"))
     return parse_failover(words, text, verb == "pause");
   if (const auto* known = std::ranges::find(kPoolerVerbs, verb, &PoolerVerb::verb);
