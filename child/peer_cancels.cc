@@ -1,7 +1,6 @@
 #include "child/peer_cancels.h"
 
 #include <algorithm>
-#include <arpa/inet.h>
 #include <utility>
 
 #include "common/base/bytes.h"
@@ -75,22 +74,20 @@ void PeerCancels::send(int peer, Request request) {
   const std::string host = line->second.host.value_or(std::string());
   const std::string address = hosts_.address(host);
   const auto port = static_cast<int>(line->second.port.value_or(services_.runtime.config().port));
-  const auto free = std::find(requests_.begin(), requests_.end(), nullptr);
-  const auto slot = static_cast<std::size_t>(free - requests_.begin());
-  if (free == requests_.end()) requests_.emplace_back();
-  std::unique_ptr<CancelRequest> begun;
-  if (!address.empty()) {
-    const std::uint32_t secret = htonl(request.key.secret);
-    begun = CancelRequest::start_at(
-        services_, address, port, static_cast<std::int32_t>(request.key.pid),
-        as_text(std::as_bytes(std::span(&secret, 1))),
-        [this, peer, slot, request, host, address](bool delivered) {
-          sent(peer, slot);
-          delivered ? request.over() : not_delivered(peer, request, host, address);
-        });
+  const auto slot = requests_.emplace(requests_.end());
+  const auto ended = [this, peer, slot, request, host, address](bool delivered) {
+    services_.runtime.loop().destroy_later(std::move(*slot));
+    requests_.erase(slot);
+    --peers_[peer].active;
+    dispatch();
+    delivered ? request.over() : not_delivered(peer, request, host, address);
+  };
+  if (!address.empty())
+    *slot = CancelRequest::start_at(services_, address, port, request.key, ended);
+  if (*slot == nullptr) {
+    requests_.erase(slot);
+    return not_delivered(peer, std::move(request), host, address);
   }
-  if (begun == nullptr) return not_delivered(peer, std::move(request), host, address);
-  requests_[slot] = std::move(begun);
   ++peers_[peer].active;
 }
 
@@ -103,12 +100,6 @@ void PeerCancels::not_delivered(int peer, Request request, const std::string& ho
   }
   log::warning("could not forward a cancel request to peer {} (host \"{}\")", peer, host);
   request.over();
-}
-
-void PeerCancels::sent(int peer, std::size_t slot) {
-  services_.runtime.loop().destroy_later(std::move(requests_[slot]));
-  --peers_[peer].active;
-  dispatch();
 }
 
 } // namespace weir::child

@@ -5,10 +5,10 @@
 
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "child/admin/census.h"
 #include "child/backend/backend_services.h"
@@ -48,7 +48,6 @@ private:
   void send(int peer, Request request);
   // Requests wait for a free connection and for the peer's address, up to cancel_wait_timeout.
   void dispatch();
-  void sent(int peer, std::size_t slot);
   // Queues the request again if the peer has an address that it has not tried, else drops it.
   void not_delivered(int peer, Request request, const std::string& host,
                      const std::string& address);
@@ -57,7 +56,7 @@ private:
   HostResolver hosts_;
   std::map<int, Peer> peers_;
   Timer timer_;
-  std::vector<std::unique_ptr<CancelRequest>> requests_; // null: a free place
+  std::list<std::unique_ptr<CancelRequest>> requests_;
 };
 
 } // namespace weir::child

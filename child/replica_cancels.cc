@@ -1,7 +1,5 @@
 #include "child/replica_cancels.h"
 
-#include <arpa/inet.h>
-
 #include "common/base/log.h"
 #include "common/config/config.h"
 
@@ -45,7 +43,6 @@ void ReplicaCancels::advance() {
 }
 
 void ReplicaCancels::send(Request& request, const Addresses& addresses) {
-  const std::uint32_t secret = htonl(request.key.secret);
   for (const std::string& address : addresses) {
     const auto on_end = [this, &request, address, copy = request.copies.size()](bool delivered) {
       --request.unanswered;
@@ -56,8 +53,7 @@ void ReplicaCancels::send(Request& request, const Addresses& addresses) {
     ++request.unanswered;
     auto started = CancelRequest::start_at(
         services_, address, static_cast<int>(services_.runtime.config().port),
-        static_cast<std::int32_t>(request.key.pid | kForwardedBit),
-        as_text(std::as_bytes(std::span(&secret, 1))), on_end);
+        {request.key.pid | kForwardedBit, request.key.secret}, on_end);
     if (started == nullptr) on_end(false);
     request.copies.push_back(std::move(started));
   }

@@ -1,5 +1,7 @@
 #include "child/backend/cancel.h"
 
+#include <arpa/inet.h>
+
 #include "child/backend/backend.h"
 #include "common/wire/encode.h"
 
@@ -11,30 +13,29 @@ std::unique_ptr<CancelRequest> CancelRequest::start(const BackendServices& servi
   const Endpoint endpoint = server.view();
   UniqueFd fd = connect_socket(endpoint.address, endpoint.port);
   if (!fd.valid()) return nullptr;
-  std::string packet;
-  wire::encode_cancel_request(packet, pid, as_bytes(key));
   return std::unique_ptr<CancelRequest>(new CancelRequest(
-      services, std::move(fd), {services.runtime.security().server_tls, endpoint},
-      std::move(packet), [over = std::move(done)](End how) { over(how != End::InDoubt); }));
+      services, std::move(fd), {services.runtime.security().server_tls, endpoint}, pid,
+      as_bytes(key), [over = std::move(done)](End how) { over(how != End::InDoubt); }));
 }
 
 std::unique_ptr<CancelRequest> CancelRequest::start_at(const BackendServices& services,
                                                        std::string_view address, int port,
-                                                       std::int32_t pid, std::string_view key,
+                                                       CancelKey key,
                                                        std::function<void(bool)> done) {
   UniqueFd fd = connect_socket(address, port);
   if (!fd.valid()) return nullptr;
-  std::string packet;
-  wire::encode_cancel_request(packet, pid, as_bytes(key));
+  const std::uint32_t secret = htonl(key.secret);
   return std::unique_ptr<CancelRequest>(
-      new CancelRequest(services, std::move(fd), {}, std::move(packet),
+      new CancelRequest(services, std::move(fd), {}, static_cast<std::int32_t>(key.pid),
+                        std::as_bytes(std::span(&secret, 1)),
                         [over = std::move(done)](End how) { over(how == End::Delivered); }));
 }
 
 CancelRequest::CancelRequest(const BackendServices& services, UniqueFd fd, TlsNegotiation tls,
-                             std::string packet, std::function<void(End)> done)
-    : tls_(std::move(tls)), packet_(std::move(packet)), done_(std::move(done)),
+                             std::int32_t pid, Bytes key, std::function<void(End)> done)
+    : tls_(std::move(tls)), done_(std::move(done)),
       stream_(services.runtime.loop(), std::move(fd), *this) {
+  wire::encode_cancel_request(packet_, pid, key);
   stream_.await_connect();
   deadline_.set(services.runtime.loop(), [this] { finish(End::InDoubt); });
   deadline_.arm(std::chrono::seconds(10));
@@ -68,9 +69,7 @@ void CancelRequest::finish(End how) {
   if (!connected_ || tls_.pending() || (tls != nullptr && !tls->established())) how = End::NotSent;
   deadline_.disarm();
   stream_.close();
-  auto done = std::move(done_);
-  done_ = nullptr;
-  if (done) done(how);
+  if (const auto done = std::exchange(done_, nullptr)) done(how);
 }
 
 } // namespace weir::child

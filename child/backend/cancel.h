@@ -10,6 +10,7 @@
 
 #include "child/backend/backend_services.h"
 #include "child/backend/tls_negotiation.h"
+#include "child/protocol/cancel_key.h"
 #include "common/base/io/event.h"
 #include "common/base/io/stream.h"
 
@@ -28,15 +29,14 @@ public:
   // ... to a numeric address or a socket directory. DELIVERED: the other side has closed the
   // connection.
   static std::unique_ptr<CancelRequest> start_at(const BackendServices& services,
-                                                 std::string_view address, int port,
-                                                 std::int32_t pid, std::string_view key,
+                                                 std::string_view address, int port, CancelKey key,
                                                  std::function<void(bool delivered)> done);
   ~CancelRequest() = default;
 
 private:
   enum class End : std::uint8_t { NotSent, Delivered, InDoubt };
-  CancelRequest(const BackendServices& services, UniqueFd fd, TlsNegotiation tls,
-                std::string packet, std::function<void(End)> done);
+  CancelRequest(const BackendServices& services, UniqueFd fd, TlsNegotiation tls, std::int32_t pid,
+                Bytes key, std::function<void(End)> done);
   void on_readable() override;
   void on_drained() override;
   void send();
