@@ -1,8 +1,6 @@
 #include "child/census.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -12,6 +10,7 @@
 #include <unordered_map>
 
 #include "child/admin/console_command.h"
+#include "child/listener.h"
 #include "child/runtime/shared_rows.h"
 #include "child/session/client_session.h"
 #include "child/session_table.h"
@@ -45,17 +44,7 @@ std::int64_t epoch_of(Monotonic moment) {
 }
 
 void name_address(const sockaddr_storage& address, std::string& text, std::int32_t& port) {
-  char buffer[INET6_ADDRSTRLEN] = "";
-  if (address.ss_family == AF_INET) {
-    const auto& v4 = reinterpret_cast<const sockaddr_in&>(address);
-    inet_ntop(AF_INET, &v4.sin_addr, buffer, sizeof buffer);
-    port = ntohs(v4.sin_port);
-  } else if (address.ss_family == AF_INET6) {
-    const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);
-    inet_ntop(AF_INET6, &v6.sin6_addr, buffer, sizeof buffer);
-    port = ntohs(v6.sin6_port);
-  }
-  text = address.ss_family == AF_UNIX ? "unix" : buffer;
+  text = address.ss_family == AF_UNIX ? "unix" : peer_text(address, port);
 }
 
 // Both ends of a socket; of a Unix socket PORT and the pid of the other process.

@@ -33,6 +33,8 @@ constexpr Milliseconds kExhaustedPause{200};
 // With fewer, one child's failure would disconnect too many clients.
 constexpr int kLeastSpread = 4;
 
+} // namespace
+
 std::string peer_text(const sockaddr_storage& address, int& port) {
   char text[INET6_ADDRSTRLEN] = {};
   if (address.ss_family == AF_INET) {
@@ -55,8 +57,6 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
   port = 0;
   return "[local]";
 }
-
-} // namespace
 
 Listener::Listener(const LoginServices& services, SessionTable& sessions,
                    std::function<void()> before_accept)

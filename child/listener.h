@@ -2,6 +2,8 @@
 // on average.
 #pragma once
 
+#include <sys/socket.h>
+
 #include <memory>
 #include <vector>
 
@@ -13,6 +15,9 @@
 namespace weir::child {
 
 class SessionTable;
+
+// The numeric address and its port, or "[local]" and 0 if it is not an IP address.
+std::string peer_text(const sockaddr_storage& address, int& port);
 
 class Listener {
 public:
