@@ -7,7 +7,7 @@
 #include <string>
 
 #include "child/admin/console_view.h"
-#include "child/backend/cancel.h"
+#include "child/backend/detached_cancels.h"
 #include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -19,9 +19,6 @@
 namespace weir::child {
 namespace {
 
-// Of an answer that nobody reads any more; a server that goes on for longer is asked to stop, as it
-// would notice by itself if the socket were closed.
-constexpr std::size_t kReadInVain = 256U << 10U;
 // A server that cannot be reached: what it had accepted is over by then.
 constexpr std::chrono::seconds kUnreachable{30};
 constexpr int kAsks = 3;
@@ -40,62 +37,9 @@ bool is_read_only(const PoolServices& services, const BackendGroup& group) {
 
 } // namespace
 
-// A connection that pgweir has closed, until the server has.
-class Leases::Ending final : public StreamHandler {
-public:
-  Ending(Leases& owner, Backend& backend, std::unique_ptr<Stream> stream)
-      : lease(backend.lease), serial(backend.serial), node(backend.node()),
-        since(owner.services_.runtime.loop().now()), owner_(owner), server_(backend.server),
-        pid_(backend.pid), key_(backend.cancel_key), stream_(std::move(stream)) {
-    stream_->set_handler(*this);
-    stream_->uncork();
-    stream_->shutdown_write();
-    stream_->resume_reading();
-  }
-  ~Ending() {
-    if (stream_ != nullptr) stream_->close();
-  }
-  void abandon() {
-    stream_->close();
-    owner_.services_.runtime.loop().destroy_later(std::move(stream_));
-    if (cancel_ != nullptr) owner_.services_.runtime.loop().destroy_later(std::move(cancel_));
-  }
-
-  const ledger::LeaseId lease;
-  const std::uint64_t serial;
-  const int node;
-  const Monotonic since;
-
-private:
-  void on_drained() override {}
-  void on_readable() override {
-    const Stream::ReadResult got =
-        stream_->read(owner_.services_.runtime.scratch().first(Runtime::kReadSize));
-    if (got.outcome == Stream::Outcome::WouldBlock) return;
-    if (got.outcome != Stream::Outcome::Data) return owner_.end(*this);
-    in_vain_ += got.count;
-    if (in_vain_ < kReadInVain || cancelled_) return;
-    cancelled_ = true;
-    cancel_ = CancelRequest::start(owner_.services_, server_, pid_, key_, [this](bool) {
-      owner_.services_.runtime.loop().destroy_later(std::move(cancel_));
-    });
-  }
-
-  Leases& owner_;
-  const ServerAddress server_;
-  const std::int32_t pid_;
-  const std::string key_;
-  std::unique_ptr<Stream> stream_;
-  std::unique_ptr<CancelRequest> cancel_;
-  std::size_t in_vain_ = 0;
-  bool cancelled_ = false;
-};
-
 Leases::Leases(const PoolServices& services, std::function<void()> on_lease_free)
     : services_(services), on_lease_free_(std::move(on_lease_free)),
       ledger_(*services.runtime.context().ledger), slot_(services.runtime.context().slot) {}
-
-Leases::~Leases() = default;
 
 std::int64_t Leases::now_ms() const {
   return monotonic_milliseconds(services_.runtime.loop().now());
@@ -357,12 +301,13 @@ void Leases::on_closing(Backend& backend, std::unique_ptr<Stream> stream) {
   unbind(backend.lease);
   ledger_.begin_closing(slot_, backend.lease, now_ms());
   if (BackendGroup* group = group_of(backend.lease)) ++group->ending;
-  ending_.push_back(std::make_unique<Ending>(*this, backend, std::move(stream)));
+  ending_.push_back(std::make_unique<ClosingConnection>(
+      services_, backend, std::move(stream), [this](ClosingConnection& ended) { end(ended); }));
   backend.lease = -1;
 }
 
 // After the TIMEOUT of a PAUSE, a silent server must not keep the pool from its successor.
-bool Leases::is_cut_by_pause(const Ending& ending) const {
+bool Leases::is_cut_by_pause(const ClosingConnection& ending) const {
   constexpr std::chrono::seconds kTimeToClose{2};
   const BackendGroup* group = group_of(ending.lease);
   return group != nullptr &&
@@ -374,11 +319,11 @@ bool Leases::is_ending(std::uint64_t serial) const {
   return std::ranges::any_of(ending_, [&](const auto& one) { return one->serial == serial; });
 }
 
-void Leases::end(Ending& ending) {
+void Leases::end(ClosingConnection& ending) {
   const auto it = std::find_if(ending_.begin(), ending_.end(),
                                [&](const auto& one) { return one.get() == &ending; });
   if (it == ending_.end()) return;
-  std::unique_ptr<Ending> done = std::move(*it);
+  std::unique_ptr<ClosingConnection> done = std::move(*it);
   ending_.erase(it);
   const ledger::LeaseId lease = done->lease;
   done->abandon();
@@ -518,14 +463,14 @@ void Leases::sweep() {
   if (ledger_.overrides_epoch() != epoch_) read_overrides();
   if (surplus_due_) mark_surplus();
   enforce_evictions();
-  std::vector<Ending*> over;
+  std::vector<ClosingConnection*> over;
   for (const auto& ending : ending_) {
     const bool may_be_gone =
         ending->node == shmem::kDirectNode || !services_.cluster.node_accepts(ending->node);
     const bool is_overdue = services_.runtime.loop().now() - ending->since > kUnreachable;
     if ((may_be_gone && is_overdue) || is_cut_by_pause(*ending)) over.push_back(ending.get());
   }
-  for (Ending* ending : over) end(*ending);
+  for (ClosingConnection* ending : over) end(*ending);
 }
 
 } // namespace weir::child

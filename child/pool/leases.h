@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "child/pool/backend_group.h"
+#include "child/pool/closing_connection.h"
 #include "child/pool/pool_services.h"
 #include "common/base/clock.h"
 #include "common/base/io/stream.h"
@@ -22,7 +23,6 @@ class Leases final : private BackendObserver {
 public:
   // `on_lease_free` is called when a pool with waiters has returned a lease.
   Leases(const PoolServices& services, std::function<void()> on_lease_free);
-  ~Leases();
   Leases(const Leases&) = delete;
   Leases& operator=(const Leases&) = delete;
 
@@ -121,8 +121,6 @@ public:
   bool is_ending(std::uint64_t serial) const;
 
 private:
-  class Ending;
-
   std::int64_t now_ms() const;
   const ledger::Limits& limits(BackendGroup& group);
   config::RuntimeOverrides overrides_for(const ledger::PoolName& pool) const;
@@ -130,8 +128,8 @@ private:
   void read_overrides();
   void mark_surplus();
   void notify(const ledger::Wakes& wakes);
-  void end(Ending& ending);
-  bool is_cut_by_pause(const Ending& ending) const;
+  void end(ClosingConnection& ending);
+  bool is_cut_by_pause(const ClosingConnection& ending) const;
   void give_back(ledger::LeaseId lease);
   void unbind(ledger::LeaseId lease);
   void enforce_evictions();
@@ -145,7 +143,7 @@ private:
   std::vector<BackendGroup*> groups_; // by lease
   // by lease; null: it is being opened, closed, or is on its way to a sibling
   std::vector<Backend*> backends_;
-  std::vector<std::unique_ptr<Ending>> ending_;
+  std::vector<std::unique_ptr<ClosingConnection>> ending_;
   std::vector<ledger::CallIn> calls_;
   std::int64_t calls_at_ms_ = 0;
   std::vector<ledger::CallIn> fulfilled_; // of late
