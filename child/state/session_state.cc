@@ -59,19 +59,6 @@ std::size_t entry_memory(const SessionState::Entry& entry) {
   return sizeof(entry) + entry.parameter.size() + entry.replay.size() + entry.literal.size();
 }
 
-std::string with_modes(std::string text, const parser::TransactionModes& modes) {
-  using Level = parser::TransactionModes::Isolation;
-  if (modes.isolation == Level::ReadUncommitted) text += " ISOLATION LEVEL READ UNCOMMITTED";
-  if (modes.isolation == Level::ReadCommitted) text += " ISOLATION LEVEL READ COMMITTED";
-  if (modes.isolation == Level::RepeatableRead) text += " ISOLATION LEVEL REPEATABLE READ";
-  if (modes.isolation == Level::Serializable) text += " ISOLATION LEVEL SERIALIZABLE";
-  if (modes.read_only == parser::Tristate::Yes) text += " READ ONLY";
-  if (modes.read_only == parser::Tristate::No) text += " READ WRITE";
-  if (modes.deferrable == parser::Tristate::Yes) text += " DEFERRABLE";
-  if (modes.deferrable == parser::Tristate::No) text += " NOT DEFERRABLE";
-  return text;
-}
-
 } // namespace
 
 void SessionState::set_startup_parameters(Parameters parameters) {
@@ -80,7 +67,7 @@ void SessionState::set_startup_parameters(Parameters parameters) {
 }
 
 std::optional<SessionState::Saved> SessionState::saved() const {
-  if (in_block_ || base_ || owes_startup() || has_local_) return std::nullopt;
+  if (block_.is_open() || base_ || owes_startup() || has_local_) return std::nullopt;
   return Saved{startup_,       entries_,     in_packets_,   version_,
                startup_stamp_, reset_stamp_, discard_stamp_};
 }
@@ -152,7 +139,7 @@ void SessionState::apply(const parser::SetChange& change, std::string_view encod
     has_local_ = true;
     note_local(change);
     const std::string* value =
-        back_to_default(change) && in_block_ ? startup_value(change.parameter) : nullptr;
+        back_to_default(change) && block_.is_open() ? startup_value(change.parameter) : nullptr;
     if (value != nullptr) local_again_.emplace_back(change.parameter, *value);
     return;
   }
@@ -242,17 +229,6 @@ void SessionState::restore(std::vector<Entry> entries) {
   entries_ = std::move(entries);
 }
 
-void SessionState::note_block(std::string text) {
-  if (!in_block_) return;
-  block_bytes_ += sizeof(text) + text.size();
-  block_texts_.push_back(std::move(text));
-}
-
-void SessionState::truncate_block(std::size_t size) {
-  for (; block_texts_.size() > size; block_texts_.pop_back())
-    block_bytes_ -= sizeof(std::string) + block_texts_.back().size();
-}
-
 void SessionState::add_local(Local local) {
   local.memory = (locals_.empty() ? 0 : locals_.back().memory) + sizeof(local) +
                  local.parameter.size() + local.value.size();
@@ -267,69 +243,37 @@ void SessionState::add_savepoint(const std::string& name) {
     entries = std::make_shared<std::vector<Entry>>(entries_);
     for (const Entry& entry : entries_) memory += entry_memory(entry);
   }
-  savepoints_.push_back({name, std::move(entries), version_, memory, block_texts_.size() + 1,
-                         block_modes_, locals_.size()});
-  note_block("SAVEPOINT " + double_quoted(name));
+  savepoints_.push_back({name, std::move(entries), version_, memory, block_.texts().size() + 1,
+                         block_.modes(), locals_.size()});
+  block_.add("SAVEPOINT " + double_quoted(name));
 }
 
 std::size_t SessionState::memory() const {
   // Settings are searched linearly, so a minimum charge also limits their number. The factor
   // covers the copies for rollback and in state images.
   constexpr std::size_t kMinimumCharge = 16U << 10U;
-  std::size_t bytes = block_bytes_ + (savepoints_.empty() ? 0 : savepoints_.back().memory) +
+  std::size_t bytes = block_.memory() + (savepoints_.empty() ? 0 : savepoints_.back().memory) +
                       (locals_.empty() ? 0 : locals_.back().memory);
   for (const Entry& entry : entries_) bytes += std::max(kMinimumCharge, 3 * entry_memory(entry));
   return bytes;
 }
 
-// INHERITED: from the block that this one is chained to. Those it keeps when it fails, as a server
-// does; what BEGIN and SET TRANSACTION say a failed block has forgotten.
 void SessionState::begin_block(const parser::TransactionModes& modes, bool inherited) {
-  if (in_block_) { // a second BEGIN causes a warning, but its modes apply
-    if (modes != parser::TransactionModes{}) set_block_modes(modes);
-    return;
+  if (!block_.is_open()) {
+    block_version_ = version_;
+    savepoints_.clear();
   }
-  in_block_ = true;
-  // BEGIN takes over what earlier statements of its request have set, and block() lacks that.
-  block_repeatable_ = locals_.empty() && !has_implicit_modes_ && !has_uncommitted();
-  block_failed_ = false;
-  block_version_ = version_;
-  query_at_ = kNoQuery;
-  block_modes_ = modes;
-  savepoints_.clear();
-  truncate_block(0);
-  note_block(with_modes("BEGIN", modes));
-  inherited_modes_ = inherited ? modes : parser::TransactionModes{};
-  if (inherited_modes_ != parser::TransactionModes{}) note_block("COMMIT AND CHAIN");
+  block_.begin(modes, inherited, !locals_.empty() || has_uncommitted());
 }
 
 // As it must be done on a server that does not know the startup values.
 void SessionState::note_set(const parser::SetChange& change) {
   const std::string* value = back_to_default(change) ? startup_value(change.parameter) : nullptr;
-  note_block(value != nullptr
+  block_.add(value != nullptr
                  ? set_text(change.parameter, *value, change.scope == parser::SetScope::Local)
                  : change.replay);
   if (change.action != parser::SetAction::ResetAll || in_packets_) return;
-  for (const auto& [name, startup] : startup_) note_block(set_text(name, startup, false));
-}
-
-void SessionState::note_query() {
-  query_at_ = block_texts_.size();
-  note_block("SELECT 1");
-}
-
-void SessionState::set_block_modes(const parser::TransactionModes& modes) {
-  using parser::Tristate;
-  has_implicit_modes_ |= !in_block_;
-  if (!in_block_) return;
-  const bool isolation = modes.isolation != parser::TransactionModes::Isolation::Unset;
-  // a snapshot
-  if (!isolation && modes.read_only == Tristate::Unset && modes.deferrable == Tristate::Unset)
-    block_repeatable_ = false;
-  if (isolation) block_modes_.isolation = modes.isolation;
-  if (modes.read_only != Tristate::Unset) block_modes_.read_only = modes.read_only;
-  if (modes.deferrable != Tristate::Unset) block_modes_.deferrable = modes.deferrable;
-  note_block(with_modes("SET TRANSACTION", modes));
+  for (const auto& [name, startup] : startup_) block_.add(set_text(name, startup, false));
 }
 
 bool SessionState::has_savepoint(std::string_view name) const {
@@ -337,9 +281,8 @@ bool SessionState::has_savepoint(std::string_view name) const {
 }
 
 void SessionState::end_block() {
-  in_block_ = has_implicit_modes_ = false;
+  block_.end();
   savepoints_.clear();
-  truncate_block(0);
 }
 
 void SessionState::on_completed(const parser::Statement& statement, std::string_view completion,
@@ -358,8 +301,7 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     base_.reset();
     locals_.clear();
     end_block();
-    if (statement.transaction.chain)
-      begin_block(parser::TransactionModes(block_failed_ ? inherited_modes_ : block_modes_), true);
+    if (statement.transaction.chain) begin_block(block_.chained_modes(), true);
     break;
   }
   case StatementKind::Savepoint: add_savepoint(statement.identifier); break;
@@ -367,10 +309,10 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     const auto it = std::ranges::find(savepoints_.rbegin(), savepoints_.rend(),
                                       statement.identifier, &Savepoint::name);
     // Drivers that wrap each statement in a savepoint must not reach the memory limit.
-    if (it != savepoints_.rend() && it->block_size == block_texts_.size()) {
-      truncate_block(it->block_size - 1);
+    if (it != savepoints_.rend() && it->block_size == block_.texts().size()) {
+      block_.truncate(it->block_size - 1);
     } else {
-      note_block("RELEASE SAVEPOINT " + double_quoted(statement.identifier));
+      block_.add("RELEASE SAVEPOINT " + double_quoted(statement.identifier));
     }
     if (it != savepoints_.rend()) savepoints_.erase(std::next(it).base(), savepoints_.end());
     break;
@@ -380,11 +322,8 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
                                       statement.identifier, &Savepoint::name);
     if (it == savepoints_.rend()) break;
     restore(*it->entries);
-    truncate_block(it->block_size);
-    block_modes_ = it->modes;
+    block_.roll_back(it->block_size, it->modes);
     locals_.resize(std::min(locals_.size(), it->locals));
-    block_failed_ = false;
-    if (query_at_ != kNoQuery && query_at_ >= block_texts_.size()) note_query();
     savepoints_.erase(it.base(), savepoints_.end());
     break;
   }
@@ -406,19 +345,19 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     } else {
       apply(change, encoding);
     }
-    if (in_block_) note_set(change);
+    if (block_.is_open()) note_set(change);
   }
-  if (statement.kind == StatementKind::SetTransaction) set_block_modes(statement.transaction);
+  if (statement.kind == StatementKind::SetTransaction) block_.set_modes(statement.transaction);
 }
 
 void SessionState::begin_refused() {
   begin_block({}, false);
-  block_failed_ = true;
+  block_.fail();
 }
 
 StateVersion SessionState::on_ready(char status, bool failed) {
   if (status != 'T') local_again_.clear();
-  if (status == 'E') block_failed_ = true;
+  if (status == 'E') block_.fail();
   if (status != 'I') return version_;
   has_local_ = false;
   locals_.clear();

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "child/state/block_record.h"
 #include "child/state/state_image.h"
 #include "parser/facts.h"
 #include <memory>
@@ -88,7 +89,7 @@ public:
   // A statement that takes a snapshot has run: in a block, some of what follows is refused from
   // then on.
   void on_query() {
-    if (in_block_ && query_at_ == kNoQuery) note_query();
+    if (before_queries()) block_.add_query();
   }
   // One statement has completed successfully on the active backend; COMPLETION is the tag it got
   // ("ROLLBACK" for a COMMIT of an aborted block), ENCODING the client_encoding in which it was
@@ -114,7 +115,7 @@ public:
   const Parameters& owed_local() const { return local_again_; }
   void startup_restored();
   // A block is open in which nothing has taken a snapshot yet.
-  bool before_queries() const { return in_block_ && query_at_ == kNoQuery; }
+  bool before_queries() const { return block_.before_queries(); }
 
   StateVersion version() const { return version_; }
   // ... and before the open block changed anything.
@@ -186,15 +187,15 @@ public:
 
   // What rebuilds the open transaction block elsewhere: BEGIN, SETs and SAVEPOINTs that succeeded
   // in it, in order.
-  const std::vector<std::string>& block() const { return block_texts_; }
-  bool block_has_failed() const { return in_block_ && block_failed_; }
-  bool block_is_repeatable() const { return block_repeatable_; }
-  const parser::TransactionModes& block_modes() const { return block_modes_; }
+  const std::vector<std::string>& block() const { return block_.texts(); }
+  bool block_has_failed() const { return block_.has_failed(); }
+  bool block_is_repeatable() const { return block_.is_repeatable(); }
+  const parser::TransactionModes& block_modes() const { return block_.modes(); }
   // Those of them that a block chained to this one has even if this one has failed.
-  const parser::TransactionModes& inherited_modes() const { return inherited_modes_; }
+  const parser::TransactionModes& inherited_modes() const { return block_.inherited_modes(); }
   // What was done before them is gone with its server: there is nothing to return to.
   void forget_savepoints() {
-    if (!savepoints_.empty()) truncate_block(savepoints_.front().block_size - 1);
+    if (!savepoints_.empty()) block_.truncate(savepoints_.front().block_size - 1);
     savepoints_.clear();
   }
   bool has_savepoints() const { return !savepoints_.empty(); }
@@ -228,12 +229,8 @@ private:
   void reset_everything(bool discard);
   void restore(std::vector<Entry> entries);
   void begin_block(const parser::TransactionModes& modes, bool inherited);
-  void set_block_modes(const parser::TransactionModes& modes);
   void end_block();
-  void note_block(std::string text);
-  void note_query();
   void add_savepoint(const std::string& name);
-  void truncate_block(std::size_t size);
   void note_set(const parser::SetChange& change);
   void require_left_out();
   void note_local(const parser::SetChange& change);
@@ -245,19 +242,10 @@ private:
   std::optional<std::vector<Entry>> base_; // committed entries, once an uncommitted change was made
   std::vector<Savepoint> savepoints_;
   std::vector<Local> locals_; // of the transaction, in order
-  std::vector<std::string> block_texts_;
-  std::size_t block_bytes_ = 0;
-  static constexpr std::size_t kNoQuery = static_cast<std::size_t>(-1);
-  std::size_t query_at_ = kNoQuery; // where in the texts a query stands for those that have run
-  bool block_failed_ = false;
+  BlockRecord block_;
   StateVersion block_version_ = 1;
   bool in_packets_ = false;
-  bool block_repeatable_ = true;
-  parser::TransactionModes block_modes_; // what BEGIN and SET TRANSACTION have said
-  parser::TransactionModes inherited_modes_;
-  bool in_block_ = false;
   bool has_local_ = false;
-  bool has_implicit_modes_ = false; // SET TRANSACTION has run before a BEGIN in the same request
   StateVersion version_ = 1;
   StateVersion startup_stamp_ = 1; // backends behind this need the startup parameters (again)
   StateVersion reset_stamp_ = 0; // backends behind this, that ever had state, need RESET ALL first
