@@ -104,11 +104,6 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   if (change.moved[index] || change.lost[index]) on_connection_lost(id);
 }
 
-bool Cluster::is_earlier_place(int node, std::uint64_t place) const {
-  const std::vector<std::uint64_t>& places = earlier_places_.at(static_cast<std::size_t>(node));
-  return std::ranges::find(places, place) != places.end();
-}
-
 int Cluster::login_node() const {
   if (node_accepts(nodes_.primary)) return nodes_.primary;
   for (int id = 0; id < nodes_.count; ++id) {
@@ -117,14 +112,8 @@ int Cluster::login_node() const {
   return -1;
 }
 
-Endpoint Cluster::endpoint(int node) const {
-  const shmem::Node& row = nodes_.nodes.at(static_cast<std::size_t>(node));
-  const std::string_view host = row.hostname.view();
-  return {host, row.address.view().empty() ? host : row.address.view(), row.port};
-}
-
 bool Cluster::knows_roles() const {
-  return config::knows_roles(runtime_.config()) || shmem::has_client_roles(nodes_);
+  return config::knows_roles(runtime_.config()) || lacks_check_login_;
 }
 
 bool Cluster::nothing_reachable() const {

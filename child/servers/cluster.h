@@ -1,6 +1,7 @@
 // A child's view of the backend nodes: roles, addresses, replication lag and load.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bitset>
 #include <functional>
@@ -32,7 +33,7 @@ struct TopologyChange {
   bool primary_replaced = false; // the primary is a different server than the last one
 };
 
-// The views are valid until the next Cluster::refresh().
+// The views are valid as long as their ServerAddress.
 struct Endpoint {
   std::string_view host;    // as configured
   std::string_view address; // numeric, or a socket directory
@@ -62,13 +63,13 @@ public:
   bool is_primary(int node) const { return node == nodes_.primary || node == shmem::kDirectNode; }
   // The primary, while DRAIN NODE withholds it from nodes(); otherwise -1.
   int drained_primary() const { return drained_primary_; }
-  Endpoint endpoint(int node) const;
   // A hash of the host, address and port that new connections use, equal in all children.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
   // Whether a connection that was made to `place` still leads to the node: it is the current place,
   // or an earlier one whose address the host name still lists.
   bool has_place(int node, std::uint64_t place) const {
-    return place == this->place(node) || is_earlier_place(node, place);
+    return place == this->place(node) ||
+           std::ranges::count(earlier_places_.at(static_cast<std::size_t>(node)), place) > 0;
   }
   std::int64_t connect_timeout(int node) const; // ms
   bool node_accepts(int node) const {
@@ -161,7 +162,6 @@ private:
   void read_delay(int node);
 
   void compare_node(int id, const shmem::NodeView& old, TopologyChange& change);
-  bool is_earlier_place(int node, std::uint64_t place) const;
 
   Runtime& runtime_;
   SharedRows& rows_;

@@ -13,8 +13,9 @@ public:
 
   std::uint64_t role_namespace() const override { return 0; }
   ServerAddress next_server(const config::Route& /*route*/, int node) const override {
-    const Endpoint server = cluster().endpoint(node);
-    return {std::string(server.host), std::string(server.address), server.port};
+    const shmem::Node& row = nodes().at(node);
+    const std::string host(row.hostname.view());
+    return {host, row.address.view().empty() ? host : std::string(row.address.view()), row.port};
   }
   std::string name_of(int node, const ServerAddress& /*server*/) const override {
     return fmt::format("node {}", node);

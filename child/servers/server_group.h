@@ -50,7 +50,6 @@ public:
 protected:
   ServerGroup(const shmem::NodeView& nodes, const Cluster* cluster, std::string catalog)
       : nodes_(nodes), cluster_(cluster), catalog_(std::move(catalog)) {}
-  const Cluster& cluster() const { return *cluster_; }
 
 private:
   const shmem::NodeView& nodes_;
