@@ -37,8 +37,7 @@ FactKind fact_kind(NameUse use) {
 void add_missing_of(std::vector<Missing>& missing, NameUse use, const Name& name) {
   std::string_view base = use == NameUse::AnyRelation ? kAnyRelation : std::string_view(name.name);
   while (use == NameUse::Type && base.ends_with("[]")) base.remove_suffix(2);
-  Missing entry{fact_kind(use), std::string(base)};
-  if (std::ranges::find(missing, entry) == missing.end()) missing.push_back(std::move(entry));
+  parser::add_once(missing, Missing{fact_kind(use), std::string(base)});
 }
 
 // Does the statement run what stands behind the relations that it names as read: views, policies?
@@ -168,7 +167,7 @@ private:
     note_code(use, judgement);
     note_reach(use, name, judgement);
     if (out_.cacheability.bar == CacheBar::None) note_cacheability(use, name, judgement);
-    if (judgement.effect == Verification::Unknown) note_unverified(entry);
+    if (judgement.effect == Verification::Unknown) parser::add_once(out_.unverified, entry);
     for (const std::string& function : judgement.row_functions) {
       if (!fields_known_ ||
           std::ranges::count(statement_->fields, parser::field_hash(function)) > 0)
@@ -237,11 +236,6 @@ private:
     if (out_.verdict == Verdict::Doubt) return;
     out_.verdict = Verdict::Doubt;
     out_.reason = reason;
-  }
-
-  void note_unverified(Unverified entry) {
-    auto& list = out_.unverified;
-    if (std::find(list.begin(), list.end(), entry) == list.end()) list.push_back(std::move(entry));
   }
 
   Judge judge_;

@@ -5,11 +5,7 @@ namespace weir::parser {
 Statement kind_and_names(const Statement& statement) {
   Statement names;
   names.kind = statement.kind;
-  names.relations = statement.relations;
-  names.written_relations = statement.written_relations;
-  names.functions = statement.functions;
-  names.operators = statement.operators;
-  names.types = statement.types;
+  for (const auto list : kNameLists) names.*list = statement.*list;
   return names;
 }
 
@@ -18,16 +14,10 @@ std::uint32_t field_hash(std::string_view name) {
 }
 
 void merge_code(const Statement& other, Statement& into) {
-  const auto merge = [&](auto member) {
-    for (const auto& one : other.*member) {
-      if (std::ranges::find(into.*member, one) == (into.*member).end())
-        (into.*member).push_back(one);
-    }
-  };
-  for (const auto names : {&Statement::relations, &Statement::written_relations,
-                           &Statement::functions, &Statement::operators, &Statement::types})
-    merge(names);
-  merge(&Statement::fields);
+  for (const auto list : kNameLists) {
+    for (const Name& name : other.*list) add_once(into.*list, name);
+  }
+  for (const std::uint32_t field : other.fields) add_once(into.fields, field);
   into.code.add(other.code);
   into.guessed |= other.guessed;
   into.now_like |= other.now_like;

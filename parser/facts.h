@@ -3,11 +3,14 @@
 // they must never depend on anything else.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "parser/code_effects.h"
@@ -199,6 +202,14 @@ struct Statement {
   bool makes_only_temp() const { return creates_temp && temp_use == TempUse::Names; }
   bool operator==(const Statement&) const = default;
 };
+
+inline constexpr std::array kNameLists{&Statement::relations, &Statement::written_relations,
+                                       &Statement::functions, &Statement::operators,
+                                       &Statement::types};
+
+template <typename T, typename Value> void add_once(std::vector<T>& list, Value&& value) {
+  if (std::ranges::find(list, value) == list.end()) list.push_back(std::forward<Value>(value));
+}
 
 std::uint32_t field_hash(std::string_view name);
 // Adds the names, fields and code effects of `other`.

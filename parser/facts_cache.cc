@@ -74,9 +74,8 @@ std::size_t memory_of(const Entry& entry) {
   std::size_t bytes = sizeof(Entry) + entry.digest.text.capacity() +
                       entry.facts.statements.capacity() * sizeof(Statement);
   for (const Statement& statement : entry.facts.statements) {
+    for (const auto list : kNameLists) bytes += bytes_of(statement.*list);
     bytes +=
-        bytes_of(statement.relations) + bytes_of(statement.written_relations) +
-        bytes_of(statement.functions) + bytes_of(statement.operators) + bytes_of(statement.types) +
         statement.identifier.capacity() + statement.argument.capacity() +
         statement.fields.capacity() * sizeof(std::uint32_t) +
         (statement.code.parameters().size() + statement.bound_sets.size()) * sizeof(SetConfigCall);

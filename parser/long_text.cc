@@ -16,12 +16,10 @@ constexpr std::size_t kMaxStatements = 200;      // that are not alike
 constexpr std::size_t kMaxRuns = 4000;
 constexpr std::size_t kMaxNamesOfText = 300;
 
-void join(std::vector<Name>& to, std::vector<Name>& from, std::size_t& names) {
-  for (Name& name : from) {
-    if (std::find(to.begin(), to.end(), name) != to.end()) continue;
-    to.push_back(std::move(name));
-    ++names;
-  }
+std::size_t count_names(const Statement& statement) {
+  std::size_t count = 0;
+  for (const auto list : kNameLists) count += (statement.*list).size();
+  return count;
 }
 
 } // namespace
@@ -120,17 +118,13 @@ void LongText::add(Statement statement) {
     return merged ? other.kind == statement.kind && merges(other) : other == statement;
   });
   if (same == list.end()) {
-    names_ += statement.relations.size() + statement.written_relations.size() +
-              statement.functions.size() + statement.operators.size() + statement.types.size();
+    names_ += count_names(statement);
     list.push_back(std::move(statement));
     same = std::prev(list.end());
   } else if (merged) {
-    join(same->relations, statement.relations, names_);
-    join(same->written_relations, statement.written_relations, names_);
-    join(same->functions, statement.functions, names_);
-    join(same->operators, statement.operators, names_);
-    join(same->types, statement.types, names_);
-    same->now_like = same->now_like || statement.now_like;
+    const std::size_t known = count_names(*same);
+    merge_code(statement, *same);
+    names_ += count_names(*same) - known;
     same->row_locks = same->row_locks || statement.row_locks;
   }
   const auto index = static_cast<std::uint32_t>(same - list.begin());

@@ -210,7 +210,7 @@ private:
 } // namespace
 
 void CatalogGraph::want(const Missing& name) {
-  if (std::ranges::find(names_, name) == names_.end()) names_.push_back(name);
+  parser::add_once(names_, name);
 }
 
 std::vector<CatalogFact> CatalogGraph::take_facts() {
