@@ -25,24 +25,23 @@ enum Class : std::uint8_t {
   kQuote,
   kName,
   kDollar,
-  kDash,
-  kSlash,
+  kDashOrSlash,
   kOdd
 };
 
 constexpr std::array<std::uint8_t, 256> classes() {
   std::array<std::uint8_t, 256> table{};
   for (std::size_t c = 0; c < 256; ++c) {
-    const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || c >= 0x80;
-    table[c] = letter ? kWord : (c >= '0' && c <= '9') ? kDigit : kOther;
+    table[c] = is_word_start(static_cast<char>(c)) ? kWord
+               : is_digit(static_cast<char>(c))    ? kDigit
+                                                   : kOther;
   }
   table[kMark] = kOdd;
   table['.'] = kPoint;
   table['\''] = kQuote;
   table['"'] = kName;
   table['$'] = kDollar;
-  table['-'] = kDash;
-  table['/'] = kSlash;
+  table['-'] = table['/'] = kDashOrSlash;
   return table;
 }
 
@@ -51,8 +50,7 @@ constexpr std::array<std::uint8_t, 256> kClasses = classes();
 // Bytes that go on with a word.
 constexpr std::array<bool, 256> word_parts() {
   std::array<bool, 256> table{};
-  for (std::size_t c = 0; c < 256; ++c)
-    table[c] = kClasses[c] == kWord || kClasses[c] == kDigit || c == '$';
+  for (std::size_t c = 0; c < 256; ++c) table[c] = is_word_part(static_cast<char>(c));
   return table;
 }
 
@@ -96,33 +94,7 @@ public:
 
   bool run() {
     while (at_ != end_) {
-      switch (class_of(*at_)) {
-      case kOther:
-      case kWord:
-        if (!words()) return false;
-        break;
-      case kDigit:
-        if (!number(false)) return false;
-        break;
-      case kPoint:
-        *out_++ = *at_++;
-        if (at_ != end_ && class_of(*at_) == kDigit && !number(true)) return false;
-        break;
-      case kOdd: return false;
-      case kQuote:
-        if (!string()) return false;
-        break;
-      case kName:
-        if (!name()) return false;
-        break;
-      case kDollar:
-        if (!parameter()) return false;
-        break;
-      case kDash:
-      case kSlash:
-        if (!operator_or_comment()) return false;
-        break;
-      }
+      if (!step()) return false;
     }
     return found_;
   }
@@ -130,6 +102,21 @@ public:
   char* out() const { return out_; }
 
 private:
+  bool step() {
+    switch (class_of(*at_)) {
+    case kOther:
+    case kWord: return words();
+    case kDigit: return number(false);
+    case kPoint: *out_++ = *at_++; return at_ == end_ || class_of(*at_) != kDigit || number(true);
+    case kQuote: return string();
+    case kName: return name();
+    case kDollar: return parameter();
+    case kDashOrSlash: return operator_or_comment();
+    case kOdd: break;
+    }
+    return false;
+  }
+
   // Words, blanks and operators, up to the next byte that may start something else.
   bool words() {
     const char* at = at_;

@@ -262,7 +262,7 @@ private:
   // a built-in operator.
   void on_symbol(std::size_t first) {
     const auto is_operator = [this](std::size_t i) {
-      return at(i).kind == TokenKind::Symbol && at(i).text.find_first_of("+-*/<>=~!@#%^&|`?") == 0;
+      return at(i).kind == TokenKind::Symbol && is_operator_part(at(i).text.front());
     };
     std::string name;
     for (std::size_t i = first; is_operator(i) && !is_operator(first - 1); ++i) name += at(i).text;

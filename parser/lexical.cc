@@ -30,14 +30,6 @@ std::size_t continuation_length(std::string_view text) {
 
 } // namespace
 
-bool is_word_start(char c) {
-  return is_letter(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
-}
-
-bool is_word_part(char c) {
-  return is_word_start(c) || is_digit(c) || c == '$';
-}
-
 std::size_t comment_length(std::string_view text, bool& closed) {
   closed = true;
   if (text.starts_with("--")) {

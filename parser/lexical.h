@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "common/base/ascii.h"
+
 namespace weir::parser {
 
 enum class TokenKind : std::uint8_t {
@@ -27,8 +29,15 @@ struct Token {
   std::string_view text; // lives as long as the lexer's text
 };
 
-bool is_word_start(char c); // letters, '_' and all bytes from 0x80
-bool is_word_part(char c);  // those, digits and '$'
+constexpr bool is_word_start(char c) {
+  return is_letter(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
+}
+constexpr bool is_word_part(char c) {
+  return is_word_start(c) || is_digit(c) || c == '$';
+}
+constexpr bool is_operator_part(char c) {
+  return std::string_view("+-*/<>=~!@#%^&|`?").find(c) != std::string_view::npos;
+}
 
 class Lexer {
 public:

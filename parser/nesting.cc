@@ -116,10 +116,6 @@ private:
   std::size_t total_ = 0;
 };
 
-bool is_operator_part(char c) {
-  return std::string_view("~!@#^&|`?+-*/%<>=").find(c) != std::string_view::npos;
-}
-
 // `run` counts the operator characters with which the tokens so far end. False: too many.
 bool extend_operator_run(const Token& token, std::size_t& run) {
   if (token.kind != TokenKind::Symbol && !token.text.starts_with("/*")) {

@@ -13,11 +13,6 @@ constexpr std::size_t kMaxOperator = 64; // the server refuses longer ones
 // With three, the first and the last of the values that are told have the same neighbors as before.
 constexpr std::size_t kMaxRepeatedValues = 3;
 
-bool is_operator(char c) {
-  constexpr std::string_view kChars = "+-*/<>=~!@#%^&|`?";
-  return kChars.find(c) != std::string_view::npos;
-}
-
 bool ends_value(char c) {
   return c == ',' || c == ')' || c == ':';
 }
@@ -238,7 +233,7 @@ bool StreamLexer::on_operator(char c) {
     state_ = c == '-' ? State::LineComment : State::BlockComment;
     return true;
   }
-  if (is_operator(c)) {
+  if (is_operator_part(c)) {
     token_ += c;
     broken_ = token_.size() > kMaxOperator;
     return true;
@@ -319,7 +314,7 @@ void StreamLexer::normal(char c) {
     if (is_line_end(c) || blank_ == 0) blank_ = is_line_end(c) ? '\n' : ' ';
     return;
   }
-  if (is_operator(c)) { // it may turn out to begin a comment
+  if (is_operator_part(c)) { // it may turn out to begin a comment
     token_.assign(1, c);
     state_ = State::Operator;
     return;

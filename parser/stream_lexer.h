@@ -42,8 +42,6 @@ public:
   void feed(std::string_view bytes);
   // The end of the text; false if it is in the middle of a literal, name or comment, or was broken.
   bool finish();
-  // It is not what the server's scanner accepts, or not sure to be taken alike by all its versions.
-  bool broken() const { return broken_; }
 
   // What was read since restart_kept(), with blanks and comments in place of which one blank stands
   // (a line end if there was one); useless unless kept_whole().
@@ -100,6 +98,7 @@ private:
   bool escaped_name_ = false;
   bool after_string_ =
       false; // nothing but blanks and line comments since; a line end makes it go on
+  // It is not what the server's scanner accepts, or not sure to be taken alike by all its versions.
   bool broken_ = false;
   std::string kept_;
   bool kept_whole_ = true;
