@@ -35,12 +35,6 @@ private:
   }
 };
 
-Statement unknown_code() {
-  Statement code;
-  code.code = CodeEffects::unknown_sql();
-  return code;
-}
-
 void add_settings(const Statement& statement, CodeEffects& code) {
   for (const SetChange& change : statement.sets) {
     code.add_local_setting(change.parameter);
@@ -238,6 +232,12 @@ private:
 };
 
 } // namespace
+
+Statement unknown_code() {
+  Statement code;
+  code.code = CodeEffects::unknown_sql();
+  return code;
+}
 
 Statement analyze_sql(std::string_view text, std::span<const std::string> arguments) {
   const Nesting nesting;

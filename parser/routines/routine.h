@@ -11,6 +11,9 @@
 
 namespace weir::parser {
 
+// The result for code that cannot be analyzed.
+Statement unknown_code();
+
 // Any number of SQL statements. `arguments`: the names, if it is the body of a function.
 Statement analyze_sql(std::string_view text, std::span<const std::string> arguments = {});
 

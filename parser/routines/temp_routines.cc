@@ -1,6 +1,5 @@
 #include "parser/routines/temp_routines.h"
 
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -15,23 +14,23 @@ std::string_view temp_routine_name(std::span<PgQuery__Node* const> parts) {
                                                                : std::string_view();
 }
 
-// Nothing for other languages, and for a function with a SET clause or a BEGIN ATOMIC body.
-std::optional<Statement> analyze_temp_routine(const PgQuery__CreateFunctionStmt& create) {
+// Unknown code for other languages, and for a function with a SET clause or a BEGIN ATOMIC body.
+Statement analyze_temp_routine(const PgQuery__CreateFunctionStmt& create) {
   std::string_view language;
   std::string_view body;
   for (const PgQuery__Node* node : std::span(create.options, create.n_options)) {
     const PgQuery__DefElem* option = option_of(node);
     if (option == nullptr || option->arg == nullptr) continue;
     const std::string_view name = text_of(option->defname);
-    if (name == "set") return std::nullopt;
+    if (name == "set") return unknown_code();
     if (name == "language") language = string_of(option->arg);
     const bool is_list = option->arg->node_case == PG_QUERY__NODE__NODE_LIST;
     if (name == "as" && is_list && option->arg->list->n_items == 1)
       body = string_of(option->arg->list->items[0]);
   }
-  if (body.empty()) return std::nullopt;
+  if (body.empty()) return unknown_code();
   if (language == "sql") return analyze_sql(body);
-  if (language != "plpgsql") return std::nullopt;
+  if (language != "plpgsql") return unknown_code();
   std::vector<std::string> arguments;
   for (const PgQuery__Node* node : std::span(create.parameters, create.n_parameters)) {
     if (node->node_case == PG_QUERY__NODE__NODE_FUNCTION_PARAMETER)
@@ -54,11 +53,10 @@ void TempRoutines::add(const PgQuery__Node& node, StatementFacts& facts) {
 void TempRoutines::on_create(const PgQuery__CreateFunctionStmt& create, StatementFacts& facts) {
   const std::string_view name = temp_routine_name({create.funcname, create.n_funcname});
   if (name.empty()) return;
-  std::optional<Statement> body = analyze_temp_routine(create);
-  if (!body) body.emplace().code = CodeEffects::unknown_sql();
+  const Statement body = analyze_temp_routine(create);
   const auto [routine, added] =
-      routines_.try_emplace(std::string(name), Routine{facts.statements.size() - 1, *body});
-  if (!added) merge_code(*body, routine->second.body); // an overload
+      routines_.try_emplace(std::string(name), Routine{facts.statements.size() - 1, body});
+  if (!added) merge_code(body, routine->second.body); // an overload
 }
 
 void TempRoutines::on_drop(const PgQuery__DropStmt& drop, StatementFacts& facts) {
