@@ -1,4 +1,5 @@
-// What DDL changes, so that catalog facts about other objects stay valid.
+// What DDL locks and changes, so that catalog facts about other objects stay valid, and what it may
+// do to the session's temporary objects.
 #pragma once
 
 #include "parser/facts.h"
@@ -6,9 +7,8 @@
 
 namespace weir::parser {
 
-// Sets changed_objects and needs_unused_database. The names in `out` must be complete.
+// For a statement of any kind, whose names in `out` must be complete. Sets locks_exclusively,
+// temp_use, on_commit_drop, changed_objects and needs_unused_database.
 void read_ddl(const Message& statement, Statement& out);
-// For Statement::locks_exclusively.
-bool locks_exclusively(const Message& statement);
 
 } // namespace weir::parser

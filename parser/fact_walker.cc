@@ -9,7 +9,6 @@
 #include "parser/routines/routine.h"
 #include "parser/settings/set_facts.h"
 #include "parser/statement_facts.h"
-#include "parser/temp_use.h"
 #include "parser/walk.h"
 
 namespace weir::parser {
@@ -20,10 +19,6 @@ Name qualified(std::size_t count, PgQuery__Node* const* parts) {
   if (count > 0) name.name = string_of(parts[count - 1]);
   if (count > 1) name.schema = string_of(parts[count - 2]);
   return name;
-}
-
-void add_once(std::vector<Name>& list, Name name) {
-  if (std::find(list.begin(), list.end(), name) == list.end()) list.push_back(std::move(name));
 }
 
 bool is_clock(PgQuery__SQLValueFunctionOp op) {
@@ -83,9 +78,7 @@ Statement analyze_block(const PgQuery__DoStmt& block) {
     if (text_of(option->defname) == "as") {
       source.body = value;
     } else if (value != "plpgsql") {
-      Statement unknown;
-      unknown.code = CodeEffects::unknown_sql();
-      return unknown;
+      return unknown_code();
     }
   }
   return analyze_plpgsql(source);
@@ -121,14 +114,10 @@ void FactWalker::statement(const Message& message) {
   const std::vector<Name>& read = statement_.relations;
   if (read.size() == 1 && read[0].name == "pg_settings" && statement_.functions.size() == 1)
     statement_.code.remove(Effect::SetsUnknownName);
-  statement_.locks_exclusively = locks_exclusively(message);
-  statement_.temp_use = temp_use(message, statement_);
+  if (too_deep_) return;
   if (const auto* insert = as<PgQuery__InsertStmt>(message))
     statement_.returning = has_returning(*insert);
-  statement_.on_commit_drop = drops_on_commit(message);
-  if (too_deep_) return;
-  if (statement_.kind == StatementKind::Ddl || statement_.select_into)
-    read_ddl(message, statement_);
+  read_ddl(message, statement_);
   add_own_code(message, statement_);
 }
 
@@ -294,9 +283,7 @@ void FactWalker::on_query_call(std::string_view function, const PgQuery__FuncCal
 }
 
 void FactWalker::add_field(std::string_view name) {
-  const std::uint32_t hash = field_hash(name);
-  if (!name.empty() && std::ranges::find(statement_.fields, hash) == statement_.fields.end())
-    statement_.fields.push_back(hash);
+  if (!name.empty()) add_once(statement_.fields, field_hash(name));
 }
 
 // (5).pg_advisory_lock is a call. No field is named like the functions of sequences and locks.
