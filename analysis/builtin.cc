@@ -24,41 +24,25 @@ constexpr std::array<std::string_view, 7> kSessionLock = {
 };
 
 // Slots and backups belong to the session that made them; *_to_xml, ts_stat and ts_rewrite run
-// texts or read relations given at run time; *_in functions run the input function, and so the
-// checks, of a type given at run time.
-constexpr std::array<std::string_view, 37> kOpaque = {
-    "array_in",
+// texts or read relations given at run time. kOutlivesReset and reads_value_of_any_type() have the
+// other opaque functions.
+constexpr std::array<std::string_view, 21> kOpaque = {
     "cursor_to_xml",
     "cursor_to_xmlschema",
     "database_to_xml",
     "database_to_xml_and_xmlschema",
     "database_to_xmlschema",
-    "domain_in",
-    "domain_recv",
-    "multirange_in",
-    "pg_backup_start",
     "pg_backup_stop",
-    "pg_copy_logical_replication_slot",
-    "pg_copy_physical_replication_slot",
-    "pg_create_logical_replication_slot",
-    "pg_create_physical_replication_slot",
-    "pg_input_error_info",
-    "pg_input_is_valid",
     "pg_replication_origin_session_reset",
-    "pg_replication_origin_session_setup",
     "pg_replication_origin_xact_reset",
     "pg_replication_origin_xact_setup",
-    "pg_start_backup",
     "pg_stop_backup",
     "query_to_xml",
     "query_to_xml_and_xmlschema",
     "query_to_xmlschema",
-    "range_in",
-    "record_in",
     "schema_to_xml",
     "schema_to_xml_and_xmlschema",
     "schema_to_xmlschema",
-    "setseed",
     "table_to_xml",
     "table_to_xml_and_xmlschema",
     "table_to_xmlschema",
@@ -68,9 +52,7 @@ constexpr std::array<std::string_view, 37> kOpaque = {
 
 // Of these what they leave to the session stays until its connection ends: DISCARD ALL does not
 // know of it.
-constexpr std::array<std::string_view, 10> kOutlivesReset = {
-    "dblink_connect",
-    "dblink_connect_u",
+constexpr std::array<std::string_view, 8> kOutlivesReset = {
     "pg_backup_start",
     "pg_copy_logical_replication_slot",
     "pg_copy_physical_replication_slot",
@@ -220,13 +202,23 @@ static_assert(strictly_sorted(kPlainRelations));
 
 BuiltinFunction builtin_function(std::string_view name) {
   if (contains(kHarmless, name)) return BuiltinFunction::Harmless;
-  if (contains(kOpaque, name)) return BuiltinFunction::OpaqueEffect;
+  if (contains(kOpaque, name) || contains(kOutlivesReset, name) || reads_value_of_any_type(name))
+    return BuiltinFunction::OpaqueEffect;
   if (contains(kSessionLock, name)) return BuiltinFunction::SessionLock;
   return BuiltinFunction::NeedsPrimary;
 }
 
 bool outlives_reset(std::string_view function) {
-  return contains(kOutlivesReset, function);
+  return contains(kOutlivesReset, function) || function == "dblink_connect" ||
+         function == "dblink_connect_u";
+}
+
+bool reads_value_of_any_type(std::string_view function) {
+  static constexpr std::array<std::string_view, 8> kInput = {
+      "array_in",          "domain_in", "domain_recv", "multirange_in", "pg_input_error_info",
+      "pg_input_is_valid", "range_in",  "record_in"};
+  static_assert(strictly_sorted(kInput));
+  return contains(kInput, function);
 }
 
 bool takes_transaction_lock(std::string_view function) {

@@ -21,6 +21,9 @@ BuiltinFunction builtin_function(std::string_view name);
 // reset. Told by the name alone.
 bool outlives_reset(std::string_view function);
 
+// It runs the input function and the domain checks of a type that is given at run time.
+bool reads_value_of_any_type(std::string_view function);
+
 // It takes an advisory lock that lasts until the end of the transaction.
 bool takes_transaction_lock(std::string_view function);
 

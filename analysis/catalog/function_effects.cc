@@ -65,13 +65,6 @@ bool only_computes(std::string_view library, std::string_view function) {
          (library == "tablefunc" && function == "normal_rand");
 }
 
-// They run the input function and the domain checks of a type that is given at run time.
-bool reads_value_of_any_type(std::string_view function) {
-  return is_listed({"array_in", "domain_in", "domain_recv", "multirange_in", "pg_input_error_info",
-                    "pg_input_is_valid", "range_in", "record_in"},
-                   function);
-}
-
 FunctionEffects c_function_effects(const FunctionDefinition& function) {
   const std::string_view library = library_name(function.source.body);
   FunctionEffects effects;
