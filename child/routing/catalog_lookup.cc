@@ -48,10 +48,6 @@ std::uint32_t fact_time(Monotonic now) {
   return static_cast<std::uint32_t>(monotonic_milliseconds(now) / 1000);
 }
 
-shmem::CatalogFacts shared_facts(const Runtime& runtime) {
-  return shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region());
-}
-
 std::string id_of(const lb::Missing& name) {
   return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
 }
@@ -78,8 +74,8 @@ void extend_suspicion(std::atomic<std::int64_t>& until, Monotonic check_at) {
 CatalogLookup::CatalogLookup(const BackendServices& services, ServiceClient& client,
                              WaitQueue& waiters)
     : services_(services), client_(client), waiters_(waiters),
-      watch_(shared_facts(services.runtime),
-             &services.runtime.context().mapping->status().outside_ddl) {}
+      facts_(shmem::CatalogFacts::attach(services.runtime.context().mapping->catalog_region())),
+      watch_(facts_, &services.runtime.context().mapping->status().outside_ddl) {}
 
 CatalogLookup::Database& CatalogLookup::entry(const std::string& name) {
   const auto [it, added] = databases_.try_emplace(name);
@@ -161,7 +157,7 @@ void CatalogLookup::suspect(const std::string& database) {
 void CatalogLookup::resume_postponed(Database& database, Monotonic now) {
   if (database.postponed.empty() || database.busy || database.graph || !database.wanted.empty())
     return;
-  const std::uint64_t changes = shared_facts(services_.runtime).own_changes(database.name);
+  const std::uint64_t changes = facts_.own_changes(database.name);
   if (std::exchange(database.seen_changes, changes) != changes) database.changed_at = now;
   if (now < database.rest_until && now - database.changed_at < kMigrationOver) return;
   database.wanted.push_back(std::move(database.postponed.front()));
@@ -192,7 +188,7 @@ void CatalogLookup::admit(Database& database) {
   constexpr std::chrono::seconds kMaxAge{1};
   const Monotonic now = services_.runtime.loop().now();
   // The epoch is read before the query, so that facts which a change has overtaken are never used.
-  const std::uint64_t epoch = shared_facts(services_.runtime).epoch();
+  const std::uint64_t epoch = facts_.epoch();
   std::size_t limit = kMaxNames;
   if (database.graph == nullptr) {
     database.graph = std::make_unique<lb::CatalogGraph>();
@@ -230,9 +226,8 @@ void CatalogLookup::take_facts(Database& database) {
 void CatalogLookup::publish(const std::string& database, std::uint64_t epoch,
                             std::span<const lb::CatalogFact> facts) {
   for (const lb::CatalogFact& fact : facts)
-    shared_facts(services_.runtime)
-        .insert(epoch, database, fact.name.kind, fact.name.name, fact.schemas,
-                fact_time(services_.runtime.loop().now()), fact.dependencies, fact.versions);
+    facts_.insert(epoch, database, fact.name.kind, fact.name.name, fact.schemas,
+                  fact_time(services_.runtime.loop().now()), fact.dependencies, fact.versions);
 }
 
 void CatalogLookup::drop_graph(Database& database) {
@@ -283,7 +278,7 @@ void CatalogLookup::send(Database& database, std::string sql, std::string_view s
 
 // Children often miss the same names at the same time, and then queue for the same few slots.
 bool CatalogLookup::still_needed(const Database& database) const {
-  shmem::SharedCatalog catalog(shared_facts(services_.runtime));
+  shmem::SharedCatalog catalog(facts_);
   catalog.set_now(fact_time(services_.runtime.loop().now()));
   catalog.set_max_age(static_cast<std::uint32_t>(services_.runtime.config().relcache_expire));
   const auto unknown = [&](const lb::Missing& name) {
@@ -299,7 +294,7 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
     // After a timeout assume a change, and also after a refused login, because sessions then look
     // names up themselves. If the server is full, compare later.
     if (rows.error().sqlstate == sqlstate::kCannotConnectNow) {
-      if (database.checks_suspicion) shared_facts(services_.runtime).invalidate_all(database.name);
+      if (database.checks_suspicion) facts_.invalidate_all(database.name);
     } else if (rows.error().sqlstate == sqlstate::kTooManyConnections) {
       database.suspect = database.suspect || database.checks_suspicion;
     } else {
@@ -319,7 +314,7 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
     log::info(
         "the catalog of database \"{}\" may have changed; discarding cached catalog information",
         database.name);
-    shared_facts(services_.runtime).invalidate_all(database.name);
+    facts_.invalidate_all(database.name);
   }
   database.fingerprint = std::move(fingerprint);
   database.failing = database.failing || !rows;
@@ -381,7 +376,7 @@ void CatalogLookup::sweep_direct(Monotonic now) {
   if (now < flush_at_ || unchecked_suspects_.empty()) return;
   flush_at_ = now + kBetweenFlushes;
   for (const std::string& database : std::exchange(unchecked_suspects_, {}))
-    shared_facts(services_.runtime).invalidate_all(database);
+    facts_.invalidate_all(database);
 }
 
 void CatalogLookup::check_versions(Monotonic now) {
@@ -425,7 +420,7 @@ void CatalogLookup::sweep(Monotonic now) {
 void CatalogLookup::primary_changed() {
   // A standby may not have had all yet.
   if (services_.cluster.nodes().primary >= 0 && std::exchange(asked_standby_, false))
-    shared_facts(services_.runtime).bump_epoch();
+    facts_.bump_epoch();
 }
 
 } // namespace weir::child

@@ -101,6 +101,7 @@ private:
   const BackendServices& services_;
   ServiceClient& client_;
   WaitQueue& waiters_;
+  const shmem::CatalogFacts facts_;
   CatalogWatch watch_;
   std::map<std::string, Database> databases_;
   std::set<std::string> unchecked_suspects_; // databases whose catalog cannot be compared

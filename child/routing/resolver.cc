@@ -24,6 +24,12 @@ std::uint32_t whole_seconds(Monotonic now) {
       std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count());
 }
 
+std::shared_ptr<parser::Entry> entry_of(parser::Statement statement) {
+  auto entry = std::make_shared<parser::Entry>();
+  entry->facts.statements.push_back(std::move(statement));
+  return entry;
+}
+
 FactsPtr long_entry(parser::StatementFacts facts) {
   auto entry = std::make_shared<parser::Entry>();
   entry->digest = parser::describe_long(facts.statements.front());
@@ -81,34 +87,20 @@ private:
 
 } // namespace
 
-Resolver::Resolver(Runtime& runtime, CatalogLookup& lookup) : runtime_(runtime), lookup_(lookup) {
-  auto unknown = std::make_shared<parser::Entry>();
-  unknown->facts.statements.emplace_back();
-  unknown->facts.statements.back().kind = parser::StatementKind::Unknown;
-  unclassified_ = std::move(unknown);
-  catalog_ = std::make_unique<shmem::SharedCatalog>(
-      shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region()));
-}
-
-Resolver::~Resolver() = default;
-
-FactsPtr Resolver::facts(std::string_view text) {
-  return cache_.get(text);
-}
+Resolver::Resolver(Runtime& runtime, CatalogLookup& lookup)
+    : runtime_(runtime), lookup_(lookup), unclassified_(entry_of(parser::Statement())),
+      catalog_(shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region())) {}
 
 FactsPtr Resolver::own_command(std::string_view text) {
   auto own = parser::read_own_command(text, true);
   if (!own) return nullptr;
-  auto entry = std::make_shared<parser::Entry>();
+  auto entry = entry_of(std::move(*own));
   entry->facts.exact_text_only = true;
-  entry->facts.statements.push_back(std::move(*own));
   return entry;
 }
 
 FactsPtr Resolver::guessed_facts(std::string_view text) {
-  auto entry = std::make_shared<parser::Entry>();
-  entry->facts.statements.push_back(parser::guess_unsafe_text(text));
-  return entry;
+  return entry_of(parser::guess_unsafe_text(text));
 }
 
 FactsPtr Resolver::long_facts(parser::StatementFacts facts) {
@@ -118,10 +110,10 @@ FactsPtr Resolver::long_facts(parser::StatementFacts facts) {
     return long_entry(std::move(facts));
   }
   std::string key = std::to_string(static_cast<int>(statement.kind));
-  for (const auto* names : {&statement.relations, &statement.written_relations,
-                            &statement.functions, &statement.operators, &statement.types}) {
+  for (const auto list : parser::kNameLists) {
     key += '\n';
-    for (const parser::Name& name : *names) ((((key += '\t') += name.schema) += '\t') += name.name);
+    for (const parser::Name& name : statement.*list)
+      ((((key += '\t') += name.schema) += '\t') += name.name);
   }
   if (long_facts_.size() >= kMaxLongFacts) long_facts_.clear();
   FactsPtr& slot = long_facts_[std::move(key)];
@@ -156,12 +148,12 @@ lb::ResolveInput Resolver::input(ContextId context) const {
 }
 
 void Resolver::fill(Resolution& resolution, ContextId context) {
-  catalog_->set_now(whole_seconds(runtime_.loop().now()));
-  catalog_->set_max_age(static_cast<std::uint32_t>(runtime_.config().relcache_expire));
+  catalog_.set_now(whole_seconds(runtime_.loop().now()));
+  catalog_.set_max_age(static_cast<std::uint32_t>(runtime_.config().relcache_expire));
   resolution.at = whole_seconds(runtime_.loop().now());
   resolution.uses = {watched_[context], {}};
   resolution.resolved = lb::resolve(resolution.facts->facts, input(context), runtime_.policy(),
-                                    WatchedCatalog(*catalog_, lookup_.watch(), resolution.uses));
+                                    WatchedCatalog(catalog_, lookup_.watch(), resolution.uses));
   CatalogWatch::on_use(resolution.uses, runtime_.loop().now());
   resolution.effects = lb::effects(resolution.facts->facts, resolution.resolved);
   resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
@@ -181,7 +173,7 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
 }
 
 void Resolver::refresh() {
-  const std::uint64_t epoch = catalog_->epoch();
+  const std::uint64_t epoch = catalog_.epoch();
   if (epoch == epoch_ && resolutions_.size() <= kMaxResolutions && facts_memory_ <= kMaxFactsMemory)
     return;
   forget();
@@ -218,32 +210,32 @@ bool Resolver::expired(const Resolution& resolution) const {
 }
 
 lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
-  catalog_->set_now(whole_seconds(runtime_.loop().now()));
+  catalog_.set_now(whole_seconds(runtime_.loop().now()));
   std::vector<lb::Missing> missing;
   const lb::Verified verdict =
-      lb::verify(use, input(context), runtime_.policy(), *catalog_, &missing);
+      lb::verify(use, input(context), runtime_.policy(), catalog_, &missing);
   if (!missing.empty()) lookup_.want(contexts_[context].database, missing);
   return verdict;
 }
 
 std::optional<lb::TableSet> Resolver::tables_behind(const parser::Name& relation,
                                                     ContextId context) {
-  catalog_->set_now(whole_seconds(runtime_.loop().now()));
+  catalog_.set_now(whole_seconds(runtime_.loop().now()));
   std::vector<lb::Missing> missing;
-  auto tables = lb::tables_behind(relation, input(context), runtime_.policy(), *catalog_, missing);
+  auto tables = lb::tables_behind(relation, input(context), runtime_.policy(), catalog_, missing);
   if (!missing.empty()) lookup_.want(contexts_[context].database, missing);
   return tables;
 }
 
 bool Resolver::may_have_relation(std::string_view name, ContextId context) {
   const std::string& database = contexts_[context].database;
-  catalog_->set_now(whole_seconds(runtime_.loop().now()));
-  const shmem::CatalogAnswer answer = catalog_->find(database, shmem::FactKind::Relation, name);
+  catalog_.set_now(whole_seconds(runtime_.loop().now()));
+  const shmem::CatalogAnswer answer = catalog_.find(database, shmem::FactKind::Relation, name);
   return answer.known == shmem::Known::Unknown || !answer.schemas.empty();
 }
 
 void Resolver::catalog_changed() {
-  catalog_->facts().bump_epoch();
+  catalog_.facts().bump_epoch();
 }
 
 // A session that releases a connection can run another session from inside its own dispatch.

@@ -64,9 +64,8 @@ struct Resolution {
 class Resolver {
 public:
   Resolver(Runtime& runtime, CatalogLookup& lookup);
-  ~Resolver();
 
-  FactsPtr facts(std::string_view text);
+  FactsPtr facts(std::string_view text) { return cache_.get(text); }
   // The facts of a text that may not be looked at (too large, unsafe encoding).
   const FactsPtr& unclassified() const { return unclassified_; }
   // Those of a statement of pgweir's own that means the same however the session has its texts
@@ -107,7 +106,7 @@ public:
   // Something passed that may have changed the catalogue.
   void catalog_changed();
   void forget();
-  const shmem::SharedCatalog& catalog() const { return *catalog_; }
+  const shmem::SharedCatalog& catalog() const { return catalog_; }
   // A statement has had Effect::FoldsSetting, so one that is being looked up again may have it.
   bool has_seen_folding() const { return has_seen_folding_; }
 
@@ -141,7 +140,7 @@ private:
   std::size_t facts_memory_ = 0; // kept alive by resolutions_
   Resolution once_;
   std::uint64_t epoch_ = 0;
-  std::unique_ptr<shmem::SharedCatalog> catalog_;
+  shmem::SharedCatalog catalog_;
   bool has_seen_folding_ = false;
 };
 
