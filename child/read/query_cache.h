@@ -13,6 +13,7 @@
 #include "child/read/result_store.h"
 #include "child/runtime/runtime.h"
 #include "common/shmem/cache_row.h"
+#include "common/shmem/counters/histogram.h"
 #include "parser/facts_cache.h"
 
 namespace weir::child {
@@ -47,8 +48,8 @@ public:
   const ResultStore::Result* find(const CacheKey& key);
   // `statement` identifies a statement without its values.
   HitRecord& record_of(std::uint64_t statement);
-  void count_hit() { increment(row_.hits); }
-  void count_miss() { increment(row_.misses); }
+  void count_hit() { shmem::add_as_owner(row_.hits); }
+  void count_miss() { shmem::add_as_owner(row_.misses); }
 
   CacheFill* find_fill(const CacheKey& key);
   // The key must have no fill. End it with one of the next two. Null if pending fills use too much
@@ -71,9 +72,6 @@ public:
   bool limit_to(std::uint64_t bytes);
 
 private:
-  static void increment(std::atomic<std::uint64_t>& count) {
-    count.store(count.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-  }
   void follow_generation();
   void update_limit();
   void publish();

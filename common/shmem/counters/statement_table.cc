@@ -10,6 +10,7 @@
 
 #include "common/base/check.h"
 #include "common/base/text.h"
+#include "common/shmem/counters/histogram.h"
 
 namespace weir::shmem {
 namespace {
@@ -68,8 +69,7 @@ std::uint64_t StatementTotals::percentile(double fraction) const {
 }
 
 void StatementRow::add(StatementSum sum, std::uint64_t amount) {
-  Word& word = sums_[static_cast<std::size_t>(sum)];
-  store_relaxed(word, load_relaxed(word) + amount);
+  add_as_owner(sums_[static_cast<std::size_t>(sum)], amount);
 }
 
 // A full bucket halves all of them, which keeps the percentiles.
