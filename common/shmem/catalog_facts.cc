@@ -13,14 +13,13 @@
 // Words 3 to the end of the key are compared as they are.
 #include "common/shmem/catalog_facts.h"
 #include "common/base/catalog_name.h"
+#include "common/shmem/catalog_facts_encoding.h"
 
 #include <algorithm>
 #include <array>
 #include <atomic>
 #include <bit>
 #include <cstring>
-#include <list>
-#include <map>
 #include <new>
 #include <optional>
 #include <utility>
@@ -49,36 +48,8 @@ constexpr int kMaxSteps = 64;             // along one bucket
 constexpr std::size_t kPrefixWords = 5;
 constexpr std::size_t kMaxBytes = std::size_t{1} << 31;
 
-constexpr std::size_t kMaxUnmergedSchemas = 64;
 constexpr std::size_t kMaxDependencies = 200;
-constexpr std::size_t kMaxTextBytes = UINT16_MAX;
 constexpr std::string_view kAnyName = "\n"; // changes with every name of its database
-
-// The members in the order of their encoding. `Fact` is SchemaFact, or const SchemaFact.
-template <typename Fact> auto flags_of(Fact& fact) {
-  return std::array{&fact.plain,          &fact.plain_to_write,
-                    &fact.builtin,        &fact.quiet,
-                    &fact.late,           &fact.reads_itself,
-                    &fact.writes_itself,  &fact.draws_nothing,
-                    &fact.tells_time,     &fact.varies,
-                    &fact.on_use.known,   &fact.on_use.reads_anywhere,
-                    &fact.on_write.known, &fact.on_write.reads_anywhere};
-}
-template <typename Fact> auto texts_of(Fact& fact) {
-  return std::array{&fact.schema,
-                    &fact.path_doubts,
-                    &fact.row_functions,
-                    &fact.cause,
-                    &fact.on_use.parameters,
-                    &fact.on_use.tables_read,
-                    &fact.on_use.tables_written,
-                    &fact.on_write.parameters,
-                    &fact.on_write.tables_read,
-                    &fact.on_write.tables_written,
-                    &fact.on_use.locals,
-                    &fact.on_use.custom,
-                    &fact.on_write.custom};
-}
 
 std::uint64_t load(std::uint64_t& word, std::memory_order order = std::memory_order_relaxed) {
   return std::atomic_ref<std::uint64_t>(word).load(order);
@@ -118,31 +89,6 @@ std::uint64_t checksum(std::span<const std::uint64_t> image) {
   return hash_words(image.subspan(1), 0x243F6A8885A308D3);
 }
 
-// Appends bytes to a vector of words and pads at the end.
-class WordWriter {
-public:
-  explicit WordWriter(std::vector<std::uint64_t>& words) : words_(words) {}
-  void byte(std::size_t value) {
-    const char c = static_cast<char>(static_cast<unsigned char>(value));
-    text({&c, 1});
-  }
-  void number(std::size_t value) {
-    byte(value & 0xff);
-    byte(value >> 8);
-  }
-  void text(std::string_view text) {
-    for (const char c : text) {
-      if (used_ == 0) words_.push_back(0);
-      words_.back() |= std::uint64_t{static_cast<unsigned char>(c)} << (8 * used_);
-      used_ = (used_ + 1) % 8;
-    }
-  }
-
-private:
-  std::vector<std::uint64_t>& words_;
-  unsigned used_ = 0;
-};
-
 // Words 3 … end of key of a slot; the hash stands first.
 std::vector<std::uint64_t> make_key(std::uint64_t epoch, std::string_view database, FactKind kind,
                                     std::string_view name) {
@@ -158,24 +104,6 @@ std::vector<std::uint64_t> make_key(std::uint64_t epoch, std::string_view databa
   return key;
 }
 
-void append_schemas(std::vector<std::uint64_t>& image, std::span<const SchemaFact> schemas) {
-  image.push_back(schemas.size());
-  WordWriter writer(image);
-  for (const SchemaFact& fact : schemas) {
-    unsigned flags = 0;
-    for (const bool* flag : flags_of(fact)) flags = flags << 1U | (*flag ? 1U : 0U);
-    writer.number(flags);
-    for (const std::uint32_t effects : {fact.on_use.effects, fact.on_write.effects}) {
-      writer.number(effects & 0xffffU);
-      writer.number(effects >> 16U);
-    }
-    for (const std::string_view* text : texts_of(fact)) {
-      writer.number(text->size());
-      writer.text(*text);
-    }
-  }
-}
-
 // Removes the versions from the front of a verified slot's value.
 std::optional<std::string_view> take_versions(std::span<const std::uint64_t>& words) {
   if (words.empty() || words[0] > (words.size() - 1) * 8) return std::nullopt;
@@ -184,85 +112,7 @@ std::optional<std::string_view> take_versions(std::span<const std::uint64_t>& wo
   return bytes;
 }
 
-// The value part of a verified slot; views point into WORDS.
-std::optional<std::vector<SchemaFact>> read_schemas(std::span<const std::uint64_t> words) {
-  if (words.empty()) return std::nullopt;
-  const std::uint64_t count = words[0];
-  std::string_view bytes(reinterpret_cast<const char*>(words.data() + 1), (words.size() - 1) * 8);
-  if (count > bytes.size() / 4) return std::nullopt;
-  bool whole = true;
-  const auto take = [&](std::size_t size) {
-    whole &= size <= bytes.size();
-    const std::string_view taken = bytes.substr(0, size);
-    bytes.remove_prefix(taken.size());
-    return taken;
-  };
-  const auto number = [&] {
-    std::uint16_t value = 0;
-    const std::string_view two = take(sizeof value);
-    std::memcpy(&value, two.data(), two.size());
-    return value;
-  };
-  std::vector<SchemaFact> schemas(count);
-  for (SchemaFact& fact : schemas) {
-    const unsigned flags = number();
-    std::size_t shift = flags_of(fact).size();
-    for (bool* flag : flags_of(fact)) *flag = (flags >> --shift & 1U) != 0;
-    for (std::uint32_t* effects : {&fact.on_use.effects, &fact.on_write.effects}) {
-      *effects = number();
-      *effects |= std::uint32_t{number()} << 16U;
-    }
-    for (std::string_view* text : texts_of(fact)) *text = take(number());
-  }
-  return whole ? std::optional(std::move(schemas)) : std::nullopt;
-}
-
-// Replaces the equal facts of several schemas by one that lists them. The result points into
-// `lists`.
-std::vector<SchemaFact> merge_equal(std::span<const SchemaFact> schemas,
-                                    std::list<std::string>& lists) {
-  struct Group {
-    std::size_t index = 0; // in `merged`
-    std::string* list = nullptr;
-  };
-  std::vector<SchemaFact> merged;
-  std::map<std::vector<std::uint64_t>, Group> groups; // by the encoded fact
-  for (const SchemaFact& fact : schemas) {
-    // Readers recognize the system schemas, and the empty name for any schema, by that name.
-    if (fact.schema.empty() || fact.schema.starts_with("pg_") ||
-        fact.schema == "information_schema") {
-      merged.push_back(fact);
-      continue;
-    }
-    SchemaFact common = fact;
-    common.schema = common.cause = {}; // a cause names its own schema, and only SHOW ROUTE uses it
-    std::vector<std::uint64_t> encoded;
-    append_schemas(encoded, {&common, 1});
-    Group& group = groups[std::move(encoded)];
-    if (group.list == nullptr || group.list->size() + fact.schema.size() >= kMaxTextBytes) {
-      group = {merged.size(), &lists.emplace_back(1, kSchemaSeparator)};
-      merged.push_back(fact);
-    }
-    group.list->append(fact.schema).push_back(kSchemaSeparator);
-    SchemaFact& entry = merged[group.index];
-    entry.schema = *group.list;
-    if (entry.cause != fact.cause) entry.cause = {};
-  }
-  return merged;
-}
-
-bool fits(std::span<const SchemaFact> schemas) {
-  return schemas.size() <= CatalogFacts::kMaxSchemas &&
-         std::ranges::all_of(schemas, [](const SchemaFact& fact) {
-           return std::ranges::all_of(texts_of(fact),
-                                      [](auto* text) { return text->size() <= kMaxTextBytes; });
-         });
-}
-
 } // namespace
-
-// Schema names are copied byte by byte into words and read back as text.
-static_assert(std::endian::native == std::endian::little);
 
 CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
   const bool aligned =
@@ -450,21 +300,16 @@ bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKi
   for (const std::string& one : dependencies) indexes.push_back(change_index(database, one));
   if (indexes.empty() || indexes.size() > kMaxDependencies)
     indexes = {change_index(database, kAnyName)};
-  std::list<std::string> lists;
-  std::vector<SchemaFact> merged;
-  if (schemas.size() > kMaxUnmergedSchemas) {
-    merged = merge_equal(schemas, lists);
-    schemas = merged;
-  }
+  const MergedSchemas merged(schemas);
   for (const bool whole : {true, false}) {
-    if (whole && !fits(schemas)) continue;
+    if (whole && !merged.fits(kMaxSchemas)) continue;
     std::vector<std::uint64_t> image{0, 0, pair_of(0, now)};
     image.insert(image.end(), key.begin(), key.end());
     image.insert(image.end(), {epoch, indexes.size()});
     image.insert(image.end(), indexes.begin(), indexes.end());
     image.push_back(versions.size());
     WordWriter(image).text(versions);
-    append_schemas(image, whole ? schemas : std::span(&kAnySchema, 1));
+    append_schemas(image, whole ? merged.schemas() : std::span(&kAnySchema, 1));
     const Claim slot = claim(image.size());
     if (slot.offset != 0) return publish(slot, image);
   }
