@@ -90,9 +90,6 @@ public:
 private:
   bool streams() const { return config_.backend_clustering_mode == "streaming_replication"; }
   static void warn(const std::string& text) { DoctorReport::warn(text); }
-  bool check(bool passed, const std::string& subject, const std::string& fix) {
-    return report_.check(passed, subject, fix);
-  }
 
   // A query that pgweir also runs has failed. The checks that need its answer are left out.
   void query_failed(int id, const char* what, const Error& error) {
@@ -126,9 +123,10 @@ private:
     std::filesystem::path tested = path;
     while (created && ::access(tested.c_str(), F_OK) != 0 && tested != tested.root_path())
       tested = tested.parent_path();
-    check(::access((tested / ".").c_str(), W_OK) == 0,
-          fmt::format("write access to {} ({})", path.string(), purpose),
-          fmt::format("install -d -o pgweir {}, with the user that runs pgweir", path.string()));
+    report_.check(
+        ::access((tested / ".").c_str(), W_OK) == 0,
+        fmt::format("write access to {} ({})", path.string(), purpose),
+        fmt::format("install -d -o pgweir {}, with the user that runs pgweir", path.string()));
   }
 
   void check_machine() {
@@ -149,7 +147,7 @@ private:
     const std::string shortage =
         process::descriptor_warning(limit, config_.num_init_children, config_.max_client_conn,
                                     process::connections_per_client(config_));
-    check(shortage.empty(), fmt::format("open-file limit {}", limit), shortage);
+    report_.check(shortage.empty(), fmt::format("open-file limit {}", limit), shortage);
   }
 
   void check_ports() {
@@ -165,8 +163,8 @@ private:
       return warn("a port is in use. That is expected if pgweir is running, which doctor cannot "
                   "check without a pid file: " +
                   opened.error().message);
-    check(opened.has_value(), opened ? "the ports are free" : opened.error().message,
-          "stop the program that uses it, or change port, pcp_port or http_port");
+    report_.check(opened.has_value(), opened ? "the ports are free" : opened.error().message,
+                  "stop the program that uses it, or change port, pcp_port or http_port");
   }
 
   void check_watchdog() {
@@ -178,8 +176,9 @@ private:
                            "replace it if clients connect to that address with verify-full");
     }
     if (config_.wd_etcd == "managed")
-      check(has_program("etcd"), "the program etcd",
-            "install etcd 3.4 or later (Debian: etcd-server; RHEL: see doc/installation.md)");
+      report_.check(
+          has_program("etcd"), "the program etcd",
+          "install etcd 3.4 or later (Debian: etcd-server; RHEL: see doc/installation.md)");
     if (config_.delegate_ip.empty()) return;
     if (config_.sources.contains("if_up_cmd")) {
       const std::string obstacle = watchdog::vip_obstacle(config_);
@@ -187,10 +186,10 @@ private:
       if (!obstacle.empty()) report_.problem(unusable.cause, unusable.fix);
       return;
     }
-    check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
-    check(!interface_for(config_.delegate_ip).empty(),
-          "an interface in the network of " + config_.delegate_ip,
-          "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
+    report_.check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
+    report_.check(!interface_for(config_.delegate_ip).empty(),
+                  "an interface in the network of " + config_.delegate_ip,
+                  "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
     if (!may_set_addresses())
       warn(
           "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
@@ -208,10 +207,11 @@ private:
 
   void check_primaries() {
     if (primaries_.size() > 1)
-      check(false, fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
-            "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
+      report_.problem(
+          fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
+          "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
     if (primaries_.empty() && unreached_ == 0)
-      check(false, "every node is a standby", "add the primary as a node, or promote a standby");
+      report_.problem("every node is a standby", "add the primary as a node, or promote a standby");
     if (primaries_.size() == 1) failover_.conclude();
     if (primaries_.size() == 1 && !has_shared_address_ && config_.backend_discovery == "off" &&
         std::ssize(streaming_) > standbys_ + unreached_)
@@ -403,8 +403,8 @@ private:
   void check_wal_receiver(int id, const SetupConnection& standby) {
     const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
     if (!status) return DoctorReport::not_checked(id, "whether it streams WAL", status.error());
-    check(*status == "streaming", fmt::format("node {}: streams WAL", id),
-          "see primary_conninfo and the log of that standby");
+    report_.check(*status == "streaming", fmt::format("node {}: streams WAL", id),
+                  "see primary_conninfo and the log of that standby");
   }
 
   void check_cluster(int id, const SetupConnection& server) {
@@ -464,7 +464,8 @@ private:
       return warn("Patroni manages the servers, so pgweir promotes none");
     const std::string missing =
         rights ? cluster::missing_rights(*rights) : "the server's answer is malformed";
-    check(missing.empty(), fmt::format("node {}: privileges for auto_promote", id), missing);
+    report_.check(missing.empty(), fmt::format("node {}: privileges for auto_promote", id),
+                  missing);
   }
 
   const config::Config& config_;

@@ -11,10 +11,8 @@ namespace weir::cli {
 
 class DoctorReport {
 public:
-  // Returns `passed`.
-  bool check(bool passed, const std::string& subject, const std::string& fix) {
+  void check(bool passed, const std::string& subject, const std::string& fix) {
     passed ? ok(subject) : problem(subject, fix);
-    return passed;
   }
   void problem(const std::string& subject, const std::string& fix) {
     fmt::print("PROBLEM  {}\n         fix: {}\n", subject, fix);
