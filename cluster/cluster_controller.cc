@@ -6,11 +6,7 @@
 
 namespace weir::cluster {
 
-ClusterController::ClusterController(ClusterHost host)
-    : cluster_(std::move(host)),
-      recovery_(
-          cluster_.host.loop, cluster_.host.mapping, cluster_.nodes,
-          [this](int node) { return cluster_.address(node).login; }, cluster_.host.update_soon) {
+ClusterController::ClusterController(ClusterHost host) : cluster_(std::move(host)) {
   if (config::is_pair(cluster_.config())) cluster_.nodes.heed_standbys_at_start();
   poll_.set(cluster_.host.loop, cluster_.host.update_soon);
 }

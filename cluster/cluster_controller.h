@@ -41,7 +41,7 @@ private:
   NodeUpkeep upkeep_{cluster_};
   SynchronousKeeper keeper_{cluster_};
   FailoverReporter reporter_{cluster_, change_, keeper_};
-  Recovery recovery_;
+  Recovery recovery_{cluster_};
   NodeRequests requests_{cluster_, change_, followers_, recovery_};
   Timer poll_;
 };

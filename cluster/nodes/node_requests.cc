@@ -60,7 +60,7 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
     return draining_.push_back(
         {request.node, monotonic_now() + std::chrono::seconds(cluster_.config().recovery_timeout),
          answer});
-  case Recover: return recovery_.begin(request, cluster_.host.config, answer);
+  case Recover: return recovery_.begin(request, answer);
   default: return change_primary(request, answer);
   }
 }

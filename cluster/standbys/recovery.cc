@@ -46,31 +46,25 @@ std::string last_line(std::string_view output) {
 
 } // namespace
 
-Recovery::Recovery(EventLoop& loop, shmem::Mapping& mapping, NodeTableWriter& nodes, Login login,
-                   std::function<void()> changed)
-    : loop_(loop), mapping_(mapping), nodes_(nodes), login_(std::move(login)),
-      changed_(std::move(changed)) {}
-
-void Recovery::begin(const shmem::NodeRequest& request,
-                     std::shared_ptr<const config::Config> config, Answer answer) {
+void Recovery::begin(const shmem::NodeRequest& request, Answer answer) {
   const std::string obstacle =
       state_ != RecoveryState::Idle
           ? fmt::format("node {} is being recovered, and only one recovery can run at a time",
                         order_.target.id)
-          : recovery_obstacle(*config, nodes_.view(), request.node);
+          : recovery_obstacle(cluster_.config(), cluster_.view(), request.node);
   if (!obstacle.empty()) {
     log::info("could not recover node {}: {}", request.node, obstacle);
     return answer(shmem::refusal(obstacle));
   }
-  config_ = std::move(config);
-  order_ = recovery_order(*config_, nodes_.view(), request.node);
+  config_ = cluster_.host.config;
+  order_ = recovery_order(*config_, cluster_.view(), request.node);
   extension_ = {};
   asked_by_ = request.asked_by.view();
   answer_ = std::move(answer);
   asked_template_ = false;
   log::info("starting the recovery of node {} from node {}, requested by {}", order_.target.id,
             order_.primary.id, asked_by_);
-  nodes_.set_admin(order_.target.id, shmem::NodeAdmin::Detached, asked_by_);
+  cluster_.nodes.set_admin(order_.target.id, shmem::NodeAdmin::Detached, asked_by_);
   enter(RecoveryState::Asking);
 }
 
@@ -79,8 +73,8 @@ void Recovery::enter(RecoveryState state) {
   since_ms_ = monotonic_milliseconds(monotonic_now());
   const std::string text = recovery_text(state, order_);
   log::info("node {}: {}", order_.target.id, text);
-  nodes_.set_note(order_.target.id, text);
-  changed_();
+  cluster_.nodes.set_note(order_.target.id, text);
+  cluster_.host.update_soon();
   switch (state) {
   case RecoveryState::Idle: return;
   case RecoveryState::Asking: return ask();
@@ -92,9 +86,9 @@ void Recovery::enter(RecoveryState state) {
 }
 
 void Recovery::ask() {
-  ServerLogin login = login_(order_.primary.id);
+  ServerLogin login = cluster_.address(order_.primary.id).login;
   if (asked_template_) login.database = kOldDatabase;
-  query_ = std::make_unique<ServerQuery>(loop_, std::move(login));
+  query_ = std::make_unique<ServerQuery>(cluster_.host.loop, std::move(login));
   query_->ask(kExtensionQuestion, kAskLimit, [this](const Result<SqlRows>& rows) { asked(rows); });
 }
 
@@ -148,18 +142,17 @@ void Recovery::run_there(const std::string& sql) {
 }
 
 void Recovery::run_here(std::string line) {
-  command_ = std::make_unique<command::Command>(loop_);
+  command_ = std::make_unique<command::Command>(cluster_.host.loop);
   command::Order order;
   order.line = std::move(line);
   order.limit = std::chrono::seconds(config_->recovery_command_timeout);
   order.on_line = into_log(fmt::format("recovery of node {}", order_.target.id));
   log::info("recovery of node {}: running {}", order_.target.id, order.line);
   command_->run(std::move(order), [this, number = ++commands_](const command::Outcome& outcome) {
+    const std::string problem =
+        outcome.ok() ? "" : "the script " + outcome.problem + last_line(outcome.output);
     // Later: this command stands on the stack, and the next step has another.
-    loop_.defer([this, number,
-                 problem = outcome.ok()
-                               ? std::string()
-                               : "the script " + outcome.problem + last_line(outcome.output)] {
+    cluster_.host.loop.defer([this, number, problem] {
       if (number == commands_) step_ended(problem);
     });
   });
@@ -172,9 +165,9 @@ void Recovery::step_ended(const std::string& problem) {
 void Recovery::look() {
   if (state_ == RecoveryState::Idle) return;
   shmem::Observation seen;
-  mapping_.observations().read(order_.target.id, seen);
+  cluster_.host.mapping.observations().read(order_.target.id, seen);
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
-  const RecoveryLook look = look_at_recovery(state_, order_, nodes_.view(), seen, since_ms_, now,
+  const RecoveryLook look = look_at_recovery(state_, order_, cluster_.view(), seen, since_ms_, now,
                                              config_->recovery_timeout * 1000);
   if (look.verdict != RecoveryVerdict::GoOn) end(look.why);
 }
@@ -186,20 +179,19 @@ void Recovery::end(const std::string& problem) {
   query_.reset();
   command_.reset();
   ++commands_;
-  shmem::NodeOutcome outcome;
-  outcome.accepted = problem.empty();
+  shmem::NodeOutcome outcome{problem.empty(), {}};
   if (problem.empty()) {
     log::info("node {} has been recovered", node);
-    nodes_.set_note(node, {});
-    nodes_.set_admin(node, shmem::NodeAdmin::Ready, asked_by_);
+    cluster_.nodes.set_note(node, {});
+    cluster_.nodes.set_admin(node, shmem::NodeAdmin::Ready, asked_by_);
   } else {
     log::error("recovery of node {} failed while {}: {}", node, stage, problem);
-    const bool attached = nodes_.view().at(node).admin == shmem::NodeAdmin::Ready;
-    nodes_.set_note(node, attached ? std::string() : "recovery failed: " + problem);
+    const bool attached = cluster_.view().at(node).admin == shmem::NodeAdmin::Ready;
+    cluster_.nodes.set_note(node, attached ? std::string() : "recovery failed: " + problem);
     outcome.reason.assign(problem);
   }
   if (const Answer answer = std::exchange(answer_, nullptr)) answer(outcome);
-  changed_();
+  cluster_.host.update_soon();
 }
 
 } // namespace weir::cluster

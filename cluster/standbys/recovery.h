@@ -5,33 +5,24 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 
-#include "cluster/nodes/node_table_writer.h"
+#include "cluster/cluster_context.h"
 #include "cluster/standbys/recovery_plan.h"
-#include "common/base/io/event_loop.h"
 #include "common/command/command.h"
 #include "common/config/config.h"
 #include "common/pgclient/server_query.h"
-#include "common/shmem/mapping.h"
 #include "common/shmem/node_request.h"
 
 namespace weir::cluster {
 
 class Recovery {
 public:
-  using Answer = std::function<void(const shmem::NodeOutcome&)>;
-  // How to log in to a node for this.
-  using Login = std::function<ServerLogin(int node)>;
-  // CHANGED: the node table is to be published, and answers given, soon.
-  Recovery(EventLoop& loop, shmem::Mapping& mapping, NodeTableWriter& nodes, Login login,
-           std::function<void()> changed);
+  explicit Recovery(ClusterContext& cluster) : cluster_(cluster) {}
 
   // ANSWER is called when it is over, or at once if it cannot begin.
-  void begin(const shmem::NodeRequest& request, std::shared_ptr<const config::Config> config,
-             Answer answer);
+  void begin(const shmem::NodeRequest& request, Answer answer);
   // Whenever something may have changed, and once a second.
   void look();
   // The node that is being recovered; -1: none.
@@ -48,12 +39,8 @@ private:
   void step_ended(const std::string& problem);
   void end(const std::string& problem);
 
-  EventLoop& loop_;
-  shmem::Mapping& mapping_;
-  NodeTableWriter& nodes_;
-  Login login_;
-  std::function<void()> changed_;
-  std::shared_ptr<const config::Config> config_;
+  ClusterContext& cluster_;
+  std::shared_ptr<const config::Config> config_; // as it was at the beginning
   RecoveryState state_ = RecoveryState::Idle;
   RecoveryOrder order_;
   RecoveryExtension extension_;
