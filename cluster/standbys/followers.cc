@@ -46,9 +46,6 @@ void Followers::run_script(NodeId primary, NodeId replaced) {
 
 void Followers::start(int primary, const std::vector<int>& standbys) {
   failed_.clear();
-  std::vector<NodeAddress> addresses;
-  addresses.reserve(standbys.size());
-  for (const int id : standbys) addresses.push_back(cluster_.address(id));
   const auto report = [this, primary](const std::vector<Repointing::Outcome>& outcomes) {
     for (const auto& [node, status] : outcomes) {
       if (status) {
@@ -68,9 +65,7 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
     cluster_.host.loop.destroy_later(std::move(repointing_));
     cluster_.host.update_soon();
   };
-  repointing_ =
-      std::make_unique<Repointing>(cluster_.host.loop, cluster_.host.mapping, cluster_.host.health,
-                                   cluster_.address(primary), addresses, kRepointLimit, report);
+  repointing_ = std::make_unique<Repointing>(cluster_, primary, standbys, kRepointLimit, report);
 }
 
 void Followers::repoint_latecomers(bool settled) {

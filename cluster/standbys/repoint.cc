@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "cluster/cluster_context.h"
 #include "cluster/failover/rights.h"
 #include "cluster/server_setting.h"
 #include "cluster/standbys/conninfo.h"
@@ -72,13 +73,8 @@ bool is_past_fork(std::uint64_t received, std::uint64_t fork) {
 // One standby on its way.
 class Repointing::Follower {
 public:
-  Follower(Repointing& owner, shmem::Mapping& mapping, const Wake& health,
-           const NodeAddress& primary, NodeAddress standby,
-           const std::vector<NodeAddress>& standbys, Monotonic until)
-      : owner_(owner), mapping_(mapping), health_(health), primary_(primary),
-        standby_(std::move(standby)), standbys_(standbys), until_(until),
-        at_standby_(owner.loop_, standby_.login), at_primary_(owner.loop_, primary.login) {
-    next_.set(owner.loop_, [this] { look(); });
+  Follower(Repointing& owner, const NodeAddress& standby) : owner_(owner), standby_(standby) {
+    next_.set(host_.loop, [this] { look(); });
     at_standby_.ask(
         "SELECT pg_catalog.current_setting('primary_conninfo'), pg_catalog.current_setting('primary_slot_name')",
         time_until(until_), [this](const Result<SqlRows>& rows) {
@@ -86,7 +82,8 @@ public:
             return ended(
                 "could not read its replication settings", rows.error(),
                 "grant pg_read_all_settings to recovery_user, or to sr_check_user if that is not set");
-          const auto sender = new_sender(first_row_text(rows), standby_, primary_, standbys_);
+          const auto sender =
+              new_sender(first_row_text(rows), standby_, primary_, owner_.standbys_);
           if (!sender) return end(fail(sender.error()));
           conninfo_ = sender->conninfo;
           const std::string slot = first_row_text(rows, 1);
@@ -135,8 +132,8 @@ private:
   void look() {
     shmem::Observation standby;
     shmem::Observation primary;
-    const bool read = mapping_.observations().read(standby_.node, standby) &&
-                      mapping_.observations().read(primary_.node, primary);
+    const bool read = host_.mapping.observations().read(standby_.node, standby) &&
+                      host_.mapping.observations().read(primary_.node, primary);
     const bool follows = standby.timeline != 0
                              ? standby.streams && standby.timeline == primary.timeline
                              : primary.lsn != 0 && standby.lsn == primary.lsn;
@@ -167,9 +164,8 @@ private:
                           "it was pointed to the new primary, but receives no WAL from it", {},
                           "see the standby's log; it may have to be rebuilt with pgweir rejoin")));
     }
-    mapping_.looks().add(standby_.node);
-    mapping_.looks().add(primary_.node);
-    health_.notify();
+    host_.mapping.looks().add(standby_.node);
+    owner_.cluster_.check(primary_.node);
     next_.arm(kRepointPause);
   }
 
@@ -186,28 +182,25 @@ private:
   }
 
   Repointing& owner_;
-  shmem::Mapping& mapping_;
-  const Wake& health_;
-  const NodeAddress primary_;
-  const NodeAddress standby_;
-  const std::vector<NodeAddress> standbys_;
-  Monotonic until_;
-  ServerQuery at_standby_;
-  ServerQuery at_primary_;
+  const ClusterHost& host_ = owner_.cluster_.host;
+  const NodeAddress& primary_ = owner_.primary_;
+  const NodeAddress& standby_;
+  const Monotonic until_ = owner_.until_;
+  ServerQuery at_standby_{host_.loop, standby_.login};
+  ServerQuery at_primary_{host_.loop, primary_.login};
   Timer next_;
   int looks_ = 0;
   std::optional<std::string> conninfo_; // that it shall have
 };
 
-Repointing::Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
-                       const NodeAddress& primary, const std::vector<NodeAddress>& standbys,
+Repointing::Repointing(ClusterContext& cluster, int primary, const std::vector<int>& standbys,
                        Milliseconds limit, Done done)
-    : loop_(loop), done_(std::move(done)) {
-  const Monotonic until = monotonic_now() + limit;
-  for (const NodeAddress& standby : standbys)
-    followers_.push_back(
-        std::make_unique<Follower>(*this, mapping, health, primary, standby, standbys, until));
-  nobody_.set(loop_, [this] {
+    : cluster_(cluster), primary_(cluster.address(primary)), until_(monotonic_now() + limit),
+      done_(std::move(done)) {
+  for (const int id : standbys) standbys_.push_back(cluster.address(id));
+  for (const NodeAddress& standby : standbys_)
+    followers_.push_back(std::make_unique<Follower>(*this, standby));
+  nobody_.set(cluster.host.loop, [this] {
     const Done nothing = std::exchange(done_, nullptr);
     nothing({});
   });

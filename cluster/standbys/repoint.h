@@ -14,13 +14,14 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/base/io/event.h"
-#include "common/base/io/wake.h"
 #include "common/base/result.h"
 #include "common/pgclient/server_query.h"
-#include "common/shmem/mapping.h"
 
 namespace weir::cluster {
+
+class ClusterContext;
 
 // A node as pgweir reaches it, and as others do.
 struct NodeAddress {
@@ -41,8 +42,7 @@ public:
 
   // Begins at once, all standbys at the same time. PRIMARY takes writes already, or will soon.
   // LIMIT: for all of it.
-  Repointing(EventLoop& loop, shmem::Mapping& mapping, const Wake& health,
-             const NodeAddress& primary, const std::vector<NodeAddress>& standbys,
+  Repointing(ClusterContext& cluster, int primary, const std::vector<int>& standbys,
              Milliseconds limit, Done done);
   ~Repointing();
   Repointing(const Repointing&) = delete;
@@ -52,7 +52,10 @@ private:
   class Follower;
   void ended(int node, Status status);
 
-  EventLoop& loop_;
+  ClusterContext& cluster_;
+  const NodeAddress primary_;
+  const Monotonic until_;
+  std::vector<NodeAddress> standbys_;
   std::vector<std::unique_ptr<Follower>> followers_;
   std::vector<Outcome> outcomes_;
   Done done_;
