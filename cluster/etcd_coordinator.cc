@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 
 #include "cluster/failover/drain_state.h"
+#include "cluster/scripts/command_log.h"
+#include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/command/placeholders.h"
 
 namespace weir::cluster {
 namespace {
@@ -30,7 +33,7 @@ void apply_decision(const NodeProposal& decision, NodeTableWriter& nodes) {
 EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const Wake& watchdog,
                                  NodeTableWriter& nodes, int member)
     : loop_(loop), mapping_(mapping), watchdog_(watchdog), nodes_(nodes), member_(member),
-      peer_fence_(loop) {
+      fence_command_(loop) {
   leave_limit_.set(loop_, [this] {
     if (auto left = std::exchange(left_, nullptr)) left();
   });
@@ -115,8 +118,26 @@ void EtcdCoordinator::agree(const NodeProposal& change, Milliseconds limit, cons
   propose();
 }
 
+// wd_fence_command stops the other member of a pair, so that this one may promote without it.
+// `done` is called once, from the loop.
 void EtcdCoordinator::fence_peer(const config::Config& config, const Done& done) {
-  peer_fence_.run(config, 1 - member_, done);
+  const auto finish = [this, done](const std::string& problem) {
+    const Status status =
+        problem.empty() ? Status{}
+                        : fail(make_error(sqlstate::kInternalError, "wd_fence_command " + problem));
+    loop_.defer([done, status] { done(status); });
+  };
+  const int peer = 1 - member_;
+  if (fence_command_.running()) return finish("is still running");
+  auto line = command::expand(config.wd_fence_command,
+                              {{'d', std::to_string(peer)},
+                               {'h', config.pgweirs.at(static_cast<std::size_t>(peer)).hostname}});
+  if (!line) return finish("cannot be run: " + line.error().message);
+  log::warning("member {} and the primary are both unreachable: running wd_fence_command", peer);
+  fence_command_.run({.line = *std::move(line),
+                      .limit = std::chrono::seconds(config.failover_command_timeout),
+                      .on_line = into_log("wd_fence_command")},
+                     [finish](const command::Outcome& outcome) { finish(outcome.problem); });
 }
 
 void EtcdCoordinator::settle_agreement() {

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "cluster/coordinator.h"
-#include "cluster/failover/peer_fence.h"
 #include "cluster/nodes/node_table_writer.h"
 #include "common/base/io/event.h"
 #include "common/base/io/wake.h"
+#include "common/command/command.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::cluster {
@@ -64,7 +64,7 @@ private:
   const Wake& watchdog_;
   NodeTableWriter& nodes_;
   const int member_;
-  PeerFence peer_fence_;
+  command::Command fence_command_;
   shmem::WatchdogWord word_;
   shmem::ParentWord own_;
   std::optional<AgreedNodes> applied_; // the agreed state that the node table has
