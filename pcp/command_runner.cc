@@ -13,6 +13,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/effective.h"
 #include "common/config/log_settings.h"
+#include "common/security/inputs.h"
 #include "common/security/reload.h"
 #include "common/security/reload_channel.h"
 #include "common/security/settings.h"
@@ -73,8 +74,24 @@ void CommandRunner::reload() {
   const auto reloaded = security::reload(*context_.reloads, *config_, *context_.security);
   if (!reloaded) return log::error("reload failed: {}", reloaded.error().one_line());
   config_ = reloaded->config;
-  users_ = UserFile(reloaded->security->pcp_users);
+  users_ = reloaded->security->pcp_users;
   log::configure(config::log_settings(*config_));
+}
+
+const std::string& CommandRunner::users() {
+  const std::string path = config_->resolve_path(config_->pcp_conf_file);
+  security::Inputs inputs;
+  if (Result<std::string> text = inputs.file(path)) {
+    users_ = *std::move(text);
+  } else if (inputs.is_missing(path)) {
+    users_.clear();
+    log::warning("PCP: all logins will fail, because the password file \"{}\" does not exist",
+                 path);
+  } else {
+    log::warning("PCP: cannot read \"{}\": {}; its previous entries stay in effect", path,
+                 text.error().message);
+  }
+  return users_;
 }
 
 const shmem::NodeView& CommandRunner::nodes() {

@@ -14,7 +14,6 @@
 #include "common/shmem/views/node_view.h"
 #include "pcp/answers.h"
 #include "pcp/messages/pcp_protocol.h"
-#include "pcp/user_file.h"
 
 namespace weir::pcp {
 
@@ -23,7 +22,9 @@ public:
   explicit CommandRunner(process::RoleContext& context);
 
   const config::Config& config() const { return *config_; }
-  const std::string& users() { return users_.read(config_->resolve_path(config_->pcp_conf_file)); }
+  // The text of pcp.conf. It is read at each login, so a change needs no reload.
+  // A missing file has no users. One that cannot be read keeps those that it had. Both are logged.
+  const std::string& users();
   // Adopts the configuration that the parent has accepted.
   void reload();
 
@@ -54,7 +55,7 @@ private:
 
   process::RoleContext& context_;
   std::shared_ptr<const config::Config> config_;
-  UserFile users_;
+  std::string users_;
   shmem::NodeView nodes_;
   bool form_logged_ = false;
 };
