@@ -307,8 +307,22 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
   has_worked_ = false;
   phase_ = Phase::Running;
   alone_since_ = silent_since_ = monotonic_now();
-  process_.start(std::move(launch), std::bind_front(&EtcdMember::ended, this));
+  run(launch);
   if (phase_ == Phase::Running) tick_.arm(kLookAgain);
+}
+
+// Queries the version at each start, because the package can be upgraded while pgweir runs.
+// Calls ended() once, when etcd has ended or could not be started; that can be before this returns.
+void EtcdMember::run(const MemberLaunch& launch) {
+  process_.run({version_command(launch.program)}, [this, launch](const command::Outcome& probe) {
+    if (probe.end != command::Outcome::End::Exited) return ended(probe, {});
+    // A program that cannot print its version is started anyway, so that its complaint is logged.
+    lines_.clear();
+    process_.run(
+        {.line = member_command(launch, parse_etcd_version(probe.output)),
+         .on_line = [this](std::string_view line) { keep_member_line(lines_, line); }},
+        [this](const command::Outcome& outcome) { ended(outcome, std::exchange(lines_, {})); });
+  });
 }
 
 void EtcdMember::check() {

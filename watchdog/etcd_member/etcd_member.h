@@ -21,7 +21,7 @@
 #include "watchdog/etcd_member/lead_transfer.h"
 #include "watchdog/etcd_member/member_folder.h"
 #include "watchdog/etcd_member/member_plan.h"
-#include "watchdog/etcd_member/member_runner.h"
+#include "watchdog/etcd_member/member_process.h"
 #include "watchdog/etcd_member/member_settings.h"
 #include "watchdog/etcd_names.h"
 
@@ -88,6 +88,7 @@ private:
   bool is_configured(const ListedMember& member) const;
   void drop_if_silent(std::uint64_t id, const std::string& url);
   void launch(const MemberName& name, std::vector<ListedMember> cluster, bool existing);
+  void run(const MemberLaunch& launch);
   void ended(const command::Outcome& outcome, const std::vector<std::string>& lines);
   void check();
   void checked(const HttpAnswer& answer);
@@ -105,7 +106,8 @@ private:
   bool knows_nobody_ = false; // this machine's etcd answers, but has no list of members
   HttpClient http_;
   LeadTransfer lead_transfer_;
-  MemberRunner process_;
+  command::Command process_;
+  std::vector<std::string> lines_; // the output that judge_member_end() needs
   Timer tick_;
   Phase phase_ = Phase::Off;
   std::string state_ = "not started";
