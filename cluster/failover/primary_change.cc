@@ -254,15 +254,19 @@ std::function<void(TaskState, std::string)> PrimaryChange::task_end() {
   };
 }
 
+std::function<void(const std::string&)> PrimaryChange::task_verdict() {
+  return [end = task_end()](const std::string& error) {
+    end(error.empty() ? TaskState::Done : TaskState::Failed, error);
+  };
+}
+
 void PrimaryChange::start_task() {
   using enum ChangeStep;
   if (state_.step == Verifying) return; // it needs the outcome of Promoting
   ++task_number_;
   task_ = TaskState::Running;
   if (state_.step != Reopening) task_error_.clear(); // the reply names the first error
-  const auto done = [end = task_end()](const std::string& error) {
-    end(error.empty() ? TaskState::Done : TaskState::Failed, error);
-  };
+  const auto done = task_verdict();
   // A promotion that has not been requested yet must not be requested after its step.
   if (promotion_ != nullptr) promotion_->cancel();
   switch (state_.step) {
@@ -323,11 +327,9 @@ void PrimaryChange::check() {
     const bool heeded = command_.request.action == NodeAction::PromoteStandby;
     return heeded && !objection.empty() ? objection + ". FORCE overrides this check" : "";
   };
-  cluster_.guard.check(planned ? -1 : state_.primary.number(),
-                       [judge, end = task_end()](const std::string& objection) {
-                         const std::string error = judge(objection);
-                         end(error.empty() ? TaskState::Done : TaskState::Failed, error);
-                       });
+  cluster_.guard.check(
+      planned ? -1 : state_.primary.number(),
+      [judge, done = task_verdict()](const std::string& objection) { done(judge(objection)); });
 }
 
 // With synchronous_mode, PROMOTE NODE needs the same proof as a failover.
@@ -364,13 +366,10 @@ void PrimaryChange::probe() {
       cluster_.host.loop, cluster_.address(primary).login,
       cluster_.address(state_.target.number()).login,
       [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
-  servers_->greet([this, end = task_end()](const std::string& error) {
-    if (!error.empty()) return end(TaskState::Failed, error);
-    survey_ = std::make_unique<SwitchoverSurvey>(
-        cluster_, state_.primary, state_.target, limits().switchover,
-        [end](const std::string& objection) {
-          end(objection.empty() ? TaskState::Done : TaskState::Failed, objection);
-        });
+  servers_->greet([this, done = task_verdict()](const std::string& error) {
+    if (!error.empty()) return done(error);
+    survey_ = std::make_unique<SwitchoverSurvey>(cluster_, state_.primary, state_.target,
+                                                 limits().switchover, done);
   });
 }
 

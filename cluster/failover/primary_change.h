@@ -61,6 +61,8 @@ private:
   void log_outage(const ChangeState& before, const std::string& message);
   // Returns the callback that ends the current task. It does nothing once the step is left.
   std::function<void(TaskState, std::string)> task_end();
+  // The same for a task that reports only an error, which is empty on success.
+  std::function<void(const std::string&)> task_verdict();
   void promote();
   void check();
   void require_proof();
