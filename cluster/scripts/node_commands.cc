@@ -22,21 +22,15 @@ Error failed(std::string message) {
 
 NodeCommand node_command(const config::Config& config, NodeEvent event) {
   const Milliseconds limit = std::chrono::seconds(config.failover_command_timeout);
-  switch (event) {
-  case NodeEvent::PrimaryLost:
-    if (!config.primary_failover_command.empty())
-      return {"primary_failover_command", config.primary_failover_command, limit};
-    return {"failover_command", config.failover_command, limit};
-  case NodeEvent::StandbyLost:
-    if (!config.standby_failover_command.empty())
-      return {"standby_failover_command", config.standby_failover_command, limit};
-    return {"failover_command", config.failover_command, limit};
-  case NodeEvent::Attached: return {"failback_command", config.failback_command, limit};
-  case NodeEvent::Follow:
+  if (event == NodeEvent::Attached) return {"failback_command", config.failback_command, limit};
+  if (event == NodeEvent::Follow)
     return {"follow_primary_command", config.follow_primary_command,
             std::chrono::seconds(config.follow_primary_command_timeout)};
-  }
-  return {};
+  if (event == NodeEvent::PrimaryLost && !config.primary_failover_command.empty())
+    return {"primary_failover_command", config.primary_failover_command, limit};
+  if (event == NodeEvent::StandbyLost && !config.standby_failover_command.empty())
+    return {"standby_failover_command", config.standby_failover_command, limit};
+  return {"failover_command", config.failover_command, limit};
 }
 
 std::vector<command::Placeholder> node_placeholders(const config::Config& config,
@@ -92,10 +86,8 @@ void NodeCommands::run(NodeEvent event, const NodeChange& change, const config::
     log::error("{} is not run: {} commands are already queued", title, kMostWaiting);
     return later(fail(failed("too many commands are queued")));
   }
-  command::Order order;
-  order.line = std::move(*line);
-  order.limit = configured.limit;
-  order.on_line = into_log(title);
+  command::Order order{
+      .line = std::move(*line), .limit = configured.limit, .on_line = into_log(title)};
   kind.waiting.push_back({title, std::move(order), std::move(ended), change.node});
   next(kind);
 }
