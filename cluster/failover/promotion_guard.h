@@ -26,7 +26,6 @@ public:
   // `lost` is the primary that is down, or -1 before a switchover. Joins a check that is running.
   // `done` is called from the loop, within some seconds.
   void check(int lost, Done done);
-  bool busy() const { return !waiting_.empty(); }
   // Some check has seen Patroni. That holds until pgweir restarts, because Patroni may be stopped
   // for maintenance.
   bool saw_patroni() const { return saw_patroni_; }
