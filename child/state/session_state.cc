@@ -7,6 +7,7 @@
 #include "child/state/overruled_state.h"
 #include "common/base/ascii.h"
 #include "common/base/sql_literal.h"
+#include "common/base/text.h"
 
 namespace weir::child {
 
@@ -39,14 +40,9 @@ std::string set_text(std::string_view parameter, std::string_view value, bool lo
 // client_encoding is.
 std::string set_text_of_bytes(std::string_view parameter, std::string_view value,
                               std::string_view encoding) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text = "SELECT pg_catalog.set_config(" + sql_literal(parameter) +
-                     ", pg_catalog.convert_from(pg_catalog.decode('";
-  for (const char c : value) {
-    text += kDigits[static_cast<unsigned char>(c) >> 4U];
-    text += kDigits[static_cast<unsigned char>(c) & 0xfU];
-  }
-  return text + "', 'hex'), " + sql_literal(encoding) + "), false)";
+  return "SELECT pg_catalog.set_config(" + sql_literal(parameter) +
+         ", pg_catalog.convert_from(pg_catalog.decode('" + to_hex(value) + "', 'hex'), " +
+         sql_literal(encoding) + "), false)";
 }
 
 // Startup packets are read as they are, whatever the client_encoding.
@@ -97,7 +93,7 @@ const std::string* SessionState::startup_value(std::string_view parameter) const
 }
 
 bool SessionState::takes_back_startup(const parser::Statement& statement) const {
-  if (startup_.empty() || in_packets_) return false;
+  if (!replays_startup()) return false;
   if (statement.kind == parser::StatementKind::Unknown) return true; // it could
   if (statement.kind == parser::StatementKind::Discard) return statement.all;
   return std::ranges::any_of(statement.sets, [this](const parser::SetChange& change) {
@@ -202,7 +198,7 @@ void SessionState::reset_everything(bool discard) {
                 [&](const Entry& entry) { return discard || !is_identity(entry.parameter); });
   ++version_;
   (discard ? discard_stamp_ : reset_stamp_) = version_;
-  if (!startup_.empty() && !in_packets_) startup_again_ = true;
+  if (replays_startup()) startup_again_ = true;
 }
 
 void SessionState::restore(std::vector<Entry> entries) {
@@ -334,8 +330,7 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     break;
   case StatementKind::Unknown:
     // A text that could not be looked at: only its tags tell.
-    if (completion == "RESET" || completion == "SET")
-      startup_again_ = !startup_.empty() && !in_packets_;
+    if (completion == "RESET" || completion == "SET") startup_again_ = replays_startup();
     break;
   default: break;
   }
@@ -377,7 +372,7 @@ StateVersion SessionState::on_ready(char status, bool failed) {
 void SessionState::require_left_out() {
   const StateVersion next = version_ + 1;
   for (Entry& entry : entries_) {
-    const bool still = std::any_of(left_out_.begin(), left_out_.end(), [&](const Entry& was) {
+    const bool still = std::ranges::any_of(left_out_, [&](const Entry& was) {
       return was.parameter == entry.parameter && was.replay == entry.replay;
     });
     if (!still || entry.is_reset) continue;
@@ -435,23 +430,23 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   const bool everything = applied == 0 || replay.discard_all;
   replay.reset_all = had_state && !replay.discard_all && applied < reset_stamp_;
   bool parameters_follow = false;
-  std::vector<const Entry*> identity;
+  bool has_identity = false;
   std::vector<const Entry*> others;
   for (const Entry& entry : wanted) {
     const bool needed = everything ? !entry.is_reset : (entry.stamp > applied || replay.reset_all);
     if (is_identity(entry.parameter)) {
       if (needed) parameters_follow = true;
-      identity.push_back(&entry);
+      has_identity = true;
     } else if (needed) {
       others.push_back(&entry);
     }
   }
-  const bool startup = !startup_.empty() && !in_packets_ &&
-                       (everything || replay.reset_all || applied < startup_stamp_);
+  const bool startup =
+      replays_startup() && (everything || replay.reset_all || applied < startup_stamp_);
   const bool work = startup || !others.empty() || parameters_follow;
   // Parameters are set with the rights of the login role: go back to it first, and into the role
   // again at the end.
-  if (work && !identity.empty() && !everything) replay.reset_identity = true;
+  if (work && has_identity && !everything) replay.reset_identity = true;
   if (startup) {
     for (const auto& parameter : startup_) {
       const Entry* entry = find(wanted, parameter.first);
@@ -476,10 +471,8 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   }
   if (work || replay.discard_all) {
     for (std::string_view identity_name : {"session_authorization", "role"}) {
-      for (const Entry* entry : identity) {
-        if (entry->parameter == identity_name && !entry->is_reset)
-          replay.statements.push_back(entry->replay);
-      }
+      const Entry* entry = find(wanted, identity_name);
+      if (entry != nullptr && !entry->is_reset) replay.statements.push_back(entry->replay);
     }
   }
   return replay;
@@ -523,10 +516,9 @@ void SessionState::leave_out(const OverruledState& overruled) {
   for (const Entry& entry : entries_) {
     if (!entry.is_reset && overruled.has(entry.parameter)) left_out_.push_back(entry);
   }
-  startup_left_out_ =
-      !in_packets_ && std::any_of(startup_.begin(), startup_.end(), [&](const auto& parameter) {
-        return overruled.has(parameter.first);
-      });
+  startup_left_out_ = !in_packets_ && std::ranges::any_of(startup_, [&](auto& one) {
+    return overruled.has(one.first);
+  });
   require_left_out();
 }
 

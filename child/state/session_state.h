@@ -223,6 +223,8 @@ private:
 
   const Entry* find(std::string_view parameter) const { return find(entries_, parameter); }
   static const Entry* find(const std::vector<Entry>& entries, std::string_view parameter);
+  // The session has startup values that its servers do not know.
+  bool replays_startup() const { return !startup_.empty() && !in_packets_; }
   const std::string* startup_value(std::string_view parameter) const;
   void apply(const parser::SetChange& change, std::string_view encoding);
   void apply_characteristics(const parser::TransactionModes& modes);
