@@ -27,10 +27,11 @@ namespace {
 template <auto Free> struct Freed {
   template <typename T> void operator()(T* object) const { Free(object); }
 };
-using Key = std::unique_ptr<EVP_PKEY, Freed<EVP_PKEY_free>>;
-using Certificate = std::unique_ptr<X509, Freed<X509_free>>;
-using Number = std::unique_ptr<BIGNUM, Freed<BN_clear_free>>;
-using Memory = std::unique_ptr<BIO, Freed<BIO_vfree>>;
+template <typename T, auto Free> using Owned = std::unique_ptr<T, Freed<Free>>;
+using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
+using Certificate = Owned<X509, X509_free>;
+using Number = Owned<BIGNUM, BN_clear_free>;
+using Memory = Owned<BIO, BIO_vfree>;
 // 16 more than a key has: what is left over makes all keys equally likely
 using Secret = std::array<unsigned char, 48>;
 
@@ -61,8 +62,7 @@ bool derive_secret(std::string_view authkey, Secret& secret) {
                      kMostMemory, stretched.data(), stretched.size()) != 1) {
     return false;
   }
-  const std::unique_ptr<EVP_PKEY_CTX, Freed<EVP_PKEY_CTX_free>> hkdf(
-      EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, nullptr));
+  const Owned<EVP_PKEY_CTX, EVP_PKEY_CTX_free> hkdf(EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, nullptr));
   std::size_t size = secret.size();
   return hkdf != nullptr && EVP_PKEY_derive_init(hkdf.get()) > 0 &&
          EVP_PKEY_CTX_set_hkdf_md(hkdf.get(), EVP_sha256()) > 0 &&
@@ -77,9 +77,8 @@ bool derive_secret(std::string_view authkey, Secret& secret) {
 
 // The key whose secret number is 1 + SECRET mod (order - 1).
 Key make_key(const Secret& secret) {
-  const std::unique_ptr<EC_GROUP, Freed<EC_GROUP_free>> group(
-      EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
-  const std::unique_ptr<BN_CTX, Freed<BN_CTX_free>> scratch(BN_CTX_new());
+  const Owned<EC_GROUP, EC_GROUP_free> group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
+  const Owned<BN_CTX, BN_CTX_free> scratch(BN_CTX_new());
   const Number number(BN_bin2bn(secret.data(), static_cast<int>(secret.size()), nullptr));
   const Number most(group == nullptr ? nullptr : BN_dup(EC_GROUP_get0_order(group.get())));
   const Number reduced(BN_secure_new());
@@ -88,7 +87,7 @@ Key make_key(const Secret& secret) {
       BN_add_word(reduced.get(), 1) != 1)
     return nullptr;
   BN_set_flags(reduced.get(), BN_FLG_CONSTTIME);
-  const std::unique_ptr<EC_POINT, Freed<EC_POINT_free>> point(EC_POINT_new(group.get()));
+  const Owned<EC_POINT, EC_POINT_free> point(EC_POINT_new(group.get()));
   std::array<unsigned char, 65> open{};
   if (!point ||
       EC_POINT_mul(group.get(), point.get(), reduced.get(), nullptr, nullptr, scratch.get()) != 1 ||
@@ -96,7 +95,7 @@ Key make_key(const Secret& secret) {
                          open.size(), scratch.get()) != open.size()) {
     return nullptr;
   }
-  const std::unique_ptr<OSSL_PARAM_BLD, Freed<OSSL_PARAM_BLD_free>> build(OSSL_PARAM_BLD_new());
+  const Owned<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free> build(OSSL_PARAM_BLD_new());
   if (!build ||
       OSSL_PARAM_BLD_push_utf8_string(build.get(), OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1", 0) !=
           1 ||
@@ -105,9 +104,8 @@ Key make_key(const Secret& secret) {
                                        open.size()) != 1) {
     return nullptr;
   }
-  const std::unique_ptr<OSSL_PARAM, Freed<OSSL_PARAM_free>> parameters(
-      OSSL_PARAM_BLD_to_param(build.get()));
-  const std::unique_ptr<EVP_PKEY_CTX, Freed<EVP_PKEY_CTX_free>> context(
+  const Owned<OSSL_PARAM, OSSL_PARAM_free> parameters(OSSL_PARAM_BLD_to_param(build.get()));
+  const Owned<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
       EVP_PKEY_CTX_new_from_name(nullptr, "EC", nullptr));
   EVP_PKEY* key = nullptr;
   if (!parameters || !context || EVP_PKEY_fromdata_init(context.get()) != 1 ||
@@ -120,7 +118,7 @@ Key make_key(const Secret& secret) {
 bool add_extension(X509* certificate, X509* issuer, int kind, const std::string& value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
-  const std::unique_ptr<X509_EXTENSION, Freed<X509_EXTENSION_free>> extension(
+  const Owned<X509_EXTENSION, X509_EXTENSION_free> extension(
       X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str()));
   return extension != nullptr && X509_add_ext(certificate, extension.get(), -1) == 1;
 }
