@@ -13,6 +13,7 @@
 #include "common/base/bytes.h"
 #include "common/base/error.h"
 #include "common/base/result.h"
+#include "common/base/sqlstate.h"
 #include <optional>
 
 namespace weir::child {
@@ -23,6 +24,11 @@ struct LocalAnswer {
   std::string tag;
   std::vector<Error> notices;
 };
+
+inline Error console_notice(std::string message, std::string detail = {},
+                            std::string_view code = sqlstate::kSuccessfulCompletion) {
+  return {Severity::Notice, std::string(code), std::move(message), std::move(detail), {}};
+}
 
 // A portal of a command that pgweir executes itself, in a session or on the console.
 class LocalPortal {

@@ -25,22 +25,11 @@ constexpr int kNoNode = -1; // the console reads nowhere
 
 using CommandKind = admin::ConsoleCommand::Kind;
 
-Error notice(std::string message, std::string detail = {}) {
-  Error error = make_error(sqlstate::kSuccessfulCompletion, std::move(message), std::move(detail));
-  error.severity = Severity::Notice;
-  return error;
-}
-
 Error silence(const std::vector<std::int32_t>& pids) {
-  std::string list;
-  for (const std::int32_t pid : pids) list += fmt::format("{}{}", list.empty() ? "" : ", ", pid);
-  Error error =
-      make_error(sqlstate::kWarning,
-                 fmt::format("child process{} {} did not respond; the result is incomplete",
-                             pids.size() == 1 ? "" : "es", list),
-                 "The admin console waits one second for each child process.");
-  error.severity = Severity::Notice;
-  return error;
+  return console_notice(fmt::format("child process{} {} did not respond; the result is incomplete",
+                                    pids.size() == 1 ? "" : "es", fmt::join(pids, ", ")),
+                        "The admin console waits one second for each child process.",
+                        sqlstate::kWarning);
 }
 
 std::map<std::string, std::int32_t> clients_by_user(const Runtime& runtime) {
@@ -131,10 +120,10 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
             }));
   case CommandKind::ShowParameter:
     return finish(LocalAnswer{{columns(command), {admin::Row{command.value}}}, {}, {}});
-  case CommandKind::Ignored: return finish(LocalAnswer{{}, "SET", {notice("SET ignored")}});
+  case CommandKind::Ignored: return finish(LocalAnswer{{}, "SET", {console_notice("SET ignored")}});
   case CommandKind::Block:
-    return finish(
-        LocalAnswer{{}, command.name, {notice("the admin console does not support transactions")}});
+    return finish(LocalAnswer{
+        {}, command.name, {console_notice("the admin console does not support transactions")}});
   case CommandKind::ResetStatements:
     admin::reset_statements(*services_.runtime.context().mapping);
     log::print(log::Level::Log, {}, "the statement statistics were reset by {}", user_.description);
@@ -157,12 +146,13 @@ void ConsoleRunner::show(admin::Census& census) {
   LocalAnswer answer;
   if (command_.show == admin::ConsoleShow::Help) {
     answer.tag = "SHOW";
-    answer.notices.push_back(notice("Console usage", admin::console_help()));
+    answer.notices.push_back(console_notice("Console usage", admin::console_help()));
     return finish(std::move(answer));
   }
   if (!census.silent.empty()) answer.notices.push_back(silence(census.silent));
   if (shows_statements(command_.show) && !services_.runtime.config().track_statements)
-    answer.notices.push_back(notice("track_statements is off, so new statements are not counted"));
+    answer.notices.push_back(
+        console_notice("track_statements is off, so new statements are not counted"));
   if (!is_exact()) std::erase_if(census.pools, std::mem_fn(&admin::PoolFacts::empty));
   admin::ConsoleView shown = view(census);
   std::optional<config::Config> masked;
@@ -233,7 +223,7 @@ void ConsoleRunner::ask_for_node() {
       services_.node_asker.ask(request, this, [this](const shmem::NodeOutcome& outcome) {
         LocalAnswer done{{}, command_.name, {}};
         if (!outcome.reason.view().empty())
-          done.notices.push_back(notice(std::string(outcome.reason.view())));
+          done.notices.push_back(console_notice(std::string(outcome.reason.view())));
         if (outcome.accepted) return finish(std::move(done));
         finish(fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
                                std::string(outcome.reason.view()))));

@@ -132,9 +132,7 @@ void PoolerCommand::on_census(const admin::Census& census) {
   }
   LocalAnswer answer{{}, command_.name, {}};
   if (!census.silent.empty()) notice_ = "a child process has not confirmed the command yet";
-  if (!notice_.empty())
-    answer.notices.push_back(
-        {Severity::Notice, std::string(sqlstate::kSuccessfulCompletion), notice_, {}, {}});
+  if (!notice_.empty()) answer.notices.push_back(console_notice(notice_));
   finish(std::move(answer));
 }
 
