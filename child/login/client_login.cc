@@ -97,14 +97,10 @@ std::size_t ClientLogin::input_limit() const {
 }
 
 std::size_t ClientLogin::take(Bytes bytes) {
-  if (pending_ && !bytes.empty()) PendingLogins::on_input(*pending_);
-  switch (phase_) {
-  case Phase::Startup: return bytes.empty() ? 0 : take_startup(bytes);
-  case Phase::Authentication: return bytes.empty() ? 0 : take_password(bytes);
-  case Phase::Server:
-  case Phase::Over: return 0;
-  }
-  return 0;
+  if (bytes.empty()) return 0;
+  if (pending_) PendingLogins::on_input(*pending_);
+  if (phase_ == Phase::Startup) return take_startup(bytes);
+  return phase_ == Phase::Authentication ? take_password(bytes) : 0;
 }
 
 bool ClientLogin::offers_tls() const {
