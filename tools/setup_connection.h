@@ -23,6 +23,8 @@ public:
   Status run(const std::string& sql) const;
   // The first cell, or the server's error. Empty for NULL and for a result without rows.
   Result<std::string> value(const std::string& sql) const;
+  // The same, and empty for an error.
+  std::string text(const std::string& sql) const { return value(sql).value_or(""); }
   // The system identifier, which a primary and its standbys share.
   Result<std::string> cluster() const;
   Result<bool> is_standby() const;

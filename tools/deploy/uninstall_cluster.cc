@@ -164,7 +164,7 @@ private:
       prerequisites_.push_back(
           fmt::format("pgweir is connected to {} from {}. Stop that proxy", server.name(), proxy));
     // Without pgweir's roles, it would keep the server from starting.
-    const std::string drop_in = server.connection.value(installed_drop_ins_sql()).value_or("");
+    const std::string drop_in = server.connection.text(installed_drop_ins_sql());
     if (!drop_in.empty())
       prerequisites_.push_back(fmt::format("{} has {}. Run pgweir uninstall --server --apply there",
                                            server.name(), drop_in));

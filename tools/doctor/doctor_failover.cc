@@ -90,8 +90,7 @@ void DoctorFailover::check_mark(int id, const SetupConnection& server,
   const auto nodes =
       std::ranges::count_if(config_.backends, [](auto& node) { return node.port != 0; });
   const std::string obstacle =
-      server.value(cluster::mark_obstacle_sql(sql_literal(admin), static_cast<int>(nodes) - 1))
-          .value_or("");
+      server.text(cluster::mark_obstacle_sql(sql_literal(admin), static_cast<int>(nodes) - 1));
   if (nodes < 2 || obstacle.empty()) return;
   DoctorReport::warn(
       fmt::format("node {}: cannot keep the mark of a new primary, because {}. "
@@ -103,7 +102,7 @@ void DoctorFailover::check_mark(int id, const SetupConnection& server,
 
 void DoctorFailover::check_database(const std::string& name, const SetupConnection& primary) const {
   if (config_.backends.size() < 2) return;
-  const std::string tables = primary.value(cluster::kUnloggedTablesQuery).value_or("");
+  const std::string tables = primary.text(cluster::kUnloggedTablesQuery);
   if (!tables.empty())
     DoctorReport::warn(cluster::unlogged_tables_text(name, tables),
                        "ALTER TABLE ... SET LOGGED, if their rows must survive");

@@ -28,15 +28,14 @@ bool needs_rejoin(const config::Config& config, const SetupConnection& server) {
                                !config.primary_failover_command.empty() ||
                                !config.recovery_1st_stage_command.empty();
   if (!config.auto_promote || has_own_scripts || configured_nodes(config) < 2) return false;
-  return server.value("SELECT 1 FROM pg_stat_activity WHERE application_name ILIKE 'patroni%'")
-      .value_or("")
+  return server.text("SELECT 1 FROM pg_stat_activity WHERE application_name ILIKE 'patroni%'")
       .empty();
 }
 
 // pg_rewind needs them on the old primary and on the new one. Without them, rejoin copies all data.
 void check_rewind_settings(int id, const SetupConnection& server) {
   const auto is = [&](const char* name, const char* value) {
-    return server.value(fmt::format("SELECT current_setting('{}')", name)).value_or("") == value;
+    return server.text(fmt::format("SELECT current_setting('{}')", name)) == value;
   };
   std::string missing;
   if (is("wal_log_hints", "off") && is("data_checksums", "off"))

@@ -43,8 +43,7 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   plan.server_version = PQserverVersion(primary.get());
   plan.children = static_cast<unsigned>(std::min(usable_cpus(), 8));
   plan.public_may_connect =
-      primary.value("SELECT has_database_privilege('public', current_database(), 'CONNECT')")
-          .value_or("") != "f";
+      primary.text("SELECT has_database_privilege('public', current_database(), 'CONNECT')") != "f";
   plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
   plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
   plan.wants_promotion = options.auto_promote;

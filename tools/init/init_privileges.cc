@@ -11,10 +11,6 @@
 namespace weir::cli {
 namespace {
 
-bool answers_true(const SetupConnection& server, const std::string& sql) {
-  return server.value(sql).value_or("") == "t";
-}
-
 // Runs `statements` and then `query`, and keeps nothing.
 Result<std::string> dry_run(const SetupConnection& server, const std::string& statements,
                             const std::string& query = "SELECT true") {
@@ -48,13 +44,11 @@ Result<ExistingObjects> find_existing_objects(const SetupConnection& primary) {
   if (!roles) return fail(roles.error());
   // A function of that name counts only if no ordinary role can have planted it.
   const std::string owner_is_superuser =
-      primary
-          .value("SELECT o.rolsuper FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace "
-                 "JOIN pg_roles o ON o.oid = proowner "
-                 "WHERE nspname = 'pgweir_auth' AND proname = 'lookup' AND NOT EXISTS "
-                 "(SELECT FROM pg_roles r WHERE r.oid IN (proowner, nspowner) "
-                 "AND NOT r.rolsuper AND r.rolname <> current_user)")
-          .value_or("");
+      primary.text("SELECT o.rolsuper FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace "
+                   "JOIN pg_roles o ON o.oid = proowner "
+                   "WHERE nspname = 'pgweir_auth' AND proname = 'lookup' AND NOT EXISTS "
+                   "(SELECT FROM pg_roles r WHERE r.oid IN (proowner, nspowner) "
+                   "AND NOT r.rolsuper AND r.rolname <> current_user)");
   return ExistingObjects{.monitor_role = roles->at(0).at(0).has_value(),
                          .lookup_role = roles->at(0).at(1).has_value(),
                          .lookup_function = !owner_is_superuser.empty(),
@@ -65,11 +59,11 @@ Result<ExistingObjects> find_existing_objects(const SetupConnection& primary) {
 Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool promotion) {
   InitPrivileges may;
   // A service may also let the table be read, and mask the passwords.
-  may.read_passwords = answers_true(
-      primary, "SELECT bool_or(rolpassword ~ '^(md5|SCRAM-)' OR (rolname = current_user AND "
-               "rolsuper)) FROM pg_authid");
+  may.read_passwords =
+      primary.text("SELECT bool_or(rolpassword ~ '^(md5|SCRAM-)' OR (rolname = current_user AND "
+                   "rolsuper)) FROM pg_authid") == "t";
   may.create_schema =
-      answers_true(primary, "SELECT has_database_privilege(current_database(), 'CREATE')");
+      primary.text("SELECT has_database_privilege(current_database(), 'CREATE')") == "t";
 
   const std::string role = fmt::format("pgweir_init_{:016x}", secure_random_u64());
   const auto create_with = [&](const std::string& secret) {
@@ -78,7 +72,7 @@ Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool prom
   const std::string password = new_role_password();
   std::string create = create_with(scram_verifier_of(primary, password));
   // Neon refuses a verifier only at COMMIT, which a dry run does not reach.
-  const bool is_neon = answers_true(primary, "SELECT to_regrole('neon_superuser') IS NOT NULL");
+  const bool is_neon = primary.text("SELECT to_regrole('neon_superuser') IS NOT NULL") == "t";
   may.set_verifiers = !is_neon && dry_run(primary, create).has_value();
   if (!may.set_verifiers) {
     create = create_with(password);

@@ -212,8 +212,7 @@ Status identify(const Settings& conninfo, Peer& peer) {
 
 Settings upstream_of(const SetupConnection& server) {
   // pg_settings omits what the role may not see. The grants for pg_rewind allow the second way.
-  std::string text =
-      server.value("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'").value_or("");
+  std::string text = server.text("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'");
   const auto may_read =
       server.value("SELECT has_function_privilege('pg_read_binary_file(text)', 'EXECUTE')");
   if (text.empty() && may_read == "t") {

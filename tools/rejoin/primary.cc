@@ -32,7 +32,7 @@ int Primary::version() const {
 }
 
 std::string Primary::setting(const char* name) const {
-  return server_->value(fmt::format("SELECT current_setting({})", sql_literal(name))).value_or("");
+  return server_->text(fmt::format("SELECT current_setting({})", sql_literal(name)));
 }
 
 Settings Primary::standby_conninfo(const std::string& application_name) const {
@@ -118,10 +118,8 @@ Status Primary::check_senders(int count, const std::string& name) const {
 }
 
 std::uint64_t Primary::visible_size() const {
-  return number_in(server_
-                       ->value("SELECT sum(pg_database_size(oid)) FROM pg_database "
-                               "WHERE has_database_privilege(oid, 'CONNECT')")
-                       .value_or(""));
+  return number_in(server_->text("SELECT sum(pg_database_size(oid)) FROM pg_database "
+                                 "WHERE has_database_privilege(oid, 'CONNECT')"));
 }
 
 Result<Settings> Primary::tablespaces() const {
