@@ -69,8 +69,7 @@ std::string with_rules(const fs::path& file, const std::vector<std::string>& rul
 bool allows_rewind(const LocalServer& server) {
   const Settings control = rejoin::parse_control_data(
       rejoin::run_program({.argv = {server.program("pg_controldata"), server.directory()}}).output);
-  return value_of(control, "wal_log_hints setting") == "on" ||
-         rejoin::number_in(value_of(control, "Data page checksum version")) != 0;
+  return rejoin::logs_hint_bits(control);
 }
 
 // A standby's control file has the primary's wal_log_hints, so it does not tell its own.
@@ -84,7 +83,7 @@ Settings missing_settings(const LocalServer& server) {
 // The rejoin.conf of release 0.9.0 has the proxy's own paths.
 std::string with_server_paths(std::string text, const Bundle& bundle) {
   const Settings conninfo = rejoin::parse_conninfo(text).value_or(Settings{});
-  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey"}) {
+  for (const char* keyword : rejoin::kTlsFileKeywords) {
     const std::string path = value_of(conninfo, keyword);
     if (::getuid() != 0 || !bundle.files.contains(keyword) || !path.starts_with('/')) continue;
     if (const std::size_t at = text.find(path, text.rfind(keyword)); at != std::string::npos)
@@ -95,7 +94,7 @@ std::string with_server_paths(std::string text, const Bundle& bundle) {
 
 std::vector<FileChange> tls_files(const Settings& conninfo, const Bundle& bundle) {
   std::vector<FileChange> changes;
-  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey"}) {
+  for (const char* keyword : rejoin::kTlsFileKeywords) {
     const auto file = bundle.files.find(keyword);
     const fs::path path = value_of(conninfo, keyword);
     if (file != bundle.files.end() && path.is_absolute())

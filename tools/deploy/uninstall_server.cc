@@ -89,7 +89,7 @@ std::vector<fs::path> unused_login_files(const rejoin::LocalServer& server, bool
   const std::string conninfo =
       fs::exists(server.directory() / "standby.signal") ? server.setting("primary_conninfo") : "";
   std::vector<fs::path> candidates{server.directory() / "pgweir_rejoin.pgpass"};
-  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey"}) {
+  for (const char* keyword : rejoin::kTlsFileKeywords) {
     if (is_only_server) candidates.emplace_back(cli::on_database_machine(keyword, "relative"));
   }
   std::vector<fs::path> files;

@@ -107,7 +107,7 @@ void DoctorRejoin::read_file(const std::string& path) {
     return DoctorReport::warn(path + " is not a libpq connection string", kRejoinSetupFix);
   for (const auto& [keyword, value] : *parsed) options_[keyword] = value;
   check_listed_servers(path);
-  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey"}) {
+  for (const char* keyword : rejoin::kTlsFileKeywords) {
     const std::string tls_file = rejoin::value_of(*parsed, keyword);
     if (tls_file.starts_with('/') && on_database_machine(keyword, tls_file) != tls_file)
       DoctorReport::warn(

@@ -212,6 +212,11 @@ Settings parse_control_data(std::string_view text) {
   return fields.contains("Database system identifier") ? fields : Settings{};
 }
 
+bool logs_hint_bits(const Settings& control) {
+  return value_of(control, "wal_log_hints setting") == "on" ||
+         number_in(value_of(control, "Data page checksum version")) != 0;
+}
+
 // PostgreSQL puts each argument in double quotes, and escapes nothing.
 std::vector<std::string> parse_postmaster_options(std::string_view text) {
   text = text.substr(0, text.find('\n'));

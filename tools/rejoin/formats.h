@@ -1,6 +1,7 @@
 // Connection strings, and the texts that PostgreSQL's programs read and write. Pure.
 #pragma once
 
+#include <array>
 #include <map>
 #include <string>
 #include <string_view>
@@ -12,6 +13,8 @@
 namespace weir::rejoin {
 
 using Settings = std::map<std::string, std::string>;
+
+inline constexpr std::array kTlsFileKeywords{"sslrootcert", "sslcert", "sslkey"};
 
 // Empty if there is none.
 std::string value_of(const Settings& settings, const std::string& name);
@@ -45,6 +48,8 @@ std::vector<std::string> without_recovery_targets(const std::vector<std::string>
 
 // The lines of pg_controldata's output by their labels. Empty if the control file is damaged.
 Settings parse_control_data(std::string_view text);
+// Whether those lines show wal_log_hints or data checksums. pg_rewind needs one of them.
+bool logs_hint_bits(const Settings& control);
 
 // The words of postmaster.opts: the program, then its arguments.
 std::vector<std::string> parse_postmaster_options(std::string_view text);

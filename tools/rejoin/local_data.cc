@@ -71,9 +71,8 @@ bool LocalData::ran_as_primary() const {
 
 std::string LocalData::rewind_obstacle() const {
   if (has_backup_label_) return "pg_rewind cannot work on a backup that was never started";
-  const bool logs_hints = value_of(control_, "wal_log_hints setting") == "on" ||
-                          number_in(value_of(control_, "Data page checksum version")) != 0;
-  return logs_hints ? "" : "pg_rewind needs wal_log_hints or data checksums on this server";
+  if (logs_hint_bits(control_)) return {};
+  return "pg_rewind needs wal_log_hints or data checksums on this server";
 }
 
 std::string LocalData::private_configuration() const {

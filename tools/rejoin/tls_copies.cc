@@ -9,7 +9,7 @@ namespace weir::rejoin {
 
 TlsCopies::TlsCopies(const std::string& conninfo) {
   const Settings login = parse_conninfo(conninfo).value_or(Settings{});
-  for (const char* keyword : {"sslrootcert", "sslcert", "sslkey"}) {
+  for (const char* keyword : kTlsFileKeywords) {
     const fs::path path = value_of(login, keyword);
     std::error_code ignored;
     if (path.is_absolute() && fs::is_regular_file(path, ignored))
