@@ -23,6 +23,9 @@ namespace {
 
 using rejoin::Address;
 
+constexpr std::string_view kCopyAndReload =
+    "Next, copy the files to the other machines with pgweir export, and reload the proxies.";
+
 // The parameter that a line sets.
 std::string_view parameter_of(std::string_view line) {
   line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
@@ -122,8 +125,7 @@ Status write_nodes(const fs::path& file, const std::string& text, const Address&
   }
   WEIR_TRY(review(changes, true));
   for (const FileChange& change : changes) change.apply();
-  rejoin::say(
-      "Next, copy the files to the other machines with pgweir export, and reload the proxies.");
+  rejoin::say(kCopyAndReload);
   return {};
 }
 
@@ -134,15 +136,13 @@ Status add_node(const Options& options) {
   const std::string old_text = read_existing(file);
   const auto config = load_text(file, old_text);
   if (!config) return fail(config.error());
-  std::vector<Address> listed;
-  for (const config::BackendConfig& backend : (*config)->backends)
-    listed.push_back({backend.hostname, std::to_string(backend.port)});
+  const std::vector<config::BackendConfig>& listed = (*config)->backends;
   const Address node = rejoin::parse_address(options.node, {});
   const std::uint64_t port = rejoin::number_in(node.port); // loading checks its range
   if (!is_host(node.host) || port == 0 || std::to_string(port) != node.port)
     return rejoin::refusal("the address must be HOST, HOST:PORT or [HOST]:PORT");
   for (std::size_t id = 0; id < listed.size(); ++id) {
-    if (listed[id].host == node.host && listed[id].port == node.port)
+    if (listed[id].hostname == node.host && std::to_string(listed[id].port) == node.port)
       return rejoin::refusal(fmt::format("that server is already node {}", id));
   }
   // At the end of the file, the lines could fall into a section.
@@ -218,8 +218,7 @@ Status replace_member(const Options& options) {
     rejoin::say(
         "The certificate does not name {}, and pgweir does not have the key of its CA. It stays valid for the virtual IP.",
         host);
-  rejoin::say(
-      "Next, copy the files to the other machines with pgweir export, and reload the proxies.");
+  rejoin::say(kCopyAndReload);
   return {};
 }
 
