@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <initializer_list>
 #include <iterator>
 
 #include "common/config/modes.h"
@@ -43,18 +44,18 @@ Levels levels(const Config& config, std::string_view database, std::string_view 
 }
 
 // The first level that says something, a run-time value before the file's at each.
-struct Size {
-  std::int32_t value = -1;
-  Size& at(std::int32_t runtime, std::optional<std::int64_t> in_file, bool zero_is_no_limit) {
-    if (value >= 0) return *this;
-    if (runtime >= 0) {
-      value = runtime;
-    } else if (in_file) {
-      value = zero_is_no_limit ? limit_of(*in_file) : narrow(*in_file);
-    }
-    return *this;
-  }
+struct LevelSize {
+  std::int32_t runtime;
+  std::optional<std::int64_t> in_file;
 };
+std::int32_t first_size(std::initializer_list<LevelSize> levels, std::int64_t general,
+                        std::int32_t (*from_file)(std::int64_t)) {
+  for (const LevelSize& level : levels) {
+    if (level.runtime >= 0) return level.runtime;
+    if (level.in_file) return from_file(*level.in_file);
+  }
+  return from_file(general);
+}
 
 // A limit of all of a database's or user's connections or clients: there a 0 in the file is as if
 // nothing was said.
@@ -71,7 +72,7 @@ bool any_pool_mode(const Config& config, bool (*matches)(PoolMode)) {
     });
   };
   const SectionTables& lines = config.settings;
-  return matches(parse_pool_mode(config.pool_mode).value_or(PoolMode::Session)) ||
+  return matches(parse_enum<PoolMode>(config.pool_mode).value_or(PoolMode::Session)) ||
          has_one(lines.databases) || has_one(lines.users) || has_one(lines.pools);
 }
 
@@ -107,7 +108,8 @@ bool lends_connections(const Config& config) {
 
 bool has_standby_route(const Config& config) {
   const auto has_it = [](const auto& entry) { return entry.second.route == ClientRoute::Standby; };
-  return config.standby_port != 0 || parse_client_route(config.route) == ClientRoute::Standby ||
+  return config.standby_port != 0 ||
+         parse_enum<ClientRoute>(config.route) == ClientRoute::Standby ||
          std::ranges::any_of(config.settings.databases, has_it) ||
          std::ranges::any_of(config.settings.users, has_it);
 }
@@ -129,25 +131,20 @@ EffectivePool effective_pool(const Config& config, std::string_view database, st
   const std::optional<PoolMode> mode = said.pool.pool_mode   ? said.pool.pool_mode
                                        : said.user.pool_mode ? said.user.pool_mode
                                                              : said.database.pool_mode;
-  pool.pool_mode = mode ? *mode : parse_pool_mode(config.pool_mode).value_or(PoolMode::Session);
-  pool.pool_size = Size{}
-                       .at(runtime.pool.pool_size, said.pool.pool_size, true)
-                       .at(runtime.user.pool_size, said.user.pool_size, true)
-                       .at(runtime.database.pool_size, said.database.pool_size, true)
-                       .at(-1, config.default_pool_size, true)
-                       .value;
+  pool.pool_mode =
+      mode ? *mode : parse_enum<PoolMode>(config.pool_mode).value_or(PoolMode::Session);
+  pool.pool_size = first_size({{runtime.pool.pool_size, said.pool.pool_size},
+                               {runtime.user.pool_size, said.user.pool_size},
+                               {runtime.database.pool_size, said.database.pool_size}},
+                              config.default_pool_size, limit_of);
   pool.reserve_pool_size =
-      Size{}
-          .at(runtime.pool.reserve_pool_size, said.pool.reserve_pool_size, false)
-          .at(runtime.user.reserve_pool_size, said.user.reserve_pool_size, false)
-          .at(runtime.database.reserve_pool_size, said.database.reserve_pool_size, false)
-          .at(-1, config.reserve_pool_size, false)
-          .value;
-  pool.min_pool_size = Size{}
-                           .at(runtime.pool.min_pool_size, said.pool.min_pool_size, false)
-                           .at(runtime.database.min_pool_size, said.database.min_pool_size, false)
-                           .at(-1, config.min_pool_size, false)
-                           .value;
+      first_size({{runtime.pool.reserve_pool_size, said.pool.reserve_pool_size},
+                  {runtime.user.reserve_pool_size, said.user.reserve_pool_size},
+                  {runtime.database.reserve_pool_size, said.database.reserve_pool_size}},
+                 config.reserve_pool_size, narrow);
+  pool.min_pool_size = first_size({{runtime.pool.min_pool_size, said.pool.min_pool_size},
+                                   {runtime.database.min_pool_size, said.database.min_pool_size}},
+                                  config.min_pool_size, narrow);
   pool.min_pool_size = std::min(pool.min_pool_size, pool.pool_size);
   pool.reserve_pool_timeout = config.reserve_pool_timeout;
   pool.max_db_connections = total(runtime.database.max_connections,
@@ -195,16 +192,16 @@ EffectiveClient effective_client(const Config& config, std::string_view database
       inherited(&SectionSettings::query_wait_timeout, config.query_wait_timeout);
   client.causal_reads =
       inherited(&SectionSettings::causal_reads,
-                parse_causal_mode(config.causal_reads).value_or(CausalMode::Session));
+                parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Session));
   client.causal_reads = causal_mode_in_effect(config, client.causal_reads);
-  client.transaction_routing = inherited(
-      &SectionSettings::transaction_routing,
-      parse_transaction_routing(config.transaction_routing).value_or(TransactionRouting::Split));
+  client.transaction_routing = inherited(&SectionSettings::transaction_routing,
+                                         parse_enum<TransactionRouting>(config.transaction_routing)
+                                             .value_or(TransactionRouting::Split));
   client.route = inherited(&SectionSettings::route,
-                           parse_client_route(config.route).value_or(ClientRoute::Split));
+                           parse_enum<ClientRoute>(config.route).value_or(ClientRoute::Split));
   client.server_loss_action =
       inherited(&SectionSettings::server_loss_action,
-                parse_loss_action(config.server_loss_action).value_or(LossAction::Error));
+                parse_enum<LossAction>(config.server_loss_action).value_or(LossAction::Error));
   client.standby_fallback = inherited(&SectionSettings::standby_fallback, config.standby_fallback);
   client.read_pipelining = inherited(&SectionSettings::read_pipelining, config.read_pipelining);
   client.caches_results =
@@ -271,21 +268,18 @@ Status set_runtime(unsigned section, std::string_view word, RuntimeLimits& limit
 } // namespace
 
 Status parse_runtime_limits(Section section, std::string_view text, RuntimeLimits& limits) {
-  RuntimeLimits parsed = limits;
-  bool any = false;
-  while (true) {
-    const std::size_t begin = text.find_first_not_of(" \t");
-    if (begin == std::string_view::npos) break;
-    text.remove_prefix(begin);
-    const std::size_t end = std::min(text.find_first_of(" \t"), text.size());
-    WEIR_TRY(set_runtime(static_cast<unsigned>(section), text.substr(0, end), parsed));
-    text.remove_prefix(end);
-    any = true;
-  }
-  if (!any)
+  constexpr std::string_view kBlanks = " \t";
+  const auto bit = static_cast<unsigned>(section);
+  std::size_t begin = text.find_first_not_of(kBlanks);
+  if (begin == std::string_view::npos)
     return invalid_setting("no limit is specified",
-                           fmt::format("Use name=value. Valid limits are {}.",
-                                       keys_for(static_cast<unsigned>(section))));
+                           fmt::format("Use name=value. Valid limits are {}.", keys_for(bit)));
+  RuntimeLimits parsed = limits;
+  while (begin != std::string_view::npos) {
+    const std::size_t end = text.find_first_of(kBlanks, begin);
+    WEIR_TRY(set_runtime(bit, text.substr(begin, end - begin), parsed));
+    begin = text.find_first_not_of(kBlanks, end);
+  }
   limits = parsed;
   return {};
 }

@@ -18,32 +18,32 @@ Enum enum_of(std::string_view text, std::initializer_list<std::string_view> word
 Modes modes_of(const Config& config) {
   const bool ini = config.dialect == Dialect::PgBouncer;
   const auto above_notice = {"warning", "error", "fatal", "panic"};
-  return {
-      .auth_type =
-          enum_of<AuthType>(config.auth_type, {"", "any", "trust", "plain", "md5", "scram-sha-256",
-                                               "cert", "hba", "ldap", "pam"}),
-      .clustering = enum_of<Clustering>(config.backend_clustering_mode,
-                                        {"streaming_replication", "logical_replication", "raw"}),
-      .default_pool_mode = parse_pool_mode(config.pool_mode).value_or(PoolMode::Session),
-      .causal_reads = causal_mode_in_effect(
-          config, parse_causal_mode(config.causal_reads).value_or(CausalMode::Session)),
-      .transaction_routing =
-          parse_transaction_routing(config.transaction_routing).value_or(TransactionRouting::Split),
-      .backend_messages =
-          enum_of<MessageLog>(config.log_backend_messages, {"none", "terse", "verbose"}),
-      .predict_writes = enum_of<WritePrediction>(config.predict_writes, {"auto", "on", "off"}),
-      .client_gets_notices = std::ranges::count(above_notice, config.client_min_messages) == 0,
-      .synchronous_commits = config.synchronous_mode != "off",
-      .discovers_nodes = config.backend_discovery != "off",
-      .pgbouncer = {.error_texts = config.error_compatibility == "pgbouncer",
-                    .log_texts = config.log_format == "pgbouncer",
-                    .limits_stats_users = ini,
-                    .counts_only_tracked_statements = ini,
-                    .query_timeout_ends_logins = ini,
-                    .first_logins_outlast_outage = ini && config.server_login_wait < 0,
-                    .serial_ids = ini,
-                    .lists_users_without_clients = ini,
-                    .reports_pooler_parameters = ini}};
+  return {.auth_type =
+              enum_of<AuthType>(config.auth_type, {"", "any", "trust", "plain", "md5",
+                                                   "scram-sha-256", "cert", "hba", "ldap", "pam"}),
+          .clustering =
+              enum_of<Clustering>(config.backend_clustering_mode,
+                                  {"streaming_replication", "logical_replication", "raw"}),
+          .default_pool_mode = parse_enum<PoolMode>(config.pool_mode).value_or(PoolMode::Session),
+          .causal_reads = causal_mode_in_effect(
+              config, parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Session)),
+          .transaction_routing = parse_enum<TransactionRouting>(config.transaction_routing)
+                                     .value_or(TransactionRouting::Split),
+          .backend_messages =
+              enum_of<MessageLog>(config.log_backend_messages, {"none", "terse", "verbose"}),
+          .predict_writes = enum_of<WritePrediction>(config.predict_writes, {"auto", "on", "off"}),
+          .client_gets_notices = std::ranges::count(above_notice, config.client_min_messages) == 0,
+          .synchronous_commits = config.synchronous_mode != "off",
+          .discovers_nodes = config.backend_discovery != "off",
+          .pgbouncer = {.error_texts = config.error_compatibility == "pgbouncer",
+                        .log_texts = config.log_format == "pgbouncer",
+                        .limits_stats_users = ini,
+                        .counts_only_tracked_statements = ini,
+                        .query_timeout_ends_logins = ini,
+                        .first_logins_outlast_outage = ini && config.server_login_wait < 0,
+                        .serial_ids = ini,
+                        .lists_users_without_clients = ini,
+                        .reports_pooler_parameters = ini}};
 }
 
 bool listens_while_draining(const Config& config) {

@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
 #include <variant>
 
 #include "common/base/ascii.h"
@@ -95,26 +94,9 @@ std::string unknown_key(std::string_view section, std::string_view name) {
                      best.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", best));
 }
 
-// The words of each enum, in its order.
-template <std::size_t N> using Words = std::array<std::string_view, N>;
-template <typename Enum> constexpr Words<0> kWords{};
-template <> constexpr Words<3> kWords<PoolMode>{"session", "transaction", "statement"};
-template <> constexpr Words<4> kWords<CausalMode>{"off", "session", "global", "strict"};
-template <> constexpr Words<3> kWords<TransactionRouting>{"split", "primary", "move"};
-template <> constexpr Words<3> kWords<ClientRoute>{"split", "primary", "standby"};
-template <> constexpr Words<2> kWords<LossAction>{"error", "disconnect"};
-template <> constexpr Words<2> kWords<HostOrder>{"round-robin", "disable"};
-
-template <typename Enum> std::optional<Enum> parse_word(std::string_view text) {
-  for (std::size_t i = 0; i < kWords<Enum>.size(); ++i) {
-    if (is_same_word(text, kWords<Enum>[i])) return static_cast<Enum>(i);
-  }
-  return std::nullopt;
-}
-
 template <typename Enum> std::string_view word_for(Enum value) {
   const auto index = static_cast<std::size_t>(value);
-  return index < kWords<Enum>.size() ? kWords<Enum>[index] : "?";
+  return index < kEnumWords<Enum>.size() ? kEnumWords<Enum>[index] : "?";
 }
 
 // Each call stores `text` and returns an empty string, or returns what is wrong with it.
@@ -139,10 +121,10 @@ struct Setter {
   }
   template <typename Enum>
   std::string operator()(std::optional<Enum> SectionSettings::*field) const {
-    settings.*field = parse_word<Enum>(text);
+    settings.*field = parse_enum<Enum>(text);
     if (settings.*field) return {};
     return fmt::format("{}: \"{}\" is not one of: {}", row.key.name, shown(text),
-                       fmt::join(kWords<Enum>, ", "));
+                       fmt::join(kEnumWords<Enum>, ", "));
   }
   std::string operator()(std::optional<bool> SectionSettings::*field) const {
     settings.*field = parse_bool(text);
@@ -211,28 +193,8 @@ void store(SectionTables& tables, unsigned section, const std::string& name,
 
 } // namespace
 
-std::optional<TransactionRouting> parse_transaction_routing(std::string_view text) {
-  return parse_word<TransactionRouting>(text);
-}
-
-std::optional<ClientRoute> parse_client_route(std::string_view text) {
-  return parse_word<ClientRoute>(text);
-}
-
 std::string_view client_route_text(ClientRoute route) {
   return word_for(route);
-}
-
-std::optional<LossAction> parse_loss_action(std::string_view text) {
-  return parse_word<LossAction>(text);
-}
-
-std::optional<CausalMode> parse_causal_mode(std::string_view text) {
-  return parse_word<CausalMode>(text);
-}
-
-std::optional<PoolMode> parse_pool_mode(std::string_view text) {
-  return parse_word<PoolMode>(text);
 }
 
 std::string_view pool_mode_text(PoolMode mode) {

@@ -2,6 +2,7 @@
 // section_keys.def. Pure.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -10,6 +11,8 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include "common/base/ascii.h"
 
 namespace weir::config {
 
@@ -21,14 +24,29 @@ enum class ClientRoute : std::uint8_t { Split, Primary, Standby };
 enum class LossAction : std::uint8_t { Error, Disconnect };
 enum class HostOrder : std::uint8_t { RoundRobin, Disable };
 
-// "session", "transaction", "statement", in any case; nothing for other words.
-std::optional<PoolMode> parse_pool_mode(std::string_view text);
+// The words of each enum, in its order.
+template <std::size_t N> using EnumWords = std::array<std::string_view, N>;
+template <typename Enum> inline constexpr EnumWords<0> kEnumWords{};
+template <>
+inline constexpr EnumWords<3> kEnumWords<PoolMode>{"session", "transaction", "statement"};
+template <>
+inline constexpr EnumWords<4> kEnumWords<CausalMode>{"off", "session", "global", "strict"};
+template <>
+inline constexpr EnumWords<3> kEnumWords<TransactionRouting>{"split", "primary", "move"};
+template <> inline constexpr EnumWords<3> kEnumWords<ClientRoute>{"split", "primary", "standby"};
+template <> inline constexpr EnumWords<2> kEnumWords<LossAction>{"error", "disconnect"};
+template <> inline constexpr EnumWords<2> kEnumWords<HostOrder>{"round-robin", "disable"};
+
+// Takes those words in any case; nothing for other words.
+template <typename Enum> std::optional<Enum> parse_enum(std::string_view text) {
+  for (std::size_t i = 0; i < kEnumWords<Enum>.size(); ++i) {
+    if (is_same_word(text, kEnumWords<Enum>[i])) return static_cast<Enum>(i);
+  }
+  return std::nullopt;
+}
+
 std::string_view pool_mode_text(PoolMode mode);
-std::optional<CausalMode> parse_causal_mode(std::string_view text);
-std::optional<TransactionRouting> parse_transaction_routing(std::string_view text);
-std::optional<ClientRoute> parse_client_route(std::string_view text);
 std::string_view client_route_text(ClientRoute route);
-std::optional<LossAction> parse_loss_action(std::string_view text);
 
 namespace detail::section {
 using INT = std::int64_t; // times in seconds
