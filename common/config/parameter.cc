@@ -55,10 +55,8 @@ std::string alias_unit(const Parameter& parameter, std::string_view name) {
   return {};
 }
 
-std::string words_of(const std::vector<Choice>& choices) {
-  std::string text;
-  for (const Choice& choice : choices) text += (text.empty() ? "" : ", ") + choice.word;
-  return text;
+tl::unexpected<Error> not_a_choice(const Parameter& parameter, std::string_view text) {
+  return invalid_setting(fmt::format("\"{}\" is not one of: {}", text, choice_words(parameter)));
 }
 
 // CHOICE as the table writes it, whatever the case of TEXT; null if there is none.
@@ -71,7 +69,7 @@ const Choice* find_choice(const std::vector<Choice>& choices, std::string_view t
 
 Status set_enum(Config& config, const Parameter& parameter, std::string_view text) {
   if (text.empty() && parameter.default_text.empty()) { // "not set"
-    (config.*std::get<std::string Config::*>(parameter.field)).clear();
+    field_of<std::string>(config, parameter).clear();
     return {};
   }
   const std::vector<Choice> choices = choices_of(parameter);
@@ -79,7 +77,7 @@ Status set_enum(Config& config, const Parameter& parameter, std::string_view tex
   if (const auto value = parse_bool(text); value && find_choice(choices, "on") != nullptr)
     text = *value ? "on" : "off";
   if (const Choice* choice = find_choice(choices, text)) {
-    config.*std::get<std::string Config::*>(parameter.field) = choice->word;
+    field_of<std::string>(config, parameter) = choice->word;
     return {};
   }
   const std::string wanted = lower(text);
@@ -88,7 +86,7 @@ Status set_enum(Config& config, const Parameter& parameter, std::string_view tex
     return invalid_setting(
         fmt::format("{} is not supported: pgweir does not replicate statements", wanted));
   }
-  return invalid_setting(fmt::format("\"{}\" is not one of: {}", text, words_of(choices)));
+  return not_a_choice(parameter, text);
 }
 
 Status set_number(Config& config, const Parameter& parameter, std::string_view text) {
@@ -108,7 +106,7 @@ Status set_number(Config& config, const Parameter& parameter, std::string_view t
             ? fmt::format("{:04o} is outside the valid range ({:04o} .. {:04o})", *value, low, high)
             : fmt::format("{} is outside the valid range ({} .. {})", *value, low, high));
   }
-  config.*std::get<std::int64_t Config::*>(parameter.field) = *value;
+  field_of<std::int64_t>(config, parameter) = *value;
   return {};
 }
 
@@ -119,13 +117,7 @@ Status set_real(Config& config, const Parameter& parameter, std::string_view tex
     return invalid_setting(fmt::format("{} is outside the valid range ({} .. {})", *value,
                                        parameter.minimum, parameter.maximum));
   }
-  config.*std::get<double Config::*>(parameter.field) = *value;
-  return {};
-}
-
-Status set_secret(Config& config, const Parameter& parameter, std::string_view text) {
-  if (text.starts_with("TEXT<") && text.ends_with('>')) text = text.substr(5, text.size() - 6);
-  config.*std::get<std::string Config::*>(parameter.field) = text;
+  field_of<double>(config, parameter) = *value;
   return {};
 }
 
@@ -138,12 +130,10 @@ Status check_item(const Parameter& parameter, const std::vector<Choice>& choices
                   std::string& item) {
   if (!choices.empty()) {
     const Choice* choice = find_choice(choices, item);
-    if (choice == nullptr)
-      return invalid_setting(fmt::format("\"{}\" is not one of: {}", item, words_of(choices)));
+    if (choice == nullptr) return not_a_choice(parameter, item);
     item = choice->word;
   }
-  const auto* list = std::find(std::begin(kPatternLists), std::end(kPatternLists), parameter.name);
-  if (list == std::end(kPatternLists)) return {};
+  if (std::ranges::count(kPatternLists, parameter.name) == 0) return {};
   RE2::Options options;
   options.set_encoding(RE2::Options::EncodingLatin1);
   options.set_log_errors(false);
@@ -158,7 +148,7 @@ Status set_list(Config& config, const Parameter& parameter, std::string_view tex
   std::vector<std::string> items = split_list(text, parameter.kind == Kind::LIST ? ',' : ';');
   const std::vector<Choice> choices = choices_of(parameter);
   for (std::string& item : items) WEIR_TRY(check_item(parameter, choices, item));
-  config.*std::get<std::vector<std::string> Config::*>(parameter.field) = std::move(items);
+  field_of<std::vector<std::string>>(config, parameter) = std::move(items);
   return {};
 }
 
@@ -171,9 +161,7 @@ std::span<const Parameter> parameters() {
 std::string with_unit_of_name(const Parameter& parameter, std::string_view name,
                               std::string_view text) {
   const std::string unit = alias_unit(parameter, name);
-  const bool number = !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= '0' && c <= '9') || c == '.';
-  });
+  const bool number = !text.empty() && text.find_first_not_of("0123456789.") == text.npos;
   return std::string(text) + (number ? unit : "");
 }
 
@@ -223,6 +211,13 @@ std::vector<Choice> choices_of(const Parameter& parameter) {
   return choices;
 }
 
+std::string choice_words(const Parameter& parameter) {
+  std::string text;
+  for (const Choice& choice : choices_of(parameter))
+    text += (text.empty() ? "" : ", ") + choice.word;
+  return text;
+}
+
 Status set_parameter(Config& config, const Parameter& parameter, std::string_view text) {
   if (text.find('\0') != std::string_view::npos)
     return invalid_setting("the value contains a NUL byte");
@@ -231,14 +226,16 @@ Status set_parameter(Config& config, const Parameter& parameter, std::string_vie
     const auto value = parse_bool(text);
     if (!value)
       return invalid_setting(fmt::format("\"{}\" is not a Boolean value; use on or off", text));
-    config.*std::get<bool Config::*>(parameter.field) = *value;
+    field_of<bool>(config, parameter) = *value;
     return {};
   }
   case Kind::OCTAL:
   case Kind::INT: return set_number(config, parameter, text);
   case Kind::REAL: return set_real(config, parameter, text);
-  case Kind::TEXT: config.*std::get<std::string Config::*>(parameter.field) = text; return {};
-  case Kind::SECRET: return set_secret(config, parameter, text);
+  case Kind::SECRET:
+    if (text.starts_with("TEXT<") && text.ends_with('>')) text = text.substr(5, text.size() - 6);
+    [[fallthrough]];
+  case Kind::TEXT: field_of<std::string>(config, parameter) = text; return {};
   case Kind::ENUM: return set_enum(config, parameter, text);
   case Kind::LIST:
   case Kind::QUERIES: return set_list(config, parameter, text);
@@ -252,24 +249,19 @@ bool differs(const Parameter& parameter, const Config& a, const Config& b) {
 
 std::string show_parameter(const Config& config, const Parameter& parameter) {
   switch (parameter.kind) {
-  case Kind::BOOL: return config.*std::get<bool Config::*>(parameter.field) ? "on" : "off";
-  case Kind::INT: {
-    return fmt::format("{}{}", config.*std::get<std::int64_t Config::*>(parameter.field),
-                       parameter.unit);
-  }
-  case Kind::OCTAL:
-    return fmt::format("{:04o}", config.*std::get<std::int64_t Config::*>(parameter.field));
-  case Kind::REAL: return fmt::format("{}", config.*std::get<double Config::*>(parameter.field));
-  case Kind::SECRET:
-    return (config.*std::get<std::string Config::*>(parameter.field)).empty() ? "" : "*****";
+  case Kind::BOOL: return field_of<bool>(config, parameter) ? "on" : "off";
+  case Kind::INT:
+    return fmt::format("{}{}", field_of<std::int64_t>(config, parameter), parameter.unit);
+  case Kind::OCTAL: return fmt::format("{:04o}", field_of<std::int64_t>(config, parameter));
+  case Kind::REAL: return fmt::format("{}", field_of<double>(config, parameter));
+  case Kind::SECRET: return field_of<std::string>(config, parameter).empty() ? "" : "*****";
   case Kind::TEXT:
-  case Kind::ENUM: return config.*std::get<std::string Config::*>(parameter.field);
+  case Kind::ENUM: return field_of<std::string>(config, parameter);
   case Kind::LIST:
   case Kind::QUERIES: {
     const char separator = parameter.kind == Kind::LIST ? ',' : ';';
     std::string text;
-    for (const std::string& item :
-         config.*std::get<std::vector<std::string> Config::*>(parameter.field)) {
+    for (const std::string& item : field_of<std::vector<std::string>>(config, parameter)) {
       if (!text.empty()) text += separator;
       for (char c : item) {
         if (c == separator) text += '\\';
@@ -284,11 +276,11 @@ std::string show_parameter(const Config& config, const Parameter& parameter) {
 
 std::string raw_parameter(const Config& config, const Parameter& parameter) {
   switch (parameter.kind) {
-  case Kind::BOOL: return config.*std::get<bool Config::*>(parameter.field) ? "1" : "0";
-  case Kind::INT: return std::to_string(config.*std::get<std::int64_t Config::*>(parameter.field));
+  case Kind::BOOL: return field_of<bool>(config, parameter) ? "1" : "0";
+  case Kind::INT: return std::to_string(field_of<std::int64_t>(config, parameter));
   case Kind::ENUM: {
     const std::vector<Choice> choices = choices_of(parameter);
-    const std::string& word = config.*std::get<std::string Config::*>(parameter.field);
+    const std::string& word = field_of<std::string>(config, parameter);
     const Choice* choice = find_choice(choices, word);
     return choice != nullptr && !choice->number.empty() ? choice->number : word;
   }

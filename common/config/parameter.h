@@ -35,12 +35,19 @@ struct Parameter {
       field;
 };
 
+// The parameter's member of a Config, const or not. It must have the type T.
+template <typename T> auto& field_of(auto& config, const Parameter& parameter) {
+  return config.*std::get<T Config::*>(parameter.field);
+}
+
 struct Choice {
   std::string word;
   std::string number; // in SHOW POOL_STATUS; empty: shown as the word
 };
 // The words that an ENUM (or a LIST of words) takes; empty for others.
 std::vector<Choice> choices_of(const Parameter& parameter);
+// The same, separated by commas.
+std::string choice_words(const Parameter& parameter);
 
 std::span<const Parameter> parameters();
 // By name or alias; null if there is none.

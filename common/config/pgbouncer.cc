@@ -234,7 +234,7 @@ std::string show_as_pgbouncer(const Config& config, std::string_view name) {
   if (parameter.kind != Kind::INT && parameter.kind != Kind::OCTAL)
     return parameter.kind == Kind::BOOL ? raw_parameter(config, parameter)
                                         : show_parameter(config, parameter);
-  const std::int64_t number = config.*std::get<std::int64_t Config::*>(parameter.field);
+  const std::int64_t number = field_of<std::int64_t>(config, parameter);
   if (parameter.unit == "ms" && is_in_seconds(parameter, name))
     return fmt::format("{:g}", static_cast<double>(number) / 1000);
   return std::to_string(number);

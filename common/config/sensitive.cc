@@ -13,7 +13,7 @@ bool is_sensitive(const Parameter& parameter) {
 Config without_sensitive_values(Config config) {
   for (const Parameter& parameter : parameters()) {
     if (!is_sensitive(parameter)) continue;
-    std::string& value = config.*std::get<std::string Config::*>(parameter.field);
+    std::string& value = field_of<std::string>(config, parameter);
     if (!value.empty() && value != parameter.default_text) value = "*****";
   }
   return config;

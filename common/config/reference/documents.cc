@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/config/ignored_parameters.h"
 #include "common/config/indexed.h"
 #include "common/config/loader.h"
 #include "common/config/parameter.h"
@@ -40,14 +39,18 @@ std::vector<std::string_view> groups() {
   return names;
 }
 
+std::string escaped(std::string_view text, char special, char escape) {
+  std::string out;
+  for (char c : text) {
+    if (c == special) out += escape;
+    out += c;
+  }
+  return out;
+}
+
 // VALUE in single quotes, as the lexer takes it apart again.
 std::string quote(std::string_view value) {
-  std::string text = "'";
-  for (char c : value) {
-    if (c == '\'') text += '\'';
-    text += c;
-  }
-  return text + "'";
+  return fmt::format("'{}'", escaped(value, '\'', '\''));
 }
 
 std::string default_in_file(const Parameter& parameter) {
@@ -77,12 +80,9 @@ std::string values_of(const Parameter& parameter) {
     return parameter.unit.empty() ? range : fmt::format("{}, in {}", range, parameter.unit);
   }
   case Kind::OCTAL: return "octal permissions";
-  case Kind::ENUM:
+  case Kind::ENUM: return choice_words(parameter);
   case Kind::LIST: {
-    std::string words;
-    for (const Choice& choice : choices_of(parameter))
-      words += (words.empty() ? "" : ", ") + choice.word;
-    if (parameter.kind == Kind::ENUM) return words;
+    const std::string words = choice_words(parameter);
     return words.empty() ? "comma-separated list" : "comma-separated list of " + words;
   }
   case Kind::QUERIES: return "semicolon-separated list";
@@ -147,6 +147,33 @@ std::string default_of(const NumberedParameter& numbered) {
   return std::string(numbered.default_text);
 }
 
+struct IgnoredParameters {
+  std::string_view reason;
+  std::vector<std::string> names;
+};
+
+// The parameters that are accepted but have no effect: one entry for each reason, in the order of
+// the parameter table. The names include aliases.
+std::vector<IgnoredParameters> ignored_parameters() {
+  std::vector<IgnoredParameters> list;
+  const auto add = [&list](std::string name, std::string_view reason) {
+    auto group = std::ranges::find(list, reason, &IgnoredParameters::reason);
+    if (group == list.end()) group = list.insert(group, {reason, {}});
+    group->names.push_back(std::move(name));
+  };
+  for (const Parameter& parameter : parameters()) {
+    if (parameter.effect == Effect::Now) continue;
+    add(std::string(parameter.name), parameter.documentation);
+    for (const std::string& alias : split_list(parameter.aliases, ','))
+      add(alias.substr(0, alias.find(':')), parameter.documentation);
+  }
+  for (const NumberedParameter& numbered : numbered_parameters()) {
+    if (numbered.part == NumberedParameter::Part::Retired)
+      add(fmt::format("{}N", numbered.name), numbered.documentation);
+  }
+  return list;
+}
+
 constexpr std::string_view kIgnoredHead =
     "pgweir accepts these parameters so that the files of Pgpool-II and PgBouncer load. "
     "A value other than the default causes a notice.";
@@ -190,12 +217,7 @@ namespace {
 
 // A cell of a table: no bar may stand in it.
 std::string cell(std::string_view text) {
-  std::string out;
-  for (char c : text) {
-    if (c == '|') out += '\\';
-    out += c;
-  }
-  return out;
+  return escaped(text, '|', '\\');
 }
 
 std::string row(const Parameter& parameter) {
