@@ -24,8 +24,6 @@ void add_node(std::vector<StatusItem>& items, const config::BackendConfig& backe
   const auto add = [&](std::string_view name, std::string value, std::string_view description) {
     items.push_back({std::string(name) + std::to_string(id), std::move(value), description});
   };
-  std::string flags = backend.allow_to_failover ? "ALLOW_TO_FAILOVER" : "DISALLOW_TO_FAILOVER";
-  if (backend.always_primary) flags += "|ALWAYS_PRIMARY";
   add("backend_hostname", backend.hostname, "host of the node");
   add("backend_port", std::to_string(backend.port), "port of the node");
   add("backend_weight", weight_text(backend.weight, total), "share of the reads");
@@ -33,7 +31,7 @@ void add_node(std::vector<StatusItem>& items, const config::BackendConfig& backe
   add("backend_status", std::string(status_text(node)), "status of the node");
   add("standby_delay", delay_text(delay, DelayUnit::Bytes),
       "bytes that the node is behind the primary");
-  add("backend_flag", std::move(flags), "flags of the node");
+  add("backend_flag", backend.flags(), "flags of the node");
   add("backend_application_name", backend.application_name, "application_name of the standby");
 }
 
@@ -59,8 +57,7 @@ std::vector<StatusItem> status_items(const config::Config& config, const shmem::
              delay, total);
   }
   for (const config::Parameter& parameter : config::parameters()) {
-    const bool shown =
-        std::find(std::begin(kOrder), std::end(kOrder), parameter.name) != std::end(kOrder);
+    const bool shown = std::ranges::count(kOrder, parameter.name) > 0;
     if (!shown && parameter.kind != config::Kind::SECRET)
       items.push_back(item_of(config, parameter));
   }

@@ -33,6 +33,12 @@ struct BackendConfig {
   std::string health_check_user;
   std::string health_check_password;
   std::string health_check_database;
+
+  // As backend_flag is written.
+  std::string flags() const {
+    const std::string failover = allow_to_failover ? "ALLOW_TO_FAILOVER" : "DISALLOW_TO_FAILOVER";
+    return always_primary ? failover + "|ALWAYS_PRIMARY" : failover;
+  }
 };
 
 // One pgweir of several, as the watchdog knows them.

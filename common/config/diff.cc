@@ -19,10 +19,8 @@ std::string text_of(const BackendConfig& node) {
                               ? "sr_check_user"
                               : node.health_check_user + " in " + node.health_check_database;
   return fmt::format(
-      "{}:{} weight {} {}{}{}{}, promote_priority {}, connect_timeout {}ms, health_check every {}s {}s {} {}s as {}",
-      node.hostname, node.port, node.weight,
-      node.allow_to_failover ? "ALLOW_TO_FAILOVER" : "DISALLOW_TO_FAILOVER",
-      node.always_primary ? "|ALWAYS_PRIMARY" : "",
+      "{}:{} weight {} {}{}{}, promote_priority {}, connect_timeout {}ms, health_check every {}s {}s {} {}s as {}",
+      node.hostname, node.port, node.weight, node.flags(),
       node.application_name.empty() ? "" : " as " + node.application_name,
       node.data_directory.empty() ? "" : " in " + node.data_directory, node.promote_priority,
       node.connect_timeout, node.health_check_period, node.health_check_timeout,

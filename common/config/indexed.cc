@@ -64,6 +64,16 @@ std::pair<std::string, int> split(std::string_view name) {
   return {lower(name.substr(0, end)), id};
 }
 
+// Stores VALUE if it is an integer within the bounds. `what` names it in the error.
+Status set_integer(std::int64_t& field, const std::string& value, std::int64_t least,
+                   std::int64_t most, std::string_view what) {
+  const auto number = parse_integer(value, "");
+  if (!number || *number < least || *number > most)
+    return invalid_setting(fmt::format("\"{}\" is not a valid {}", value, what));
+  field = *number;
+  return {};
+}
+
 Status set_flags(BackendConfig& node, const std::string& value) {
   node.allow_to_failover = true;
   node.always_primary = false;
@@ -143,12 +153,9 @@ Status Indexed::set_pgweir(const std::string& base, int id, const std::string& v
     pgweir.hostname = value;
     return {};
   }
-  const auto port = parse_integer(value, "");
-  if (!port || *port < 1 || *port > 65534) { // etcd needs the next one too
-    return invalid_setting(fmt::format("\"{}\" is not a valid port (1 to 65534)", value));
-  }
-  (base == "wd_port" ? pgweir.wd_port : pgweir.pgpool_port) = *port;
-  return {};
+  // etcd needs the next port too.
+  return set_integer(base == "wd_port" ? pgweir.wd_port : pgweir.pgpool_port, value, 1, 65534,
+                     "port (1 to 65534)");
 }
 
 Status Indexed::set_backend(const std::string& base, int id, const std::string& value) {
@@ -161,11 +168,7 @@ Status Indexed::set_backend(const std::string& base, int id, const std::string& 
   } else if (base == "backend_application_name") {
     node.application_name = value;
   } else if (base == "backend_port") {
-    const auto port = parse_integer(value, "");
-    if (!port || *port < 0 || *port > 65535) {
-      return invalid_setting(fmt::format("\"{}\" is not a valid port (0 to 65535)", value));
-    }
-    node.port = *port;
+    return set_integer(node.port, value, 0, 65535, "port (0 to 65535)");
   } else if (base == "backend_weight") {
     const auto weight = parse_real(value);
     if (!weight || *weight < 0 || *weight > 1e9) {
@@ -174,12 +177,8 @@ Status Indexed::set_backend(const std::string& base, int id, const std::string& 
     }
     node.weight = *weight;
   } else if (base == "backend_promote_priority") {
-    const auto priority = parse_integer(value, "");
-    if (!priority || *priority < 0 || *priority > 1000000) {
-      return invalid_setting(
-          fmt::format("\"{}\" is not a valid priority (an integer from 0 to 1000000)", value));
-    }
-    node.promote_priority = *priority;
+    return set_integer(node.promote_priority, value, 0, 1000000,
+                       "priority (an integer from 0 to 1000000)");
   } else {
     return set_flags(node, value);
   }

@@ -33,29 +33,22 @@ void describe_node(const Config& config, std::size_t id, std::string_view no_pas
   add("backend_port", std::to_string(node.port), "", "Port of the node.");
   add("backend_weight", fmt::format("{}", node.weight), "", "Share of the reads.");
   add("backend_data_directory", node.data_directory, "", "Data directory of the server.");
-  add("backend_flag",
-      fmt::format("{}{}", node.allow_to_failover ? "ALLOW_TO_FAILOVER" : "DISALLOW_TO_FAILOVER",
-                  node.always_primary ? "|ALWAYS_PRIMARY" : ""),
-      "", "Flags of the node.");
+  add("backend_flag", node.flags(), "", "Flags of the node.");
   add("backend_application_name", node.application_name, "", "application_name of the standby.");
   add("backend_promote_priority", std::to_string(node.promote_priority), "",
       "Of equal standbys the highest is promoted; 0: never.");
-  add("connect_timeout", fmt::format("{}ms", node.connect_timeout), "ms",
-      "connect_timeout of the node.");
-  add("health_check_period", fmt::format("{}s", node.health_check_period), "s",
-      "health_check_period of the node.");
-  add("health_check_timeout", fmt::format("{}s", node.health_check_timeout), "s",
-      "health_check_timeout of the node.");
-  add("health_check_max_retries", std::to_string(node.health_check_max_retries), "",
-      "health_check_max_retries of the node.");
-  add("health_check_retry_delay", fmt::format("{}s", node.health_check_retry_delay), "s",
-      "health_check_retry_delay of the node.");
-  add("health_check_user", node.health_check_user, "", "health_check_user of the node.");
-  add("health_check_password",
-      std::string(node.health_check_password.empty() ? no_password : "*****"), "",
-      "health_check_password of the node.");
-  add("health_check_database", node.health_check_database, "",
-      "health_check_database of the node.");
+  const auto add_override = [&](std::string_view base, const auto& value, std::string_view unit) {
+    add(base, fmt::format("{}{}", value, unit), unit, fmt::format("{} of the node.", base));
+  };
+  add_override("connect_timeout", node.connect_timeout, "ms");
+  add_override("health_check_period", node.health_check_period, "s");
+  add_override("health_check_timeout", node.health_check_timeout, "s");
+  add_override("health_check_max_retries", node.health_check_max_retries, "");
+  add_override("health_check_retry_delay", node.health_check_retry_delay, "s");
+  add_override("health_check_user", node.health_check_user, "");
+  add_override("health_check_password", node.health_check_password.empty() ? no_password : "*****",
+               "");
+  add_override("health_check_database", node.health_check_database, "");
 }
 
 } // namespace
