@@ -4,20 +4,14 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
+#include "common/base/text_lines.h"
 
 namespace weir::config {
 namespace {
 
-bool blank(char c) {
-  return c == ' ' || c == '\t' || c == '\r' || c == '\f' || c == '\v';
-}
 bool name_char(char c) {
   return is_letter(c) || is_digit(c) || c == '_' || c == '.' || c == '-' || c == '*';
-}
-
-std::string_view skip_blanks(std::string_view line) {
-  while (!line.empty() && blank(line.front())) line.remove_prefix(1);
-  return line;
 }
 
 // Text copied from a web page often has no-break spaces. Within a quoted value they stay.
@@ -33,6 +27,13 @@ std::string with_plain_spaces(std::string_view line, bool backslash_escapes) {
     line.remove_prefix(piece.size());
   }
   return out;
+}
+
+// Removes the longest prefix whose characters all match, and returns it.
+std::string_view take_while(std::string_view& line, bool (*matches)(char)) {
+  const std::string_view taken(line.begin(), std::ranges::find_if_not(line, matches));
+  line.remove_prefix(taken.size());
+  return taken;
 }
 
 // A value in single quotes, taken off LINE; false: it does not end.
@@ -60,41 +61,30 @@ bool quoted(std::string_view& line, ConfEntry& entry) {
 
 // A bare word, taken off LINE. A number and its unit may be apart.
 std::string bare(std::string_view& line) {
-  std::size_t stop = 0;
-  while (stop < line.size() && !blank(line[stop]) && line[stop] != '#') ++stop;
-  std::string value(line.substr(0, stop));
-  line.remove_prefix(stop);
-  const std::string_view rest = skip_blanks(line);
-  if (!value.empty() && is_digit(value.back()) && !rest.empty() && is_letter(rest.front())) {
-    std::size_t unit = 0;
-    while (unit < rest.size() && is_letter(rest[unit])) ++unit;
-    value += rest.substr(0, unit);
-    line = rest.substr(unit);
-  }
-  return value;
+  std::string value(take_while(line, [](char c) { return !is_space(c) && c != '#'; }));
+  std::string_view rest = skip_spaces(line);
+  const std::string_view unit = take_while(rest, is_letter);
+  if (value.empty() || !is_digit(value.back()) || unit.empty()) return value;
+  line = rest;
+  return value.append(unit);
 }
 
 bool has_only_words(std::string_view rest) {
   return std::ranges::all_of(rest.substr(0, rest.find('#')),
-                             [](char c) { return blank(c) || name_char(c); });
+                             [](char c) { return is_space(c) || name_char(c); });
 }
 
 void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfText& out) {
-  std::size_t end = 0;
-  while (end < line.size() && name_char(line[end])) ++end;
-  if (end == 0) {
-    out.errors.push_back({{}, number, "expected a parameter name, a [section] or a # comment"});
-    return;
-  }
-  ConfEntry entry;
-  entry.line = number;
-  entry.name = line.substr(0, end);
-  line = skip_blanks(line.substr(end));
-  if (!line.empty() && line.front() == '=') line = skip_blanks(line.substr(1));
   const auto error = [&](std::string message) {
     out.errors.push_back({{}, number, std::move(message)});
   };
-  if (!line.empty() && line.front() == '\'') {
+  ConfEntry entry;
+  entry.line = number;
+  entry.name = take_while(line, name_char);
+  if (entry.name.empty()) return error("expected a parameter name, a [section] or a # comment");
+  line = skip_spaces(line);
+  if (line.starts_with('=')) line = skip_spaces(line.substr(1));
+  if (line.starts_with('\'')) {
     if (!quoted(line, entry)) return error("unterminated quoted value");
   } else {
     entry.value = entry.list_value = bare(line);
@@ -105,7 +95,7 @@ void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfTe
     else if (entry.value.empty())
       return error("parameter \"" + entry.name + "\" has no value (write '' for an empty one)");
   }
-  line = skip_blanks(line);
+  line = skip_spaces(line);
   const bool has_more = !line.empty() && line.front() != '#';
   if (has_more && syntax == ConfSyntax::Pgpool && has_only_words(line)) {
     out.warnings.push_back({{}, number, entry.name + ": the words after the value are ignored"});
@@ -130,19 +120,14 @@ void section_line(std::string_view line, int number, const std::string& section,
     entry.name = line.substr(1, close - 1);
     line.remove_prefix(close + 1);
   } else {
-    std::size_t end = 0;
-    while (end < line.size() && name_char(line[end])) ++end;
-    entry.name = line.substr(0, end);
-    line.remove_prefix(end);
+    entry.name = take_while(line, name_char);
   }
-  line = skip_blanks(line);
-  if (entry.name.empty() || line.empty() || line.front() != '=') {
+  line = skip_spaces(line);
+  if (entry.name.empty() || !line.starts_with('=')) {
     out.errors.push_back({{}, number, "expected name = settings in section [" + section + "]"});
     return;
   }
-  line = skip_blanks(line.substr(1));
-  while (!line.empty() && blank(line.back())) line.remove_suffix(1);
-  entry.value = line;
+  entry.value = trim_spaces(line.substr(1));
   out.entries.push_back(std::move(entry));
 }
 
@@ -165,14 +150,14 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
       out.errors.push_back({{}, number, "the line contains a NUL byte; save the file as UTF-8"});
       continue;
     }
-    if (number == 1 && line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);
+    if (number == 1) line = without_bom(line);
     const std::string spaced = with_plain_spaces(line, section.empty());
-    line = skip_blanks(spaced);
+    line = skip_spaces(spaced);
     if (line.empty() || line.front() == '#' || (!section.empty() && line.front() == ';')) continue;
     if (line.front() == '[') {
       const std::size_t close = line.find(']');
       const std::string_view behind =
-          close == std::string_view::npos ? line : skip_blanks(line.substr(close + 1));
+          close == std::string_view::npos ? line : skip_spaces(line.substr(close + 1));
       if (close == std::string_view::npos || close == 1 ||
           (!behind.empty() && behind.front() != '#')) {
         out.errors.push_back({{}, number, "expected a section name in square brackets"});
