@@ -12,6 +12,7 @@
 #include "common/config/statement_limits.h"
 #include "common/config/syntax/object_pair.h"
 #include "common/config/syntax/pattern.h"
+#include "common/config/tenants.h"
 
 namespace weir::config {
 namespace {
@@ -120,6 +121,24 @@ std::vector<Conflict> find_conflicts(const Config& config) {
   if (config.standby_port == config.port || config.standby_port == config.pcp_port)
     conflicts.push_back({"standby_port", "must differ from port and pcp_port"});
   if (config.use_watchdog) check_watchdog_members(config, conflicts);
+  return conflicts;
+}
+
+std::vector<Conflict> settle_budget(Config& config) {
+  std::vector<Conflict> conflicts;
+  if (const auto overlap = index_tenants(config.settings))
+    conflicts.push_back({std::string(kTenantPrefix) + overlap->second,
+                         fmt::format("it overlaps with tenant {}", overlap->first)});
+  const auto cap = budget_cap(config);
+  if (!cap) conflicts.push_back({"connection_budget", "it must be auto or a number above 0"});
+  const bool has_budget = cap != kNoLimit || !config.settings.tenants.empty();
+  if (config.budget_coordination == "auto" && config.use_watchdog && has_budget)
+    config.budget_coordination = "etcd";
+  if (!shares_budget(config)) return conflicts;
+  if (!config.use_watchdog && config.wd_etcd_endpoints.empty())
+    conflicts.push_back({"budget_coordination", "etcd requires wd_etcd_endpoints or use_watchdog"});
+  if (config.sr_check_user.empty() && config.health_check_user.empty())
+    conflicts.push_back({"budget_coordination", "a shared budget requires sr_check_user"});
   return conflicts;
 }
 

@@ -16,6 +16,9 @@ struct Conflict {
 // Reasons to reject the configuration.
 std::vector<Conflict> find_conflicts(const Config& config);
 
+// Indexes the tenants and resolves budget_coordination = auto. Returns the budget's conflicts.
+std::vector<Conflict> settle_budget(Config& config);
+
 // Notices about valid settings that probably do not do what their author expects.
 std::vector<std::string> find_surprises(const Config& config);
 

@@ -75,6 +75,34 @@ std::optional<std::string> closest_for_pgpool(const Parameter& parameter, std::s
   return rounded_number(parameter, text);
 }
 
+// A file that asks for one node for each session must not get the default, which moves sessions.
+void keep_sessions_on_one_node(Config& config) {
+  const auto asked = config.sources.find("statement_level_load_balance");
+  if (asked == config.sources.end() || config.statement_level_load_balance) return;
+  if (config.sources.emplace("load_balance_algorithm", asked->second).second)
+    config.load_balance_algorithm = "weighted";
+}
+
+// With these settings, Pgpool-II never fails over.
+void honor_disabled_failover(Config& config) {
+  const bool checks_health = std::ranges::any_of(
+      config.backends, [](const BackendConfig& node) { return node.health_check_period > 0; });
+  const bool has_trigger =
+      checks_health || config.failover_on_backend_error || config.failover_on_backend_shutdown;
+  const bool has_command =
+      !config.failover_command.empty() || !config.primary_failover_command.empty();
+  if (has_trigger || has_command || !config.auto_promote) return;
+  if (config.sources.emplace("auto_promote", "failover_on_backend_error").second)
+    config.auto_promote = false;
+}
+
+// Applications of Pgpool-II put a comment before a read that must be current.
+void keep_pgpool_comment_rule(Config& config) {
+  if (is_pgpool_file(config) &&
+      config.sources.emplace("allow_sql_comments", "Pgpool-II's default").second)
+    config.allow_sql_comments = false;
+}
+
 } // namespace
 
 bool is_pgpool_file(const Config& config) {
@@ -115,6 +143,12 @@ std::vector<std::string> trim_section_numbers(SettingPairs& line) {
     warnings.push_back(fmt::format("{}: the text after {} is ignored", key, value));
   }
   return warnings;
+}
+
+void keep_pgpool_meanings(Config& config) {
+  keep_sessions_on_one_node(config);
+  honor_disabled_failover(config);
+  keep_pgpool_comment_rule(config);
 }
 
 bool limit_ssl_to_servers(Config& config) {

@@ -28,6 +28,10 @@ std::optional<std::string> closest_valid_value(const Config& config, const Param
 // that it ignores, and returns a warning for each cut.
 std::vector<std::string> trim_section_numbers(SettingPairs& line);
 
+// Changes those defaults that would contradict what the settings mean in Pgpool-II. Call it after
+// all settings.
+void keep_pgpool_meanings(Config& config);
+
 // In Pgpool-II, ssl = on without a certificate encrypts only server connections. Changes `config`
 // accordingly, and returns true if it did.
 bool limit_ssl_to_servers(Config& config);

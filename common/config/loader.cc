@@ -28,6 +28,7 @@
 #include "common/config/syntax/pattern.h"
 #include "common/config/syntax/sections.h"
 #include "common/config/tenants.h"
+#include "common/config/topology.h"
 
 extern char** environ;
 
@@ -81,9 +82,7 @@ public:
     if (request_.environment.contains(kBackendsVariable)) route_entries_to_nodes(config_);
     weigh_listed_nodes_by_role(config_, request_.environment);
     follow_cpu_quota();
-    keep_sessions_on_one_node();
-    honor_disabled_failover();
-    keep_pgpool_comment_rule();
+    keep_pgpool_meanings(config_);
     // Release 0.1.0 took this word for a file name, and the file is the narrower trust.
     if (config_.server_tls_ca_file == "system" && read_(config_.resolve_path("system"))) {
       config_.server_tls_ca_file = "./system";
@@ -269,34 +268,6 @@ private:
     for (const ConfError& wrong : variables.errors) error(wrong.file, wrong.line, wrong.message);
   }
 
-  // A file that asks for one node for each session must not get the default, which moves sessions.
-  void keep_sessions_on_one_node() {
-    const auto asked = config_.sources.find("statement_level_load_balance");
-    if (asked == config_.sources.end() || config_.statement_level_load_balance) return;
-    if (config_.sources.emplace("load_balance_algorithm", asked->second).second)
-      config_.load_balance_algorithm = "weighted";
-  }
-
-  // With these settings, Pgpool-II never fails over.
-  void honor_disabled_failover() {
-    const bool checks_health = std::ranges::any_of(
-        config_.backends, [](const BackendConfig& node) { return node.health_check_period > 0; });
-    const bool has_trigger =
-        checks_health || config_.failover_on_backend_error || config_.failover_on_backend_shutdown;
-    const bool has_command =
-        !config_.failover_command.empty() || !config_.primary_failover_command.empty();
-    if (has_trigger || has_command || !config_.auto_promote) return;
-    if (config_.sources.emplace("auto_promote", "failover_on_backend_error").second)
-      config_.auto_promote = false;
-  }
-
-  // Applications of Pgpool-II put a comment before a read that must be current.
-  void keep_pgpool_comment_rule() {
-    if (is_pgpool_file(config_) &&
-        config_.sources.emplace("allow_sql_comments", "Pgpool-II's default").second)
-      config_.allow_sql_comments = false;
-  }
-
   void follow_cpu_quota() {
     if (!request_.cpu_quota || is_ini() || config_.sources.contains("num_init_children")) return;
     const std::int64_t children = children_under_quota(config_, *request_.cpu_quota);
@@ -365,36 +336,19 @@ private:
   }
 
   void check_whole() {
-    for (const Conflict& conflict : find_conflicts(config_)) {
-      conflict.parameter.empty() ? error(request_.path, 0, conflict.message)
-                                 : error_in(conflict.parameter, conflict.message);
-    }
+    reject(find_conflicts(config_));
     check_nodes();
-    check_budget();
-    const bool has_check_user =
-        !config_.sr_check_user.empty() || !config_.health_check_user.empty();
-    const bool streams = config_.backend_clustering_mode == "streaming_replication";
-    if (config_.synchronous_mode != "off" && !(has_check_user && streams))
+    reject(settle_budget(config_));
+    if (config_.synchronous_mode != "off" && !knows_roles(config_))
       error_in("synchronous_mode",
                "it requires sr_check_user and backend_clustering_mode = streaming_replication");
   }
 
-  void check_budget() {
-    if (const auto overlap = index_tenants(config_.settings))
-      error_in(std::string(kTenantPrefix) + overlap->second,
-               fmt::format("it overlaps with tenant {}", overlap->first));
-    const auto cap = budget_cap(config_);
-    if (!cap) error_in("connection_budget", "it must be auto or a number above 0");
-    if (config_.budget_coordination == "auto") {
-      const bool wanted =
-          config_.use_watchdog && (cap != kNoLimit || !config_.settings.tenants.empty());
-      if (wanted) config_.budget_coordination = "etcd";
+  void reject(const std::vector<Conflict>& conflicts) {
+    for (const Conflict& conflict : conflicts) {
+      conflict.parameter.empty() ? error(request_.path, 0, conflict.message)
+                                 : error_in(conflict.parameter, conflict.message);
     }
-    if (!shares_budget(config_)) return;
-    if (!config_.use_watchdog && config_.wd_etcd_endpoints.empty())
-      error_in("budget_coordination", "etcd requires wd_etcd_endpoints or use_watchdog");
-    if (config_.sr_check_user.empty() && config_.health_check_user.empty())
-      error_in("budget_coordination", "a shared budget requires sr_check_user");
   }
 
   // A value that is wrong, found when all are known: with the place that NAME has it from.
