@@ -6,17 +6,6 @@
 #include "common/base/sqlstate.h"
 
 namespace weir::wire {
-namespace {
-
-// A count that says how many parts of at least SMALLEST bytes follow: nothing if there is no room
-// for so many, so that nobody makes us reserve more than was sent.
-std::optional<std::size_t> count_of(ByteReader& reader, std::int64_t count, std::size_t smallest) {
-  if (!reader.ok() || count < 0 || static_cast<std::size_t>(count) > reader.remaining() / smallest)
-    return std::nullopt;
-  return static_cast<std::size_t>(count);
-}
-
-} // namespace
 
 Error ErrorFields::to_error() const {
   const std::string_view state = sqlstate.size() == 5 ? sqlstate : sqlstate::kInternalError;
@@ -38,11 +27,9 @@ std::optional<Authentication> parse_authentication(Bytes body) {
   case 3: return if_all_read(reader, std::move(message));
   case 5: message.data = reader.take(4); return if_all_read(reader, std::move(message));
   case 10:
-    while (true) {
-      const std::string_view mechanism = reader.cstring();
-      if (mechanism.empty()) break; // also when there is no NUL any more
-      message.mechanisms.push_back(mechanism);
-    }
+    // The list also ends when there is no NUL any more.
+    for (std::string_view name = reader.cstring(); !name.empty(); name = reader.cstring())
+      message.mechanisms.push_back(name);
     return if_all_read(reader, std::move(message));
   default: message.data = reader.rest(); return message;
   }
@@ -77,12 +64,8 @@ std::optional<ErrorFields> parse_error_fields(Bytes body) {
   ByteReader reader(body);
   ErrorFields fields;
   std::string_view localized;
-  while (true) {
-    const char field = static_cast<char>(reader.u8());
-    if (!reader.ok()) return std::nullopt;
-    if (field == '\0') break;
+  for (std::uint8_t field = reader.u8(); field != 0; field = reader.u8()) {
     const std::string_view value = reader.cstring();
-    if (!reader.ok()) return std::nullopt;
     switch (field) {
     case 'V': fields.severity = value; break;
     case 'S': localized = value; break;
@@ -95,17 +78,18 @@ std::optional<ErrorFields> parse_error_fields(Bytes body) {
     default: break;
     }
   }
-  if (!reader.at_end()) return std::nullopt;
   if (fields.severity.empty()) fields.severity = localized;
-  return fields;
+  return if_all_read(reader, fields);
 }
 
 std::optional<DataRow> parse_data_row(Bytes body) {
   ByteReader reader(body);
-  const auto count = count_of(reader, reader.i16(), 4);
-  if (!count) return std::nullopt;
+  const std::int16_t count = reader.i16();
+  // Each value has four bytes of length. The test keeps a server from making pgweir reserve more
+  // than it has sent.
+  if (count < 0 || static_cast<std::size_t>(count) > reader.remaining() / 4) return std::nullopt;
   DataRow row;
-  row.values.resize(*count);
+  row.values.resize(static_cast<std::size_t>(count));
   for (auto& value : row.values) {
     const std::int32_t length = reader.i32();
     if (length < -1) return std::nullopt;

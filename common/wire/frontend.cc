@@ -28,15 +28,6 @@ std::optional<std::string_view> only_text(Bytes body) {
   return if_all_read(reader, text);
 }
 
-std::optional<DescribeMessage> kind_and_name(Bytes body) {
-  ByteReader reader(body);
-  DescribeMessage message;
-  message.kind = static_cast<char>(reader.u8());
-  message.name = reader.cstring();
-  if (message.kind != 'S' && message.kind != 'P') return std::nullopt;
-  return if_all_read(reader, message);
-}
-
 } // namespace
 
 std::optional<QueryMessage> parse_query(Bytes body) {
@@ -70,10 +61,16 @@ std::optional<BindMessage> parse_bind(Bytes body) {
 }
 
 std::optional<DescribeMessage> parse_describe(Bytes body) {
-  return kind_and_name(body);
+  ByteReader reader(body);
+  DescribeMessage message;
+  message.kind = static_cast<char>(reader.u8());
+  message.name = reader.cstring();
+  if (message.kind != 'S' && message.kind != 'P') return std::nullopt;
+  return if_all_read(reader, message);
 }
+
 std::optional<CloseMessage> parse_close(Bytes body) {
-  return kind_and_name(body);
+  return parse_describe(body);
 }
 
 std::optional<ExecuteMessage> parse_execute(Bytes body) {

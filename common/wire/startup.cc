@@ -24,21 +24,15 @@ StartupResult parse_parameters(ByteReader reader, std::uint32_t version, std::si
   result.size = size;
   result.startup.major = static_cast<int>(version >> 16U);
   result.startup.minor = static_cast<int>(version & 0xffffU);
-  while (true) {
-    const std::string_view name = reader.cstring();
-    if (!reader.ok()) break;
-    if (name.empty()) {
-      if (!reader.at_end()) break;
-      return result;
-    }
+  for (std::string_view name = reader.cstring(); !name.empty(); name = reader.cstring()) {
     const std::string_view value = reader.cstring();
-    if (!reader.ok()) break;
     if (name.starts_with("_pq_.")) {
       result.startup.unknown_options.push_back(name);
     } else {
       result.startup.params.emplace_back(name, value);
     }
   }
+  if (reader.ok() && reader.at_end()) return result;
   return violation("invalid startup packet layout: expected terminator as last byte");
 }
 
