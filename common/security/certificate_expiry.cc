@@ -115,10 +115,8 @@ std::vector<CertificateExpiry> etcd_certificate_expiries(const config::Config& c
   if (config.use_watchdog && config.wd_etcd != "external") return {};
   Inputs inputs;
   ExpiryList list(inputs, now);
-  if (!config.wd_etcd_cert_file.empty())
-    list.add_chain("etcd_tls", list.read(config.resolve_path(config.wd_etcd_cert_file)));
-  if (!config.wd_etcd_ca_file.empty())
-    list.add_authorities("etcd_ca", {list.read(config.resolve_path(config.wd_etcd_ca_file))});
+  list.add_chain("etcd_tls", list.read(config.resolve_path(config.wd_etcd_cert_file)));
+  list.add_authorities("etcd_ca", {list.read(config.resolve_path(config.wd_etcd_ca_file))});
   return list.take();
 }
 

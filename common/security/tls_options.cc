@@ -105,11 +105,11 @@ public:
     options.max_version = static_cast<TlsVersion>(lowest + std::popcount(bits) - 1);
   }
 
-  std::string checked(const std::string& name, std::string value,
-                      bool (*valid)(const std::string&)) {
+  std::string checked(const std::string& name, std::string value, std::string TlsOptions::*option) {
     const char* step =
         name.ends_with("tls13_ciphers") ? "failed to set the TLSv1.3 cipher suites: " : "";
-    if (!valid(value)) reject(name, fmt::format("{}OpenSSL does not accept \"{}\"", step, value));
+    if (!valid_tls_option(option, value))
+      reject(name, fmt::format("{}OpenSSL does not accept \"{}\"", step, value));
     return value;
   }
 
@@ -140,12 +140,12 @@ Result<TlsOptions> client_tls_options(const config::Config& config, Inputs& inpu
   options.revocation_lists = read.files("ssl_crl_file", config.ssl_crl_file);
   read.versions("client_tls_protocols", config.client_tls_protocols, options);
   options.ciphers =
-      read.checked("ssl_ciphers", openssl_cipher_list(config.ssl_ciphers), valid_tls_ciphers);
+      read.checked("ssl_ciphers", openssl_cipher_list(config.ssl_ciphers), &TlsOptions::ciphers);
   options.tls13_ciphers =
-      read.checked("client_tls13_ciphers", config.client_tls13_ciphers, valid_tls13_ciphers);
+      read.checked("client_tls13_ciphers", config.client_tls13_ciphers, &TlsOptions::tls13_ciphers);
   // PgBouncer's "none" also leaves the choice to OpenSSL.
   if (const std::string curve = lower(config.ssl_ecdh_curve); curve != "auto" && curve != "none")
-    options.groups = read.checked("ssl_ecdh_curve", config.ssl_ecdh_curve, valid_tls_groups);
+    options.groups = read.checked("ssl_ecdh_curve", config.ssl_ecdh_curve, &TlsOptions::groups);
   options.require_certificate = client_ssl_mode(config) >= SslMode::VerifyCa;
   options.prefer_own_ciphers = config.ssl_prefer_server_ciphers;
   options.builtin_dh_parameters = config.client_tls_dheparams != "none";
@@ -162,10 +162,10 @@ Result<TlsOptions> server_tls_options(const config::Config& config, Inputs& inpu
   if (!options.authorities.empty())
     options.revocation_lists = read.files("server_tls_crl_file", config.server_tls_crl_file);
   read.versions("server_tls_protocols", config.server_tls_protocols, options);
-  options.ciphers = read.checked("server_tls_ciphers",
-                                 openssl_cipher_list(config.server_tls_ciphers), valid_tls_ciphers);
+  options.ciphers = read.checked(
+      "server_tls_ciphers", openssl_cipher_list(config.server_tls_ciphers), &TlsOptions::ciphers);
   options.tls13_ciphers =
-      read.checked("server_tls13_ciphers", config.server_tls13_ciphers, valid_tls13_ciphers);
+      read.checked("server_tls13_ciphers", config.server_tls13_ciphers, &TlsOptions::tls13_ciphers);
   options.verify_host = server_ssl_mode(config) == SslMode::VerifyFull;
   return read.finish(std::move(options));
 }

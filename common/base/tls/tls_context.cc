@@ -199,14 +199,6 @@ Status set_up_connecting(SSL_CTX* context) {
   return {};
 }
 
-bool valid_tls_option(std::string TlsOptions::*option, const std::string& value) {
-  if (value.empty()) return true;
-  TlsOptions options;
-  options.*option = value;
-  const OwnedContext context(SSL_CTX_new(TLS_method()));
-  return context && set_tls_protocol(context.get(), options).has_value();
-}
-
 } // namespace
 
 std::vector<std::int64_t> certificate_end_times(const PemFile& file) {
@@ -223,16 +215,12 @@ std::vector<std::int64_t> certificate_end_times(const PemFile& file) {
   return times;
 }
 
-bool valid_tls_ciphers(const std::string& list) {
-  return valid_tls_option(&TlsOptions::ciphers, list);
-}
-
-bool valid_tls13_ciphers(const std::string& list) {
-  return valid_tls_option(&TlsOptions::tls13_ciphers, list);
-}
-
-bool valid_tls_groups(const std::string& list) {
-  return valid_tls_option(&TlsOptions::groups, list);
+bool valid_tls_option(std::string TlsOptions::*option, const std::string& value) {
+  if (value.empty()) return true;
+  TlsOptions options;
+  options.*option = value;
+  const OwnedContext context(SSL_CTX_new(TLS_method()));
+  return context && set_tls_protocol(context.get(), options).has_value();
 }
 
 Result<std::shared_ptr<const TlsContext>> TlsContext::create(Role role, const TlsOptions& options) {

@@ -42,10 +42,8 @@ struct TlsOptions {
   bool operator==(const TlsOptions&) const = default;
 };
 
-// Whether OpenSSL accepts a value for the option of the same name.
-bool valid_tls_ciphers(const std::string& list);
-bool valid_tls13_ciphers(const std::string& list);
-bool valid_tls_groups(const std::string& list);
+// Whether OpenSSL accepts a value for `ciphers`, `tls13_ciphers` or `groups`.
+bool valid_tls_option(std::string TlsOptions::*option, const std::string& value);
 
 // In seconds since the epoch, in the order of the file. Invalid certificates are left out.
 std::vector<std::int64_t> certificate_end_times(const PemFile& file);
