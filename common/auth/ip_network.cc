@@ -10,6 +10,7 @@
 #include <memory>
 #include <system_error>
 
+#include "common/base/address.h"
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
 
@@ -109,17 +110,14 @@ std::optional<IpNetwork> parse_masked_network(std::string_view address, std::str
 
 Result<std::vector<IpNetwork>> resolve_networks(const std::string& name) {
   if (name == "samehost" || name == "samenet") return interface_networks(name == "samenet");
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* first = nullptr;
-  if (const int code = ::getaddrinfo(name.c_str(), nullptr, &hints, &first); code != 0) {
+  const auto [first, code] = find_addresses(name.c_str(), 0);
+  if (code != 0) {
     const bool absent = code == EAI_NONAME || code == EAI_NODATA;
     return fail(make_error(absent ? sqlstate::kUndefinedObject : sqlstate::kInvalidParameterValue,
                            ::gai_strerror(code)));
   }
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(first, &::freeaddrinfo);
   std::vector<IpNetwork> networks;
-  for (const addrinfo* each = first; each != nullptr; each = each->ai_next) {
+  for (const addrinfo* each = first.get(); each != nullptr; each = each->ai_next) {
     if (const auto address = ip_address_of(each->ai_addr))
       networks.push_back({*address, prefix_mask(kAddressBits)});
   }

@@ -2,10 +2,11 @@
 
 #include <stringprep.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <memory>
 #include <utility>
+
+#include "common/base/ascii.h"
 
 namespace weir::auth {
 namespace {
@@ -36,9 +37,8 @@ std::string with_corrected_ideographs(std::string text) {
 
 std::string saslprep(std::string_view password) {
   std::string text(password);
-  if (text.size() > kMaxSaslprepInput) return text;
-  if (std::all_of(text.begin(), text.end(), [](unsigned char c) { return c < 0x80; })) return text;
-  if (has_forbidden_tone_mark(text)) return text;
+  if (text.size() > kMaxSaslprepInput || is_ascii(text) || has_forbidden_tone_mark(text))
+    return text;
   char* prepared = nullptr;
   if (stringprep_profile(with_corrected_ideographs(text).c_str(), &prepared, "SASLprep",
                          STRINGPREP_NO_UNASSIGNED) != STRINGPREP_OK)

@@ -5,12 +5,13 @@
 #include <unistd.h>
 
 #include <array>
-#include <memory>
 #include <span>
 
 #include "common/auth/saslprep.h"
+#include "common/base/ascii.h"
 #include "common/base/check.h"
 #include "common/base/sqlstate.h"
+#include "common/base/tls/x509.h"
 
 namespace weir::auth {
 namespace {
@@ -22,15 +23,11 @@ unsigned char* octets(std::string& text) {
   return reinterpret_cast<unsigned char*>(text.data());
 }
 
-struct FreeContext {
-  void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
-};
-
 // SHA-256 of both, one behind the other. The algorithm and the room for it are kept: OpenSSL takes
 // several times as long to find them as to hash a few bytes, and a login hashes a dozen times.
 std::string hash(std::string_view first, std::string_view second) {
   static const EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  thread_local const std::unique_ptr<EVP_MD_CTX, FreeContext> context(EVP_MD_CTX_new());
+  thread_local const OpensslPtr<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
   std::string out(kScramKeySize, '\0');
   WEIR_CHECK(algorithm != nullptr && context != nullptr &&
              EVP_DigestInit_ex2(context.get(), algorithm, nullptr) == 1 &&
@@ -115,7 +112,7 @@ tl::unexpected<Error> malformed_scram(std::string_view detail) {
 std::optional<ScramAttributes::Attribute> ScramAttributes::next() {
   if (at_end_ || rest_.size() < 2 || rest_[1] != '=') return std::nullopt;
   const char name = rest_[0];
-  if (!((name >= 'a' && name <= 'z') || (name >= 'A' && name <= 'Z'))) return std::nullopt;
+  if (!is_letter(name)) return std::nullopt;
   const std::size_t comma = rest_.find(',');
   const std::string_view value =
       rest_.substr(2, comma == std::string_view::npos ? comma : comma - 2);
