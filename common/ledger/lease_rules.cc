@@ -56,14 +56,7 @@ bool goes_before(const Held& a, const Held& b) {
 } // namespace
 
 bool share(Limit limit, PoolKey a, PoolKey b) {
-  switch (limit) {
-  case Limit::Pool:
-  case Limit::Tenant:
-  case Limit::Database:
-  case Limit::User:
-  case Limit::Node: return scope(limit, a) == scope(limit, b);
-  default: return false;
-  }
+  return limit != Limit::None && limit != Limit::Turn && scope(limit, a) == scope(limit, b);
 }
 
 Limits limits_of(const config::EffectivePool& pool, std::int32_t node_ceiling) {

@@ -39,6 +39,11 @@ void unsettled(Header& header, int slot) {
   header.unsettled.store(1, std::memory_order_release);
 }
 
+// The lease still stands for a connection of its child.
+bool is_outstanding(LeaseState state) {
+  return state != LeaseState::Free && state != LeaseState::Adopted && state != LeaseState::Returned;
+}
+
 // The lease that was asked for last was given, or may still be.
 bool is_awaited(Header& header, const WaitRow& row, std::int64_t now_ms) {
   const std::int64_t called = row.called_ms.load(kRelaxed);
@@ -46,9 +51,7 @@ bool is_awaited(Header& header, const WaitRow& row, std::int64_t now_ms) {
       row.called_child >= header.children)
     return false;
   const LeaseRow& lease = lease_row(header, row.called_child, row.called_lease);
-  const LeaseState state = lease.state.load(kRelaxed);
-  return lease.life.load(kRelaxed) == row.called_life && state != LeaseState::Free &&
-         state != LeaseState::Adopted && state != LeaseState::Returned;
+  return is_outstanding(lease.state.load(kRelaxed)) && lease.life.load(kRelaxed) == row.called_life;
 }
 
 } // namespace
@@ -77,12 +80,13 @@ AcquireResult Ledger::acquire(int slot, const AcquireRequest& request, std::int6
   AcquireResult result;
   result.wait = request.wait;
   Books books(*header_, hook_);
-  result.outcome = !books.held() ? Outcome::Busy
-                   : header_->overrides_epoch.load(kRelaxed) != request.overrides_epoch
-                       ? Outcome::Stale
-                       : Outcome::Refused;
-  if (result.outcome != Outcome::Refused) {
-    if (books.held()) books.wake_next(now_ms, result.wakes);
+  if (!books.held()) {
+    result.outcome = Outcome::Busy;
+    return result;
+  }
+  if (header_->overrides_epoch.load(kRelaxed) != request.overrides_epoch) {
+    result.outcome = Outcome::Stale;
+    books.wake_next(now_ms, result.wakes);
     return result;
   }
   const auto pool = books.pool(request.pool);
@@ -266,13 +270,11 @@ void Ledger::begin_closing(int slot, LeaseId lease, std::int64_t now_ms) {
 
 Wakes Ledger::give_back(int slot, LeaseId lease, std::int64_t now_ms) {
   LeaseRow& row = lease_row(*header_, slot, lease);
-  const LeaseState state = row.state.load(kRelaxed);
-  if (state != LeaseState::Free && state != LeaseState::Adopted && state != LeaseState::Returned) {
-    LeaseState from = state;
-    // A sibling may be adopting it in this moment: then it is not mine any more.
-    if (row.state.compare_exchange_strong(from, LeaseState::Returned, std::memory_order_acq_rel))
-      unsettled(*header_, slot);
-  }
+  LeaseState from = row.state.load(kRelaxed);
+  // A sibling may be adopting it in this moment: then it is not mine any more.
+  if (is_outstanding(from) &&
+      row.state.compare_exchange_strong(from, LeaseState::Returned, std::memory_order_acq_rel))
+    unsettled(*header_, slot);
   Wakes wakes;
   Books books(*header_, hook_);
   if (books.held()) books.wake_next(now_ms, wakes);
@@ -289,9 +291,7 @@ bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) 
   if (!books.held()) return false;
   for (int child = 0; child < header_->children; ++child) {
     if (Region::head(*header_, child).waits.load(kRelaxed) == 0) continue;
-    const auto rows = Region::used_waits(*header_, child);
-    for (std::size_t i = 0; i < rows.size(); ++i) {
-      const WaitRow& row = rows[i];
+    for (const WaitRow& row : Region::used_waits(*header_, child)) {
       const std::int64_t when = row.called_ms.load(kRelaxed);
       if (row.state.load(kRelaxed) != WaitState::Waiting || row.called_child != slot || when == 0 ||
           now_ms - when > kCallPatienceMs)
@@ -301,8 +301,7 @@ bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) 
           lease.life.load(kRelaxed) != row.called_life)
         continue;
       into.push_back({row.called_lease, lease.pool.load(kRelaxed) == row.pool.load(kRelaxed), child,
-                      static_cast<WaitId>(i), row.since_ms.load(kRelaxed), when,
-                      row.called_serial});
+                      row.since_ms.load(kRelaxed), when, row.called_serial});
     }
   }
   std::sort(into.begin(), into.end(),

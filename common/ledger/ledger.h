@@ -108,7 +108,6 @@ struct CallIn {
   LeaseId lease = -1;
   bool same_pool = false; // the waiter could use the connection itself: hand_over()
   int waiter_child = -1;
-  WaitId waiter_wait = -1;
   std::int64_t since_ms = 0;  // since when the other waits
   std::int64_t called_ms = 0; // when it was asked for
   std::uint32_t serial = 0;   // among the calls to this child; several can share a millisecond

@@ -103,7 +103,6 @@ TEST(Ledger, an_idle_lease_is_called_in) {
   EXPECT_EQ(calls[0].lease, held.lease);
   EXPECT_TRUE(calls[0].same_pool);
   EXPECT_EQ(calls[0].waiter_child, 1);
-  EXPECT_EQ(calls[0].waiter_wait, waits.wait);
   EXPECT_EQ(calls[0].since_ms, 100);
   EXPECT_TRUE(call_ins(*ledger, 2, 100).empty());
   // Asking again while it is on its way wakes nobody; nor is a second one called.
