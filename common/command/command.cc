@@ -40,22 +40,18 @@ void Command::run(Order order, Done done) {
   done_ = std::move(done);
   outcome_ = {};
   line_.clear();
+  const auto not_started = [this](const std::string& why) {
+    outcome_ = {Outcome::End::NotStarted, 0, {}, "was not started: " + why};
+    finish();
+  };
   std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
-    outcome_ = {
-        Outcome::End::NotStarted, 0, {}, fmt::format("was not started: {}", std::strerror(errno))};
-    return finish();
-  }
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return not_started(std::strerror(errno));
   out_ = UniqueFd(ends[0]);
   const UniqueFd theirs(ends[1]);
   ::fcntl(out_.get(), F_SETFL, O_NONBLOCK);
   Launched launched =
       launch(order_.line, {order_.input, theirs.get(), order_.purpose == Purpose::Deed});
-  if (launched.pid <= 0) {
-    out_.reset();
-    outcome_ = {Outcome::End::NotStarted, 0, {}, "was not started: " + launched.problem};
-    return finish();
-  }
+  if (launched.pid <= 0) return not_started(launched.problem);
   pid_ = launched.pid;
   on_output_.watch_read(loop_, out_.get(), [this] { read_output(); });
   look_.set(loop_, [this] { look(); });
@@ -145,14 +141,15 @@ void Command::look() {
 void Command::ended(int status) {
   read_output();
   if (order_.on_line != nullptr && !line_.empty()) order_.on_line(std::exchange(line_, {}));
-  if (outcome_.problem.empty() && status == -1) {
+  if (!outcome_.problem.empty()) return finish(); // it was killed, and that is the problem
+  if (status == -1) {
     outcome_.problem = "ended with an unknown exit status"; // somebody else has reaped it
-  } else if (outcome_.problem.empty() && WIFSIGNALED(status)) {
+  } else if (WIFSIGNALED(status)) {
     outcome_.end = Outcome::End::Signalled;
     outcome_.code = WTERMSIG(status);
     outcome_.problem =
         fmt::format("was terminated by signal {} ({})", outcome_.code, strsignal(outcome_.code));
-  } else if (outcome_.problem.empty() && WEXITSTATUS(status) != 0) {
+  } else if (WEXITSTATUS(status) != 0) {
     outcome_.code = WEXITSTATUS(status);
     outcome_.problem = fmt::format("ended with exit code {}", outcome_.code);
   }
