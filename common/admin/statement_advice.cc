@@ -14,6 +14,7 @@ namespace {
 
 using ObstacleKind = shmem::Obstacle::Kind;
 using Topic = Advice::Topic;
+using shmem::StatementSum;
 
 constexpr std::string_view kTuneIt =
     "It must run on the primary. Run it less often, or make it faster.";
@@ -151,7 +152,6 @@ const StatementSummary* find_culprit(const StatementReport& report, const Statem
   const StatementSummary* found = nullptr;
   for (const StatementSummary& one : report.statements) {
     if (!is_suspect(one) || one.database != victim.database || one.user != victim.user) continue;
-    using shmem::StatementSum;
     if (found == nullptr || one.totals[StatementSum::Calls] > found->totals[StatementSum::Calls])
       found = &one;
   }
@@ -234,17 +234,16 @@ std::pair<std::string, std::string> pin_cause_and_fix(Pin pin, const ObstacleWor
 
 Advice pin_advice(const StatementSummary& statement, ObjectNames names) {
   const shmem::Obstacle& cause = statement.pin_cause;
+  const auto pin = static_cast<Pin>(cause.reason);
+  const ObstacleWords words(cause, names);
   Advice advice;
   advice.statement = &statement;
   advice.topic = Topic::Pin;
   advice.reason = kPins[cause.reason].name;
-  std::tie(advice.cause, advice.fix) = pin_cause_and_fix(
-      static_cast<Pin>(cause.reason), ObstacleWords(cause, names), !cause.object.view().empty());
-  const bool is_about_code = static_cast<Pin>(cause.reason) == Pin::UnclearNames ||
-                             static_cast<Pin>(cause.reason) == Pin::Unseen ||
-                             static_cast<Pin>(cause.reason) == Pin::Code;
+  std::tie(advice.cause, advice.fix) = pin_cause_and_fix(pin, words, !cause.object.view().empty());
+  const bool is_about_code = pin == Pin::UnclearNames || pin == Pin::Unseen || pin == Pin::Code;
   if (is_about_code && cause.kind == ObstacleKind::SetsParameter)
-    advise_on_code(cause.kind, ObstacleWords(cause, names), advice);
+    advise_on_code(cause.kind, words, advice);
   advice.cause += " The session then keeps its server connection between transactions.";
   return advice;
 }
@@ -265,7 +264,6 @@ Advice folding_advice(const StatementSummary& statement, ObjectNames names) {
 
 // Each child pins after a table's first inserts, until it has learned that no currval() follows.
 bool has_pin_to_fix(const StatementSummary& statement) {
-  using shmem::StatementSum;
   const std::size_t pin = statement.pin_cause.reason;
   if (pin >= std::size(kPins)) return false;
   const bool is_rare =
@@ -274,8 +272,7 @@ bool has_pin_to_fix(const StatementSummary& statement) {
 }
 
 // The statements that have some of `sum`, highest first.
-std::vector<const StatementSummary*> ranked_by(const StatementReport& report,
-                                               shmem::StatementSum sum) {
+std::vector<const StatementSummary*> ranked_by(const StatementReport& report, StatementSum sum) {
   std::vector<const StatementSummary*> ranked;
   for (const StatementSummary& one : report.statements) {
     if (!one.fingerprint.empty() && one.totals[sum] > 0) ranked.push_back(&one);
@@ -287,7 +284,7 @@ std::vector<const StatementSummary*> ranked_by(const StatementReport& report,
 // An operator often cannot change the application, and nobody can move a COMMIT.
 std::vector<Advice> all_primary_advice(const StatementReport& report, ObjectNames names) {
   std::vector<Advice> all;
-  for (const StatementSummary* one : ranked_by(report, shmem::StatementSum::PrimaryTime))
+  for (const StatementSummary* one : ranked_by(report, StatementSum::PrimaryTime))
     all.push_back(primary_advice(report, *one, names));
   std::ranges::stable_sort(all, {},
                            [](const Advice& one) { return std::pair(!one.is_tunable, one.topic); });
@@ -297,7 +294,7 @@ std::vector<Advice> all_primary_advice(const StatementReport& report, ObjectName
 std::vector<Advice> all_folding_advice(const StatementReport& report, ObjectNames names) {
   constexpr std::size_t kMaxRows = 2;
   std::vector<Advice> all;
-  for (const StatementSummary* one : ranked_by(report, shmem::StatementSum::Calls)) {
+  for (const StatementSummary* one : ranked_by(report, StatementSum::Calls)) {
     if (one->obstacle.kind == ObstacleKind::FoldsSetting && all.size() < kMaxRows)
       all.push_back(folding_advice(*one, names));
   }
@@ -307,7 +304,6 @@ std::vector<Advice> all_folding_advice(const StatementReport& report, ObjectName
 } // namespace
 
 std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
-  using shmem::StatementSum;
   std::vector<Advice> all = all_folding_advice(report, names);
   constexpr std::size_t kRowsBeforeFirstCalls = 3;
   constexpr std::ptrdiff_t kRowsOfOneParameter = 3;
@@ -340,7 +336,6 @@ std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
 }
 
 Rowset show_advice(const StatementReport& report) {
-  using shmem::StatementSum;
   Rowset out;
   out.columns = {{"database"},
                  {"user"},
