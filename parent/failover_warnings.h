@@ -9,7 +9,7 @@
 
 namespace weir::cli {
 
-// Call it with the effective work_dir. Pure.
+// `config` must have the effective work_dir. Pure.
 std::vector<std::string> failover_warnings(const config::Config& config);
 
 } // namespace weir::cli
