@@ -3,6 +3,7 @@
 #include "child/admin/exact_show.h"
 #include "child/admin/pgpool_command.h"
 #include "child/admin/show_parameters.h"
+#include "child/session/routing/explain_route.h"
 #include "common/base/lsn.h"
 #include "common/base/sqlstate.h"
 #include "common/config/indexed.h"
@@ -76,7 +77,7 @@ Result<LocalAnswer> LocalExecutor::show_last_lsn() const {
 std::optional<Error> LocalExecutor::refusal(const Batch& batch) const {
   std::optional<Error> error;
   batch.any_executed([&](const parser::Statement& command) {
-    if (!parser::waits_for_lsn(command) || transaction_.status() == 'E') return false;
+    if (!parser::waits_for_lsn(command) || core_.transaction.status() == 'E') return false;
     if (const auto lsn = awaited_lsn(command); !lsn) error = lsn.error();
     return error.has_value();
   });
@@ -93,7 +94,7 @@ LocalExecutor::awaited_lsn(const parser::Statement& command) const {
   if (!lsn)
     return fail(make_error("22P02", fmt::format("invalid input syntax for type pg_lsn: \"{}\"",
                                                 command.argument.substr(0, kLongestShown))));
-  if (!transaction_.idle() && !transaction_.deferred() && !router_.takes_new_snapshot())
+  if (!core_.transaction.idle() && !core_.transaction.deferred() && !router_.takes_new_snapshot())
     return fail(make_error(sqlstate::kObjectNotInPrerequisiteState,
                            "WAIT FOR LSN cannot run in a transaction that may have a snapshot", {},
                            "Run it before BEGIN."));
@@ -173,7 +174,7 @@ Status LocalExecutor::answer(const Batch& batch, const BatchItem& item, LocalPor
 
 Status LocalExecutor::fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal,
                             std::string& out) {
-  if (transaction_.status() == 'E') return fail(in_failed_transaction());
+  if (core_.transaction.status() == 'E') return fail(in_failed_transaction());
   if (!portal.executed()) {
     Result<LocalAnswer> result = run(batch, *only_statement(item.text_facts()));
     if (!result) return fail(result.error());
@@ -207,7 +208,7 @@ Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Stateme
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
   if (parser::waits_for_lsn(command)) return wait_for_lsn(command);
   if (command.identifier == "route") {
-    RouteAnswer route = router_.explain(batch, command.argument);
+    RouteAnswer route = explain_route(core_, router_, balancer_, batch, command.argument);
     route.cache = cache_.explain(command.argument);
     return LocalAnswer{show_route(route), {}, {}};
   }

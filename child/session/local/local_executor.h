@@ -3,24 +3,23 @@
 
 #include "child/console/console.h"
 #include "child/protocol/local_replies.h"
-#include "child/session/core/client_context.h"
+#include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/reads/cache_access.h"
 #include "child/session/routing/read_balancer.h"
 #include "child/session/routing/router.h"
 #include "child/state/session_settings.h"
-#include "child/state/transaction.h"
 #include <map>
 
 namespace weir::child {
 
 class LocalExecutor {
 public:
-  LocalExecutor(const ClientContext& client, const Transaction& transaction, CausalReads& causal,
-                ReadBalancer& balancer, const Router& router, const CacheAccess& cache,
-                ClientStatements& statements, SessionSettings& overrides)
-      : client_(client), transaction_(transaction), causal_(causal), balancer_(balancer),
-        router_(router), cache_(cache), statements_(statements), overrides_(overrides) {}
+  LocalExecutor(SessionCore& core, CausalReads& causal, ReadBalancer& balancer,
+                const Router& router, const CacheAccess& cache, ClientStatements& statements,
+                SessionSettings& overrides)
+      : core_(core), client_(core.client), causal_(causal), balancer_(balancer), router_(router),
+        cache_(cache), statements_(statements), overrides_(overrides) {}
 
   // All statements of the batch are such commands.
   bool handles(const Batch& batch) const;
@@ -53,8 +52,8 @@ private:
   Result<LocalAnswer> run_pgpool(std::string_view words);
   Result<std::vector<admin::Column>> describe(const parser::Statement& command) const;
 
+  SessionCore& core_;
   const ClientContext& client_;
-  const Transaction& transaction_;
   CausalReads& causal_;
   ReadBalancer& balancer_;
   const Router& router_;

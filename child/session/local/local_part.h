@@ -12,8 +12,8 @@ namespace weir::child {
 struct LocalComponents {
   LocalComponents(SessionCore& core, TrackingComponents& tracking, ClientStatements& prepared,
                   RoutingComponents& routing, const CacheAccess& cache, SessionSettings& overrides)
-      : commands(core.client, core.transaction, routing.causal, routing.balancer, routing.router,
-                 cache, prepared, overrides),
+      : commands(core, routing.causal, routing.balancer, routing.router, cache, prepared,
+                 overrides),
         transaction(core, routing.router, tracking.sync, tracking.effects, prepared),
         statements(core, tracking.effects, prepared) {}
 

@@ -7,7 +7,6 @@
 #include "child/session/routing/replay_check.h"
 #include "child/session/routing/standby_plan.h"
 #include "common/base/ascii.h"
-#include "lb/explain.h"
 
 namespace weir::child {
 namespace {
@@ -438,63 +437,25 @@ bool Router::may_defer(const parser::Statement& begin) const {
   return lb::may_hold(begin, session_facts(false), client_.policy()) && balancer_.has_standby();
 }
 
-std::vector<int> Router::standby_route_nodes() const {
-  if (!core_.connections.empty()) return {core_.connections.all().front()->node()};
-  std::vector<int> nodes;
-  const lb::NodeSet usable = balancer_.usable_standbys();
-  const bool falls_back = usable.none() && client_.route().client.standby_fallback;
-  for (int id = 0; id < client_.nodes().count; ++id) {
-    if (falls_back ? id == client_.nodes().primary : usable[static_cast<std::size_t>(id)])
-      nodes.push_back(id);
-  }
-  return nodes;
-}
-
-RouteAnswer Router::explain(const Batch& batch, std::string_view text) const {
-  constexpr std::size_t kMaxNames = 100;
-  Resolver& resolver = client_.services.resolver;
-  resolver.refresh();
-  RoutePlan::Entry entry{&core_.parsing.resolve(core_.parsing.parse(text))};
-  const lb::RouteItem item = route_item(entry, client_.keeps_on_primary(text));
+Router::Preview Router::preview(const Batch& batch, const Resolution& text,
+                                bool primary_pattern) const {
+  RoutePlan::Entry entry{&text};
+  const lb::RouteItem item = route_item(entry, primary_pattern);
   const lb::SessionRouting session = facts_for(batch);
-  const parser::Statement* only = only_statement(entry.text->facts);
-
-  RouteAnswer answer;
-  answer.target = only != nullptr && may_defer(*only)
-                      ? make_target(lb::Scope::Local, lb::Reason::BlockHeld)
-                      : lb::route({&item, 1}, session, client_.policy());
-  if (is_predictable(answer.target) &&
-      starts_on_primary(add_to_opening(core_.parsing.id(), entry.text->facts.get())))
-    answer.target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite);
+  const parser::Statement* only = only_statement(text.facts);
+  lb::Target target = only != nullptr && may_defer(*only)
+                          ? make_target(lb::Scope::Local, lb::Reason::BlockHeld)
+                          : lb::route({&item, 1}, session, client_.policy());
+  if (is_predictable(target) &&
+      starts_on_primary(add_to_opening(core_.parsing.id(), text.facts.get())))
+    target = make_target(lb::Scope::Primary, lb::Reason::LikelyWrite);
   const lb::NodeSet lagging = balancer_.placer().out_of_reach(
-      answer.target.repeatable ? causal_.wanted_by_snapshot() : wanted_by(entry));
+      target.repeatable ? causal_.wanted_by_snapshot() : wanted_by(entry));
   if (core_.transaction.on_standby() && core_.transaction.ties().has_snapshot())
-    answer.target = make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby);
-  else if (must_move(answer.target, lagging))
-    answer.target = move_to_primary(lb::Reason::NotReplayed);
-  answer.nodes = balancer_.candidates(answer.target, current_node(), lagging);
-  const auto is_primary = [this](int node) { return node == client_.nodes().primary; };
-  if (std::ranges::all_of(answer.nodes, is_primary) &&
-      answer.nodes != balancer_.candidates(answer.target, current_node(), {}))
-    answer.target = make_target(lb::Scope::Primary, lb::Reason::NotReplayed);
-  if (client_.standby_only) {
-    answer.target = lb::standby_route_target();
-    answer.nodes = standby_route_nodes();
-  }
-  answer.statements = only != nullptr && only->kind == parser::StatementKind::Empty
-                          ? 0
-                          : item.facts->statements.size();
-  for (const parser::StatementFacts* facts : {item.facts, item.executed}) {
-    if (facts == nullptr) continue;
-    for (auto& name : lb::explain_names(*facts, resolver.input(core_.parsing.id()),
-                                        client_.policy(), resolver.catalog(), kMaxNames + 1))
-      answer.names.push_back(std::move(name));
-  }
-  answer.more_names = answer.names.size() > kMaxNames;
-  if (answer.more_names) answer.names.resize(kMaxNames);
-  answer.session = lb::explain_session(session);
-  answer.dry_run = client_.config().routing_dry_run;
-  return answer;
+    target = make_target(lb::Scope::SameNode, lb::Reason::BlockOnStandby);
+  else if (must_move(target, lagging))
+    target = move_to_primary(lb::Reason::NotReplayed);
+  return {item, session, target, lagging, current_node()};
 }
 
 } // namespace weir::child

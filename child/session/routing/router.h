@@ -2,7 +2,6 @@
 // target and the node in the attempt.
 #pragma once
 
-#include "child/routing/show_route.h"
 #include "child/routing/tie_use.h"
 #include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
@@ -42,8 +41,15 @@ public:
   Choice choose_node();
   // The statement is a BEGIN whose transaction could run on a standby.
   bool may_defer(const parser::Statement& begin) const;
-  // SHOW ROUTE: the decision for `text` in place of the batch. Has no effect on the session.
-  RouteAnswer explain(const Batch& batch, std::string_view text) const;
+  struct Preview {
+    lb::RouteItem item;
+    lb::SessionRouting session;
+    lb::Target target;
+    lb::NodeSet lagging;
+    int current_node = -1; // of the transaction or the session
+  };
+  // The decision for `text` in place of the batch. Has no effect on the session.
+  Preview preview(const Batch& batch, const Resolution& text, bool primary_pattern) const;
 
 private:
   lb::SessionRouting session_facts(bool reads_aside) const;
@@ -61,7 +67,6 @@ private:
   bool may_flush_on_standby(const Batch& batch, const RoutePlan& plan) const;
   bool affects_route(const Batch& batch, const BatchItem& item) const;
   bool is_unfinished(const Batch& batch, const RoutePlan& plan) const;
-  std::vector<int> standby_route_nodes() const;
   // In router_ties.cc.
   TieVerdict follow_ties(const Batch& batch, const RoutePlan& plan,
                          std::span<const lb::RouteItem> items);
