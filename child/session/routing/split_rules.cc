@@ -40,12 +40,16 @@ bool leaves_no_trace(const RoutePlan::Entry& entry) {
          });
 }
 
+bool is_commit_or_rollback(const parser::Statement& statement) {
+  return is_one_of(statement.kind, StatementKind::Commit, StatementKind::Rollback);
+}
+
 // The second transaction could get no anchor.
 bool reads_in_next_transaction(const Batch& batch) {
   bool has_ended = false;
   bool is_open = true;
   return batch.any_executed([&](const parser::Statement& one) {
-    if (is_one_of(one.kind, StatementKind::Commit, StatementKind::Rollback)) {
+    if (is_commit_or_rollback(one)) {
       has_ended = true;
       is_open = one.transaction.chain;
     }
@@ -71,12 +75,9 @@ Error table_was_locked() {
 } // namespace
 
 bool SplitRules::applies(const Batch& batch, const lb::Target& target) const {
-  const Transaction& transaction = core_.transaction;
-  if (transaction.idle() && !batch.leaves_block_open()) return false;
-  if (transaction.on_primary()) return split_.reads_aside();
-  const bool is_read_only =
-      target.read_only ||
-      (!transaction.idle() && core_.state.block_modes().read_only == parser::Tristate::Yes);
+  if (!is_in_transaction(batch)) return false;
+  if (core_.transaction.on_primary()) return split_.reads_aside();
+  const bool is_read_only = target.read_only || (!core_.transaction.idle() && has_read_only_mode());
   return !is_read_only && is_on();
 }
 
@@ -96,15 +97,13 @@ bool SplitRules::needs_anchor(const Batch& batch) const {
   if (core_.transaction.on_primary())
     return core_.attempt.target().aside && split_.anchor() != Anchor::Complete;
   const bool only_ends =
-      batch.any(&BatchItem::executes) && !batch.any_executed([](const parser::Statement& one) {
-        return !is_one_of(one.kind, StatementKind::Commit, StatementKind::Rollback);
-      });
+      batch.any(&BatchItem::executes) && !batch.any_executed(std::not_fn(is_commit_or_rollback));
   return !only_ends && core_.anchor() == nullptr && expects_primary();
 }
 
 bool SplitRules::is_unopened() const {
-  return (core_.transaction.deferred() || core_.transaction.on_standby()) && is_on() &&
-         core_.state.block_modes().read_only != parser::Tristate::Yes && core_.anchor() == nullptr;
+  const bool is_off_primary = core_.transaction.deferred() || core_.transaction.on_standby();
+  return is_off_primary && is_on() && !has_read_only_mode() && core_.anchor() == nullptr;
 }
 
 std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RoutePlan& plan,
@@ -135,25 +134,26 @@ bool SplitRules::allows_reads_aside() const {
 }
 
 std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& plan) const {
-  if (!split_.has_read() || core_.transaction.lost() || core_.transaction.status() == 'E' ||
-      (batch.extended() && !batch.has_execute()))
-    return std::nullopt;
+  if (!split_.has_read()) return std::nullopt;
+  const bool has_failed = core_.transaction.lost() || core_.transaction.status() == 'E';
+  if (has_failed) return std::nullopt;
+  const bool runs_nothing = batch.extended() && !batch.has_execute();
+  if (runs_nothing) return std::nullopt;
   // What follows the end of the transaction is no part of it.
   const bool ends_first = begins_with_end(batch);
   const bool writes = !ends_first && may_write(batch, plan);
   const bool lacks_anchor = split_.anchor() == Anchor::Missing ||
                             (split_.anchor() == Anchor::Open && core_.anchor() == nullptr);
-  const bool is_read_only = core_.state.block_modes().read_only == parser::Tristate::Yes;
-  if (lacks_anchor && !is_read_only && !ends_first &&
-      (writes || uses_transaction_time(batch, plan)))
+  const bool goes_on_unanchored = lacks_anchor && !has_read_only_mode() && !ends_first;
+  if (goes_on_unanchored && (writes || uses_transaction_time(batch, plan)))
     return as_server_loss(client_, began_without_primary());
   const bool commits_write = writes_.has_known_write() && batch.any_executed([](auto& one) {
     return one.kind == StatementKind::Commit;
   });
-  if (!(writes || commits_write) ||
-      client_.services.recent_tables.last_lock(split_.read_keys()) < split_.first_read_ms())
-    return std::nullopt;
-  return table_was_locked();
+  if (!writes && !commits_write) return std::nullopt;
+  const bool locked_since_read =
+      client_.services.recent_tables.last_lock(split_.read_keys()) >= split_.first_read_ms();
+  return locked_since_read ? std::optional(table_was_locked()) : std::nullopt;
 }
 
 void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
@@ -161,7 +161,7 @@ void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
   if (!is_one_of(target.cause, NowInBlock, NodeSetting, BeginReadWrite) ||
       core_.transaction.on_primary() || !is_on())
     return;
-  if (!core_.transaction.idle() || batch.leaves_block_open()) split_.allow_reads_aside();
+  if (is_in_transaction(batch)) split_.allow_reads_aside();
 }
 
 void SplitRules::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
@@ -171,7 +171,7 @@ void SplitRules::on_sent(const Backend& backend, const Batch& batch, const Route
       split_.add_read(backend.node(), read_keys_of(entry), monotonic_milliseconds(client_.now()));
     return;
   }
-  if (core_.transaction.idle() && !batch.leaves_block_open()) return;
+  if (!is_in_transaction(batch)) return;
   // From here on the transaction has locks of its own, which would count as another client's.
   if (plan.any_statement([](auto& one) { return one.locks_exclusively; }))
     split_.forget_read_keys();

@@ -35,6 +35,13 @@ public:
   void on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan);
 
 private:
+  // The batch continues a transaction, or begins one that outlasts it.
+  bool is_in_transaction(const Batch& batch) const {
+    return !core_.transaction.idle() || batch.leaves_block_open();
+  }
+  bool has_read_only_mode() const {
+    return core_.state.block_modes().read_only == parser::Tristate::Yes;
+  }
   bool applies(const Batch& batch, const lb::Target& target) const;
   bool expects_primary() const;
 
