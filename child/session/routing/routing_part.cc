@@ -1,11 +1,13 @@
 #include "child/session/routing/routing_part.h"
 
+#include "child/session/tracking/plan_effects.h"
+
 namespace weir::child {
 
 Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
   core_.attempt.set_read_key(LoadMeter::read_key(client_, batch));
   Router::TieVerdict verdict = router.plan(batch, plan);
-  tracking_.components().effects.on_planned(plan);
+  note_custom_settings(plan, core_.connections.custom_settings());
   if (auto error = split.conflict(batch, plan)) return end_in_conflict(std::move(*error));
   const bool has_verdict = verdict.catch_up.waits() || core_.transaction.ties().any();
   if (Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next) return step;

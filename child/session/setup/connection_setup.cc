@@ -1,6 +1,7 @@
 #include "child/session/setup/connection_setup.h"
 
 #include "child/session/prepared/type_check.h"
+#include "child/session/tracking/plan_effects.h"
 #include "child/state/server_timeouts.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -96,7 +97,7 @@ bool ConnectionSetup::must_discard_plans(const Backend& backend, const RoutePlan
     return false;
   // PostgreSQL plans cached statements again only when a connection gets its first temporary
   // object. On a reused connection they would keep using the table that a temporary one hides.
-  if (effects_.may_hide_relation(plan)) return true;
+  if (may_hide_relation(core_, plan)) return true;
   // A plan, also one inside a function, may contain another client's setting.
   const auto may_fold = [this](const Resolution& text) {
     return text.resolved.code.has(parser::Effect::FoldsSetting) ||

@@ -1,16 +1,9 @@
 #include "child/session/tracking/side_effect_tracker.h"
 
-#include "analysis/builtin.h"
-#include "parser/names.h"
+#include "child/session/tracking/plan_effects.h"
 
 namespace weir::child {
 namespace {
-
-// It has not been looked up, and is not known as one of PostgreSQL's own.
-bool is_new_function(const lb::Missing& one) {
-  return one.kind == shmem::FactKind::Function && !parser::is_now_like(one.name) &&
-         lb::builtin_function(one.name) == lb::BuiltinFunction::NeedsPrimary;
-}
 
 using parser::CodeEffects;
 using parser::Effect;
@@ -19,19 +12,6 @@ using parser::StatementKind;
 bool makes_lasting_temp(const parser::Statement& statement) {
   return statement.kind == StatementKind::Ddl && statement.creates_temp &&
          statement.temp_use == parser::TempUse::Names && !statement.on_commit_drop;
-}
-
-// The end of a transaction or savepoint undoes SET LOCAL, and may undo SET.
-bool may_change_path(const Resolution& text, bool in_transaction) {
-  using enum StatementKind;
-  const auto sets_path = [](const parser::SetChange& change) {
-    return change.parameter.empty() || change.parameter == "search_path" ||
-           is_identity(change.parameter);
-  };
-  return std::ranges::any_of(text.facts->facts.statements, [&](const auto& one) {
-    return one.kind == Discard || std::ranges::any_of(one.sets, sets_path) ||
-           (in_transaction && is_one_of(one.kind, Commit, Rollback, RollbackTo, TwoPhase));
-  });
 }
 
 // Parse, unlike PREPARE, accepts any statement.
@@ -69,32 +49,6 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
   session.listening = pins_.has(Pin::Listen);
   session.advisory_locks = pins_.has(Pin::Locks);
   names_.describe(session);
-}
-
-bool SideEffectTracker::may_hide_relation(const RoutePlan& plan) const {
-  const auto hides = [this](const lb::NamedEffect& effect) {
-    return effect.change == lb::NamedChange::CreateTemp &&
-           client_.services.resolver.may_have_relation(effect.name, core_.parsing.id());
-  };
-  return plan.any_text([&](const Resolution& text) {
-    const bool is_by_code = text.effects.code.has(Effect::CreatesTemp) ||
-                            std::ranges::any_of(text.resolved.missing, is_new_function);
-    return is_by_code || text.effects.unnamed_temp ||
-           std::ranges::any_of(text.effects.named, hides);
-  });
-}
-
-void SideEffectTracker::on_planned(const RoutePlan& plan) {
-  CustomSettingUse& use = core_.connections.custom_settings();
-  for (const RoutePlan::Entry& entry : plan.entries) {
-    use.add(entry.text->resolved.code.custom());
-    if (entry.executed != nullptr) use.add(entry.executed->resolved.code.custom());
-  }
-  const auto may_read = [](const lb::Missing& one) {
-    return one.kind == shmem::FactKind::Relation || is_new_function(one);
-  };
-  use.on_batch(plan.any(
-      [&](auto& one) { return std::ranges::any_of(one.text->resolved.missing, may_read); }));
 }
 
 void SideEffectTracker::save(SessionSnapshot& snapshot) const {
@@ -137,10 +91,7 @@ void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const Rout
         !client_.is_home(backend) && attempt.target().stands_in && !attempt.primary_only();
     is_proved ? add_standby_batch(plan) : add_batch(batch, plan);
   }
-  path_may_change_ |= plan.any_text(
-      [this](const Resolution& text) { return may_change_path(text, !core_.transaction.idle()); });
-  // pgweir itself may have answered a ROLLBACK TO.
-  path_may_change_ |= core_.transaction.deferred() && core_.state.has_savepoints();
+  path_may_change_ |= may_change_search_path(core_, plan);
   if (plan.any([](auto& one) { return one.text->resolved.outlives_reset; }))
     backend.taint(CloseCause::UnknownState);
   if (!client_.standby_only || client_.is_writable(backend))

@@ -43,8 +43,6 @@ public:
   const SequenceTracker& sequences() const { return sequences_; }
   // Adds the pins, the isolation defaults and the outstanding lookups.
   void describe(lb::SessionRouting& session) const;
-  // The batch may create a temporary relation with the name of a permanent one.
-  bool may_hide_relation(const RoutePlan& plan) const;
   // Finished statements used objects that are still being looked up.
   bool awaits_catalog() const { return names_.has_finished(); }
   bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
@@ -61,8 +59,6 @@ public:
   // The transaction has called a listed function, which may have used SET LOCAL.
   bool ran_excused_code() const { return ran_excused_code_; }
 
-  // Call before a connection is acquired for the batch.
-  void on_planned(const RoutePlan& plan);
   // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
   void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
                bool scanned);
