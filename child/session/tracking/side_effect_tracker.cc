@@ -193,7 +193,7 @@ void SideEffectTracker::verify_names() {
   names_.remove_if(
       [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
   hold_.on_lookups();
-  if (loss_ == Loss::Unverified && !awaits_catalog()) loss_ = Loss::None;
+  if (!awaits_catalog()) loss_.dismiss();
   if (!has_lookups()) sequences_.on_lookups_done(core_.connections.primary());
 }
 
@@ -226,7 +226,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
   }
   add_code(verdict.code);
   hold_.note_cause(use, verdict.code);
-  if (loss_ == Loss::Unverified && verdict.code.has(Effect::ChangesSession)) loss_ = Loss::State;
+  if (verdict.code.has(Effect::ChangesSession)) loss_.confirm();
   // It stays even if the current exchange turns out to have run nothing.
   for (Checkpoint* saved : {finished ? &before_ : &before_scan_, &before_scan_}) {
     saved->pins.add(Pin::Code);
@@ -282,7 +282,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
   forget_code();
   pins_ = {};
   sql_prepared_ = false;
-  if (loss_ == Loss::Unverified) loss_ = Loss::None;
+  loss_.dismiss();
   names_.clear();
   isolation_ = {client_.login->unusual_isolation, client_.login->serializable_default};
   for (const Exchange::Running& later : done.running.subspan(1)) {
@@ -339,11 +339,11 @@ void SideEffectTracker::update_isolation() {
 }
 
 void SideEffectTracker::on_commit() {
-  committed_unknown_ = pins_.has(Pin::Code, Pin::Temporary) || names_.has_unknown_function();
+  loss_.on_commit(pins_.has(Pin::Code, Pin::Temporary) || names_.has_unknown_function());
 }
 
 void SideEffectTracker::on_primary_lost(bool rolled_back) {
-  if (rolled_back && !committed_unknown_) {
+  if (rolled_back && !loss_.has_committed_unknown()) {
     pins_.remove(Pin::Code, Pin::Temporary);
     names_.clear();
     forget_code();
@@ -351,7 +351,7 @@ void SideEffectTracker::on_primary_lost(bool rolled_back) {
   verify_names();
   if (names_.has_unknown_function()) add_code(CodeEffects::probed());
   if (!code_.has(Effect::ChangesSession)) pins_.remove(Pin::Code);
-  if (loss_ == Loss::None && awaits_catalog()) loss_ = Loss::Unverified;
+  if (awaits_catalog()) loss_.suspect();
 }
 
 void SideEffectTracker::on_exchange_lost() {
@@ -427,15 +427,14 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
   if (has_lookups()) return {};
   sequences_.between_transactions(primary);
   if (pins_.temp_ends_with_transaction()) pins_.remove(Pin::Temporary);
-  const bool pinned =
-      pins_.has(Pin::Temporary, Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
+  const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
+  const bool pinned = other_pins || pins_.has(Pin::Temporary);
   if (!pins_.has(Pin::Code) && !(probe_ != ProbeNeed::None && pinned)) {
     forget_code();
     return {};
   }
   if (!usable) return {};
   if (pins_.has(Pin::Code)) return probe_code(pinned);
-  const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
   if (other_pins || sql_prepared_) return {Probe::Kind::Pins};
   if (probe_ != ProbeNeed::MadeTemp) return {Probe::Kind::TempObjects};
   forget_code();

@@ -9,6 +9,7 @@
 #include "child/session/tracking/code_hold.h"
 #include "child/session/tracking/listen_state.h"
 #include "child/session/tracking/sequence_tracker.h"
+#include "child/session/tracking/state_loss.h"
 #include "child/session/tracking/unverified_names.h"
 #include "child/state/isolation_defaults.h"
 #include "child/state/session_findings.h"
@@ -50,7 +51,7 @@ public:
   bool used_sql_prepare() const { return sql_prepared_; }
   bool needs_probe() const { return probe_ != ProbeNeed::None || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.
-  bool lost_state() const { return loss_ == Loss::State; }
+  bool lost_state() const { return loss_.is_lost(); }
   // A lookup has shown that an earlier statement may have written.
   bool found_write() const { return found_write_; }
   bool found_write_in_transaction() const { return found_write_ && lookup_in_transaction_; }
@@ -125,12 +126,6 @@ private:
     Pins,     // a pin may have been added or removed since the last probe
     MadeTemp, // the same, but the last change made a temporary relation, which must exist
   };
-  // What the session has lost with its primary connection. State is final.
-  enum class Loss : std::uint8_t {
-    None,
-    Unverified, // the lookups of the finished names will tell
-    State,
-  };
   struct Checkpoint {
     parser::CodeEffects::Bits code = 0;
     PinSet::Checkpoint pins;
@@ -173,10 +168,9 @@ private:
   Checkpoint before_scan_; // the oversize message
   IsolationDefaults isolation_;
   ProbeNeed probe_ = ProbeNeed::None;
-  Loss loss_ = Loss::None;
+  StateLoss loss_;
   bool sql_prepared_ = false;
   bool ran_excused_code_ = false;
-  bool committed_unknown_ = false; // a finished transaction may have left session state
   bool found_write_ = false;
   bool lookup_in_transaction_ = false;
 };
