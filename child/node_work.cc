@@ -48,7 +48,7 @@ bool NodeWorkReporter::report_switchover(shmem::ChildRow& row) {
   row.unfinished.store(count.clients, std::memory_order_relaxed);
   if (count.clients > 0) return true;
   row.quiet_epoch.store(nodes.epoch, std::memory_order_release);
-  runtime_.context().wakes->at(process::RoleContext::kParentWake).notify();
+  runtime_.context().wake_parent();
   return false;
 }
 

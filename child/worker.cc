@@ -21,11 +21,6 @@ namespace {
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::seconds kEnding{2};
 
-auto& own_wake(process::RoleContext& context) {
-  const auto slot = static_cast<std::size_t>(context.slot);
-  return context.wakes->at(process::RoleContext::kFirstChildWake + slot);
-}
-
 bool has_pause(const shmem::PoolerState& state) {
   const auto is_paused = [](const auto& one) { return one.paused != shmem::PauseCause::None; };
   return state.suspended || is_paused(state.all) ||
@@ -70,7 +65,7 @@ int Worker::run() {
   hba_hosts_.refresh();
   cluster_.isolation().look();
   refresh_nodes();
-  on_wake_.watch_read(loop(), own_wake(context_).fd(), [this] { on_wake(); });
+  on_wake_.watch_read(loop(), context_.child_wake(context_.slot).fd(), [this] { on_wake(); });
   tick_.set(loop(), [this] { tick(); });
   tick_.arm(kTick);
   siblings_.start(loop());
@@ -79,7 +74,7 @@ int Worker::run() {
   listener_.start();
   if (control_.state().shutdown != shmem::PoolerAction::None) begin_shutdown();
   rows_.started();
-  context_.wakes->at(process::RoleContext::kParentWake).notify();
+  context_.wake_parent();
   loop().run();
   return 0;
 }
@@ -218,7 +213,7 @@ void Worker::report(std::uint32_t wanted, admin::Census& into) {
 }
 
 void Worker::on_wake() {
-  const bool has_other_news = own_wake(context_).drain();
+  const bool has_other_news = context_.child_wake(context_.slot).drain();
   replay_queue_.on_published();
   client_sampler_.serve_requests();
   if (!has_other_news) return;
@@ -367,7 +362,7 @@ void Worker::tick() {
   if (many) log::info("child exiting, {} connections reached", sessions_.served());
   if (many || old) {
     stop(Runtime::Phase::Draining);
-    context_.wakes->at(process::RoleContext::kParentWake).notify();
+    context_.wake_parent();
   }
 }
 

@@ -386,7 +386,7 @@ void NodeWatch::publish() {
   observations_.publish(node_, seen_);
   const bool news = is_news(seen_, published_);
   published_ = seen_;
-  if (news) context_.wakes->at(process::RoleContext::kParentWake).notify();
+  if (news) context_.wake_parent();
 }
 
 } // namespace weir::health

@@ -63,10 +63,7 @@ void Orphans::answered(int node, const ProbeAnswer& answer) {
     context_.mapping->pending_writes().extend_orphans(now);
     if (!orphan_gone(orphan, answer, now)) continue;
     const ledger::Wakes wakes = context_.ledger->free_orphan(orphan.slot, orphan.lease, now);
-    for (int i = 0; i < wakes.count; ++i)
-      context_.wakes
-          ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(wakes.children[i]))
-          .notify();
+    for (int i = 0; i < wakes.count; ++i) context_.child_wake(wakes.children[i]).notify();
   }
 }
 

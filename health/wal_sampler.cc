@@ -397,10 +397,8 @@ void WalSampler::publish() {
   report_outage(now);
   positions_.set_unavailable(primary_is_unreadable_ || all_standbys_reject());
   positions_.finish_publishing(horizons_.sampled_at_us(), silence_.outage_since());
-  positions_.requests().take_subscribers(mapping_.children(), [this](int slot) {
-    context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot))
-        .notify_sample();
-  });
+  positions_.requests().take_subscribers(
+      mapping_.children(), [this](int slot) { context_.child_wake(slot).notify_sample(); });
 }
 
 // Only a role with pg_read_all_stats can read a standby's timeline. Without it, a standby counts as

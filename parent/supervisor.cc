@@ -194,10 +194,7 @@ bool Supervisor::reclaim(Slot& slot) {
       ledger::Outcome::Done)
     return false;
   slot.has_leases = false;
-  for (int i = 0; i < wakes.count; ++i)
-    context_.wakes
-        ->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(wakes.children[i]))
-        .notify();
+  for (int i = 0; i < wakes.count; ++i) context_.child_wake(wakes.children[i]).notify();
   context_.wakes->at(process::RoleContext::kHealthWake).notify();
   return true;
 }

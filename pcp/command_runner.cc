@@ -226,7 +226,7 @@ CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const s
   outcome.awaits = context_.mapping->node_requests().ask(asked);
   if (!outcome.awaits)
     add_error(outcome.answer, refusal_of(request, "too many requests are pending; try again"));
-  context_.wakes->at(process::RoleContext::kParentWake).notify();
+  context_.wake_parent();
   return outcome;
 }
 

@@ -218,18 +218,18 @@ private:
     const auto turn_soon = [this] { tick_.arm(Milliseconds::zero()); };
     relay_ = std::make_unique<CommandRelay>(
         board_, context_.pgweir_id, own.instance,
-        CommandRelay::Parent{
-            [this] { context_.wakes->at(process::RoleContext::kParentWake).notify(); },
-            [this](int signal) {
-              log::info("watchdog: another member has requested a {}", signal == SIGHUP ? "reload"
-                                                                       : signal == SIGUSR1
-                                                                           ? "log rotation"
-                                                                           : "stop");
-              ::kill(context_.mapping->status().parent_pid, signal);
-            },
-            [this](const PeerCommand& command, CommandRelay::Reply reply) {
-              vip_->handover().begin(command, handover_timeout(), std::move(reply));
-            }});
+        CommandRelay::Parent{[this] { context_.wake_parent(); },
+                             [this](int signal) {
+                               log::info("watchdog: another member has requested a {}",
+                                         signal == SIGHUP    ? "reload"
+                                         : signal == SIGUSR1 ? "log rotation"
+                                                             : "stop");
+                               ::kill(context_.mapping->status().parent_pid, signal);
+                             },
+                             [this](const PeerCommand& command, CommandRelay::Reply reply) {
+                               vip_->handover().begin(command, handover_timeout(),
+                                                      std::move(reply));
+                             }});
     pgweir_ = std::make_unique<Participant>(
         *store_, std::move(own),
         Participant::Owner{&lease_clock, [this](const Decision& decision) { decided(decision); },
@@ -412,7 +412,7 @@ private:
                                     : "both members of the pair are present");
     said_ = published_ = next;
     board_.watchdog.publish(next);
-    if (is_news) context_.wakes->at(process::RoleContext::kParentWake).notify();
+    if (is_news) context_.wake_parent();
     if (next.left) stop();
   }
 

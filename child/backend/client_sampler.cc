@@ -65,9 +65,7 @@ void ClientSampler::request(Urgency urgency, const BackendKey& key,
     query_->as_client.secret = services_.credentials.for_server(key.target(), secret);
   }
   if (is_sampling_child()) return serve_requests();
-  if (child != 0)
-    context.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(child - 1))
-        .notify_sample();
+  if (child != 0) context.child_wake(child - 1).notify_sample();
 }
 
 void ClientSampler::serve_requests() {

@@ -44,7 +44,7 @@ void NodeAsker::look() {
   });
   if (untold_ && mapping.requests(slot).push({shmem::Request::Kind::NodeAsked, -1})) {
     untold_ = false;
-    runtime_.context().wakes->at(process::RoleContext::kParentWake).notify();
+    runtime_.context().wake_parent();
   }
   if (untold_) timer_.arm(kAskRetry); // the ring is full
   for (auto& [done, outcome] : told) done(outcome);

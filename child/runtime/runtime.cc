@@ -49,8 +49,7 @@ std::uint64_t Runtime::next_serial() const {
 }
 
 void Runtime::wake_child(int slot) const {
-  context_.wakes->at(process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot))
-      .notify();
+  context_.child_wake(slot).notify();
 }
 
 void Runtime::wake_children() const {

@@ -182,7 +182,7 @@ void SharedRows::use_node(int node) {
   if (!node_seen_.at(index) && node != shmem::kDirectNode) {
     node_seen_.at(index) = true;
     if (context_.mapping->requests(context_.slot).push({shmem::Request::Kind::NodeSeen, node})) {
-      context_.wakes->at(process::RoleContext::kParentWake).notify();
+      context_.wake_parent();
     }
   }
 }

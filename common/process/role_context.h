@@ -73,6 +73,10 @@ struct RoleContext {
   static constexpr std::size_t kBudgetWake = 4;
   static constexpr std::size_t kFirstChildWake = 5;
 
+  void wake_parent() const { wakes->at(kParentWake).notify(); }
+  Wake& child_wake(int child) const {
+    return wakes->at(kFirstChildWake + static_cast<std::size_t>(child));
+  }
   void wake_children() const {
     for (std::size_t i = kFirstChildWake; i < wakes->size(); ++i) (*wakes)[i].notify();
   }
