@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "common/auth/scram.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
@@ -158,7 +159,7 @@ bool PcpSession::knows_password(const Request& login) const {
   if (salt_.empty() || login.first.empty()) return false;
   const auto hash = stored_hash(commands_.users(), login.first);
   const auto expected = hash ? login_digest(*hash, login.first, salt_) : std::nullopt;
-  return expected && same_digest(*expected, login.second);
+  return expected && auth::same_secret(*expected, login.second);
 }
 
 void PcpSession::run(const Request& request) {

@@ -46,12 +46,4 @@ std::optional<std::string> login_digest(std::string_view password_hash, std::str
   return hash ? without_prefix(auth::md5_response(*hash, salt)) : std::nullopt;
 }
 
-bool same_digest(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  unsigned difference = 0;
-  for (std::size_t i = 0; i < a.size(); ++i)
-    difference |= static_cast<unsigned char>(a[i]) ^ static_cast<unsigned char>(b[i]);
-  return difference == 0;
-}
-
 } // namespace weir::pcp

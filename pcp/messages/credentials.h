@@ -20,7 +20,4 @@ std::optional<std::string> password_hash(std::string_view password);
 std::optional<std::string> login_digest(std::string_view password_hash, std::string_view user,
                                         std::string_view salt);
 
-// Takes as long for every difference.
-bool same_digest(std::string_view a, std::string_view b);
-
 } // namespace weir::pcp

@@ -26,9 +26,6 @@ TEST(PcpCredentials, the_digest) {
   ASSERT_EQ(password_hash("secret"), kHash);
   EXPECT_EQ(login_digest(kHash, "op", "abcd"), "b5171e0f162fd035f7e1089e493400e3");
   EXPECT_NE(login_digest(kHash, "op", "abce"), login_digest(kHash, "op", "abcd"));
-  EXPECT_TRUE(same_digest("abc", "abc"));
-  EXPECT_FALSE(same_digest("abc", "abd"));
-  EXPECT_FALSE(same_digest("abc", "ab"));
 }
 
 } // namespace
