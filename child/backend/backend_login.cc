@@ -87,7 +87,7 @@ void BackendLogin::await_address() {
 }
 
 void BackendLogin::connect() {
-  tls_ = TlsNegotiation(services_.runtime.security().server_tls, backend_.server.view());
+  tls_ = TlsNegotiation(services_.runtime.security().server_tls, backend_.server);
   if (!backend_.connect()) fail_later(connect_error(errno));
 }
 

@@ -10,12 +10,11 @@ namespace weir::child {
 std::unique_ptr<CancelRequest> CancelRequest::start(const BackendServices& services,
                                                     const ServerAddress& server, std::int32_t pid,
                                                     std::string_view key, Done done) {
-  const Endpoint endpoint = server.view();
-  UniqueFd fd = connect_socket(endpoint.address, endpoint.port);
+  UniqueFd fd = connect_socket(server.address, server.port);
   if (!fd.valid()) return nullptr;
   return std::unique_ptr<CancelRequest>(new CancelRequest(
-      services, std::move(fd), {services.runtime.security().server_tls, endpoint}, pid,
-      as_bytes(key), [over = std::move(done)](End how) { over(how != End::InDoubt); }));
+      services, std::move(fd), {services.runtime.security().server_tls, server}, pid, as_bytes(key),
+      [over = std::move(done)](End how) { over(how != End::InDoubt); }));
 }
 
 std::unique_ptr<CancelRequest> CancelRequest::start_at(const BackendServices& services,

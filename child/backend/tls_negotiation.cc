@@ -8,7 +8,7 @@
 
 namespace weir::child {
 
-TlsNegotiation::TlsNegotiation(const security::TlsSide& settings, const Endpoint& server)
+TlsNegotiation::TlsNegotiation(const security::TlsSide& settings, const ServerAddress& server)
     : host_(server.host) {
   const bool unix_socket = server.address.empty() || process::is_socket_directory(server.address);
   if (!unix_socket) settings_ = settings;

@@ -13,7 +13,7 @@ class TlsNegotiation {
 public:
   // For a connection that stays plain.
   TlsNegotiation() = default;
-  TlsNegotiation(const security::TlsSide& settings, const Endpoint& server);
+  TlsNegotiation(const security::TlsSide& settings, const ServerAddress& server);
 
   // Call when the socket is connected. If pending() afterwards, pass the server's next bytes to
   // finish() before writing anything.

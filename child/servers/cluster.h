@@ -34,19 +34,10 @@ struct TopologyChange {
 };
 
 // The views are valid as long as their ServerAddress.
-struct Endpoint {
-  std::string_view host;    // as configured
-  std::string_view address; // numeric, or a socket directory
-  int port = 0;
-};
-
-// An Endpoint that stays valid.
 struct ServerAddress {
-  std::string host;
-  std::string address;
+  std::string host;    // as configured
+  std::string address; // numeric, or a socket directory
   int port = 0;
-
-  Endpoint view() const { return {host, address, port}; }
 };
 
 class Cluster {
