@@ -10,7 +10,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <optional>
 #include <set>
 #include <sstream>
 #include <thread>
@@ -48,17 +47,13 @@ std::string version_of_console(const std::string& directory, std::int64_t port) 
 
 // The link in /proc leads to the running program even if its file has been replaced.
 std::string version_of_program(pid_t pid) {
-  EventLoop loop;
-  command::Command command(loop);
   command::Order order;
   order.line = fmt::format("exec /proc/{}/exe -V", pid);
   order.purpose = command::Purpose::Answer;
   order.limit = std::chrono::seconds(5);
-  std::optional<std::string> output;
-  command.run(std::move(order), [&](const command::Outcome& outcome) { output = outcome.output; });
-  while (!output) loop.turn();
+  const std::string output = command::run_and_wait(std::move(order)).output;
   constexpr std::string_view kLabel = "PgBouncer ";
-  return output->starts_with(kLabel) ? output->substr(kLabel.size()) : "";
+  return output.starts_with(kLabel) ? output.substr(kLabel.size()) : "";
 }
 
 bool listens_on_port(pid_t pid, std::int64_t port) {

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <optional>
 #include <utility>
 
 #include "common/base/sqlstate.h"
@@ -35,13 +34,7 @@ Result<std::string> read_token(const command::Outcome& outcome) {
 }
 
 Result<std::string> fetch_token_blocking(const config::Config& config, const shmem::TokenKey& key) {
-  EventLoop loop;
-  command::Command command(loop);
-  std::optional<command::Outcome> outcome;
-  command.run(token_order(config, key),
-              [&outcome](command::Outcome ended) { outcome = std::move(ended); });
-  while (!outcome) loop.turn();
-  Result<std::string> token = read_token(*outcome);
+  Result<std::string> token = read_token(command::run_and_wait(token_order(config, key)));
   if (!token) token.error().message.insert(0, "server_password_command ");
   return token;
 }

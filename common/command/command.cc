@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "common/command/launch.h"
@@ -161,6 +162,15 @@ void Command::finish() {
   limit_.disarm();
   out_.reset();
   if (const Done done = std::exchange(done_, nullptr)) done(std::exchange(outcome_, {}));
+}
+
+Outcome run_and_wait(Order order) {
+  EventLoop loop;
+  Command command(loop);
+  std::optional<Outcome> outcome;
+  command.run(std::move(order), [&outcome](Outcome ended) { outcome = std::move(ended); });
+  while (!outcome) loop.turn();
+  return *std::move(outcome);
 }
 
 } // namespace weir::command

@@ -1,4 +1,4 @@
-// An external command, run by /bin/sh in a process group of its own, without ever waiting for it.
+// An external command, run by /bin/sh in a process group of its own. Command never waits for it.
 //
 // It is over when the shell has ended, whoever else holds its output open. A process that reaps
 // children by waitpid(-1) would take its exit code away: reap those of the own process group,
@@ -91,5 +91,8 @@ private:
   std::string line_; // that is not whole yet
   Done done_;
 };
+
+// Blocks until the command has ended, so it is only for a process that serves nobody yet.
+Outcome run_and_wait(Order order);
 
 } // namespace weir::command
