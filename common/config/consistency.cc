@@ -13,6 +13,7 @@
 #include "common/config/syntax/object_pair.h"
 #include "common/config/syntax/pattern.h"
 #include "common/config/tenants.h"
+#include "common/config/topology.h"
 
 namespace weir::config {
 namespace {
@@ -152,7 +153,7 @@ std::vector<std::string> find_surprises(const Config& config) {
                          "threshold has no effect");
   }
   const bool balances = config.load_balance_mode && config.backend_clustering_mode != "raw" &&
-                        std::ranges::count_if(config.backends, is_configured) > 1;
+                        configured_nodes(config) > 1;
   const auto has_weight = [](const BackendConfig& node) {
     return is_configured(node) && node.weight > 0;
   };

@@ -10,6 +10,11 @@
 
 namespace weir::config {
 
+int configured_nodes(const Config& config) {
+  return static_cast<int>(std::ranges::count_if(
+      config.backends, [](const BackendConfig& node) { return node.port != 0; }));
+}
+
 bool knows_roles(const Config& config) {
   return config.backend_clustering_mode == "streaming_replication" &&
          (!config.sr_check_user.empty() || !config.health_check_user.empty());

@@ -8,6 +8,9 @@
 
 namespace weir::config {
 
+// The number of nodes, without the gaps in their numbering.
+int configured_nodes(const Config& config);
+
 // Streaming replication, with a user that can tell the primary from the standbys.
 bool knows_roles(const Config& config);
 

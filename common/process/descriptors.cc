@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/config/effective.h"
+#include "common/config/topology.h"
 
 namespace weir::process {
 namespace {
@@ -31,8 +32,7 @@ std::int64_t raise_descriptor_limit() {
 
 std::int64_t connections_per_client(const config::Config& config) {
   if (!config::has_session_pools(config) || !config.load_balance_mode) return 1;
-  return std::max<std::int64_t>(
-      1, std::ranges::count_if(config.backends, [](const auto& node) { return node.port != 0; }));
+  return std::max(1, config::configured_nodes(config));
 }
 
 std::int64_t client_capacity(std::int64_t limit, std::int64_t children, std::int64_t per_client) {

@@ -6,6 +6,7 @@
 #include "cluster/synchronous/synchronous_list.h"
 #include "common/base/sql_literal.h"
 #include "common/config/loader.h"
+#include "common/config/topology.h"
 #include "tools/deploy/commands.h"
 #include "tools/deploy/drop_in.h"
 #include "tools/deploy/running_state.h"
@@ -271,9 +272,7 @@ Status uninstall_from_cluster(const Options& options) {
     rejoin::say(
         "Without {}, a list of standbys that you had set with ALTER SYSTEM is not restored.",
         request.path);
-  const auto is_used = [](const config::BackendConfig& node) { return node.port != 0; };
-  ClusterRemoval removal(*conninfo,
-                         config != nullptr ? std::ranges::count_if(config->backends, is_used) : 0);
+  ClusterRemoval removal(*conninfo, config != nullptr ? config::configured_nodes(*config) : 0);
   WEIR_TRY(removal.plan(config != nullptr ? cluster::own_list_in(stored_status(*config)) : ""));
   removal.show();
   if (options.apply) WEIR_TRY(removal.apply());

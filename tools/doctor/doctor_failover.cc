@@ -1,12 +1,11 @@
 #include "tools/doctor/doctor_failover.h"
 
-#include <algorithm>
-
 #include "cluster/failover/switchover_survey.h"
 #include "cluster/nodes/primary_mark.h"
 #include "cluster/scripts/node_commands.h"
 #include "cluster/synchronous/synchronous_list.h"
 #include "common/base/sql_literal.h"
+#include "common/config/topology.h"
 #include "health/check_queries.h"
 
 namespace weir::cli {
@@ -87,10 +86,9 @@ bool DoctorFailover::promotes() const {
 
 void DoctorFailover::check_mark(int id, const SetupConnection& server,
                                 const std::string& admin) const {
-  const auto nodes =
-      std::ranges::count_if(config_.backends, [](auto& node) { return node.port != 0; });
+  const int nodes = config::configured_nodes(config_);
   const std::string obstacle =
-      server.text(cluster::mark_obstacle_sql(sql_literal(admin), static_cast<int>(nodes) - 1));
+      server.text(cluster::mark_obstacle_sql(sql_literal(admin), nodes - 1));
   if (nodes < 2 || obstacle.empty()) return;
   DoctorReport::warn(
       fmt::format("node {}: cannot keep the mark of a new primary, because {}. "

@@ -9,6 +9,7 @@
 #include "cluster/standbys/conninfo.h"
 #include "common/base/sql_literal.h"
 #include "common/config/loader.h"
+#include "common/config/topology.h"
 #include "tools/doctor/doctor_report.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/formats.h"
@@ -19,15 +20,11 @@ namespace {
 constexpr const char* kRejoinSetupFix =
     "follow \"Prepare the database machines\" in /usr/share/doc/pgweir/doc/installation.md";
 
-long configured_nodes(const config::Config& config) {
-  return std::ranges::count_if(config.backends, [](const auto& node) { return node.port != 0; });
-}
-
 bool needs_rejoin(const config::Config& config, const SetupConnection& server) {
   const bool has_own_scripts = !config.failover_command.empty() ||
                                !config.primary_failover_command.empty() ||
                                !config.recovery_1st_stage_command.empty();
-  if (!config.auto_promote || has_own_scripts || configured_nodes(config) < 2) return false;
+  if (!config.auto_promote || has_own_scripts || config::configured_nodes(config) < 2) return false;
   return server.text("SELECT 1 FROM pg_stat_activity WHERE application_name ILIKE 'patroni%'")
       .empty();
 }
@@ -86,7 +83,7 @@ void DoctorRejoin::check_node(int id, const security::ServiceLogin& login,
   if (stage_ == Stage::Skipped) return;
   check_logins(id, login);
   check_rewind_settings(id, server);
-  check_replication_room(id, server, configured_nodes(config_));
+  check_replication_room(id, server, config::configured_nodes(config_));
 }
 
 DoctorRejoin::Stage DoctorRejoin::check_cluster(const SetupConnection& server) {
@@ -126,9 +123,9 @@ void DoctorRejoin::check_listed_servers(const std::string& path) const {
   for (std::string host; std::getline(text, host, ',');) hosts.push_back(host);
   const char* fix = "list the network address and port of every server in it, here and on every "
                     "database machine";
-  if (std::ssize(hosts) < configured_nodes(config_))
+  if (std::ssize(hosts) < config::configured_nodes(config_))
     DoctorReport::warn(fmt::format("{} lists {} servers, but the configuration has {}", path,
-                                   hosts.size(), configured_nodes(config_)),
+                                   hosts.size(), config::configured_nodes(config_)),
                        fix);
   if (std::ranges::any_of(hosts, cluster::is_local_host) &&
       !std::ranges::all_of(hosts, cluster::is_local_host))
