@@ -116,10 +116,10 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
   for (const std::string& notice : outcome.notices)
     std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
   for (const auto& warning : outcome.warnings)
-    std::fprintf(stderr, "warning: %s\n", weir::parent::conf_error_text(warning).c_str());
+    std::fprintf(stderr, "warning: %s\n", weir::config::conf_error_text(warning).c_str());
   if (is_witness(*outcome.config)) return 0;
   if (const auto error = weir::config::nothing_to_serve(*outcome.config)) {
-    print_error(weir::parent::conf_error_text(*error));
+    print_error(weir::config::conf_error_text(*error));
     return 1;
   }
   const auto accepted = load_security(outcome, inputs, options);
@@ -256,7 +256,7 @@ int main(int argc, char** argv, char** envp) {
   weir::security::Inputs inputs;
   auto outcome = weir::config::load_with(load_request(options), inputs.reader());
   if (outcome.config == nullptr) {
-    for (const auto& error : outcome.errors) print_error(weir::parent::conf_error_text(error));
+    for (const auto& error : outcome.errors) print_error(weir::config::conf_error_text(error));
     return 1;
   }
   const bool starts = options.action == Options::Action::Run;

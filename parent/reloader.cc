@@ -49,15 +49,10 @@ std::string restart_notice(const std::string& parameters) {
   return "these changed parameters need a restart: " + parameters;
 }
 
-std::string conf_error_text(const config::ConfError& error) {
-  return error.line > 0 ? fmt::format("{}:{}: {}", error.file, error.line, error.message)
-                        : fmt::format("{}: {}", error.file, error.message);
-}
-
 void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings) {
   for (const std::string& notice : outcome.notices) log::info("{}", notice);
   for (const config::ConfError& warning : outcome.warnings)
-    log::warning("{}", conf_error_text(warning));
+    log::warning("{}", config::conf_error_text(warning));
   for (const std::string& warning : settings.warnings) log::warning("{}", warning);
 }
 
@@ -151,11 +146,12 @@ Status Reloader::read_config() {
   loaded_ = config::load_with(config::reload_request(running, inputs_.console_settings()),
                               inputs_.reader());
   if (loaded_.config == nullptr) {
-    for (const config::ConfError& error : loaded_.errors) log::error("{}", conf_error_text(error));
-    return invalid_setting(conf_error_text(loaded_.errors.at(0)));
+    for (const config::ConfError& error : loaded_.errors)
+      log::error("{}", config::conf_error_text(error));
+    return invalid_setting(config::conf_error_text(loaded_.errors.at(0)));
   }
   if (const auto error = config::nothing_to_serve(*loaded_.config))
-    return invalid_setting(conf_error_text(*error));
+    return invalid_setting(config::conf_error_text(*error));
   if (context_.pgweir_id >= 0 && !config::is_listed(context_.pgweir_id, *loaded_.config)) {
     return invalid_setting(fmt::format("this member (pgpool_node_id {}) is missing from the new "
                                        "member list; stop it before you remove it from the list",

@@ -30,8 +30,6 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
                                security::Inputs& inputs, const std::string& password_key,
                                const security::Settings* running);
 
-// "file:line: message".
-std::string conf_error_text(const config::ConfError& error);
 void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings);
 
 // For the operator. `parameters` is Reloader::pending_restart().

@@ -21,7 +21,6 @@
 #include "common/config/loader.h"
 #include "common/process/socket_options.h"
 #include "parent/pgpool_paths.h"
-#include "parent/reloader.h"
 
 namespace weir::console_command {
 namespace {
@@ -107,7 +106,7 @@ Result<config::Config> load_config(const std::string& file, const Options& optio
     return no_console("could not load the configuration",
                       "Correct it, or run as the user of pgweir: "
                       "psql -h SOCKET_DIRECTORY -p PORT -U pgweir pgweir",
-                      parent::conf_error_text(outcome.errors.at(0)));
+                      config::conf_error_text(outcome.errors.at(0)));
   config::Config config = *outcome.config;
   cli::use_debian_paths(config, [](const std::string&) { return true; });
   return config;

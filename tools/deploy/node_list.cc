@@ -10,7 +10,6 @@
 #include "common/config/database_route.h"
 #include "common/config/loader.h"
 #include "common/config/topology.h"
-#include "parent/reloader.h"
 #include "tools/deploy/commands.h"
 #include "tools/deploy/member_certificate.h"
 #include "tools/deploy/running_state.h"
@@ -49,7 +48,7 @@ Result<std::shared_ptr<const config::Config>> load_text(const fs::path& file,
     return path == request.path ? Result<std::string>(text) : config::read_file(path);
   });
   if (loaded.config == nullptr)
-    return rejoin::refusal(parent::conf_error_text(loaded.errors.at(0)));
+    return rejoin::refusal(config::conf_error_text(loaded.errors.at(0)));
   return loaded.config;
 }
 

@@ -83,7 +83,7 @@ Status export_files(const Options& options) {
   request.path = fs::absolute(options.config_file);
   const config::LoadOutcome loaded = config::load_with(request, inputs.reader());
   if (loaded.config == nullptr)
-    return rejoin::refusal(parent::conf_error_text(loaded.errors.at(0)));
+    return rejoin::refusal(config::conf_error_text(loaded.errors.at(0)));
   const config::Config& config = *loaded.config;
   Bundle bundle;
   bundle.target = options.for_server ? Bundle::For::Server : Bundle::For::Proxy;

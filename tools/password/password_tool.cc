@@ -117,11 +117,7 @@ Result<std::vector<InputLine>> read_input_file(const std::string& path) {
 
 Status store_credentials(const ToolOptions& options, const std::vector<Credential>& credentials) {
   const auto loaded = config::load({options.config_file, config::pgweir_environment(), {}});
-  if (!loaded.config) {
-    const config::ConfError& error = loaded.errors.front();
-    const std::string line = error.line > 0 ? ':' + std::to_string(error.line) : "";
-    return tool_error(error.file + line + ": " + error.message);
-  }
+  if (!loaded.config) return tool_error(config::conf_error_text(loaded.errors.front()));
   const std::string path = loaded.config->resolve_path(loaded.config->pool_passwd);
   if (path.empty()) return tool_error(options.config_file + ": pool_passwd is empty");
   const Status status = update_password_file(path, credentials);

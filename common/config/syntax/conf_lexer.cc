@@ -1,5 +1,7 @@
 #include "common/config/syntax/conf_lexer.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -174,6 +176,11 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
     }
   }
   return out;
+}
+
+std::string conf_error_text(const ConfError& error) {
+  return error.line > 0 ? fmt::format("{}:{}: {}", error.file, error.line, error.message)
+                        : fmt::format("{}: {}", error.file, error.message);
 }
 
 } // namespace weir::config

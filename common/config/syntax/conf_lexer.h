@@ -26,6 +26,9 @@ struct ConfError {
   bool operator==(const ConfError&) const = default;
 };
 
+// "file:line: message", or "file: message" if there is no line.
+std::string conf_error_text(const ConfError& error);
+
 // The line that begins a section.
 struct ConfSection {
   std::string name;
