@@ -56,8 +56,8 @@ bool PasswordFile::contains(std::string_view user) const {
   return users.contains(user);
 }
 
-Result<PasswordFile> parse_password_file(const std::string& path, std::string_view text,
-                                         std::string_view key) {
+PasswordFile parse_password_file(const std::string& path, std::string_view text,
+                                 std::string_view key) {
   PasswordFile file{path, {}, {}};
   const auto warn = [&](int line, const std::string& cause) {
     if (!cause.empty()) file.warnings.push_back(path + ":" + std::to_string(line) + ": " + cause);

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "common/auth/verifier.h"
-#include "common/base/result.h"
 
 namespace weir::auth {
 
@@ -37,7 +36,7 @@ struct PasswordFile {
 
 // `key` decrypts AES secrets; `path` is used in messages. Bad lines are skipped with a warning, so
 // no content is an error.
-Result<PasswordFile> parse_password_file(const std::string& path, std::string_view text,
-                                         std::string_view key);
+PasswordFile parse_password_file(const std::string& path, std::string_view text,
+                                 std::string_view key);
 
 } // namespace weir::auth

@@ -167,10 +167,9 @@ private:
       return fail(unreadable("pool_passwd", path, text.error()));
     if (!text && config_.pool_passwd != "pool_passwd")
       warn({unreadable("pool_passwd", path, text.error()).message});
-    auto file = auth::parse_password_file(path, text.value_or(""), settings_.password_key);
-    if (!file) return fail(file.error());
-    warn(file->warnings);
-    settings_.passwords = *std::move(file);
+    settings_.passwords =
+        auth::parse_password_file(path, text.value_or(""), settings_.password_key);
+    warn(settings_.passwords.warnings);
     return {};
   }
 

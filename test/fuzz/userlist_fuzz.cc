@@ -13,13 +13,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   const UserList list = parse_userlist(text);
   const auto file = weir::auth::parse_password_file("file", text, "key ");
-  WEIR_CHECK(file && file->warnings.size() >= list.errors.size());
+  WEIR_CHECK(file.warnings.size() >= list.errors.size());
   std::size_t bytes = 0;
   for (const auto& [line, user, secret, quoted] : list.entries) {
     const std::string both = user + secret;
-    WEIR_CHECK(file->contains(user) && both.find('\0') == std::string::npos &&
+    WEIR_CHECK(file.contains(user) && both.find('\0') == std::string::npos &&
                both.find('\n') == std::string::npos);
-    WEIR_CHECK(file->find_untrimmed(user) == nullptr || file->find(user) != nullptr);
+    WEIR_CHECK(file.find_untrimmed(user) == nullptr || file.find(user) != nullptr);
     bytes += both.size();
   }
   WEIR_CHECK(bytes <= size);

@@ -10,7 +10,7 @@ namespace weir::auth {
 namespace {
 
 PasswordFile passwords_of(const std::string& text) {
-  return parse_password_file("file", text, "key").value();
+  return parse_password_file("file", text, "key");
 }
 
 TEST(PasswordFileText, EditorsChangeNothing) {

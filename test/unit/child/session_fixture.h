@@ -17,7 +17,7 @@ protected:
                         return settings;
                       }).config;
     auto security = std::make_shared<security::Settings>();
-    security->passwords = auth::parse_password_file("", passwords, "").value();
+    security->passwords = auth::parse_password_file("", passwords, "");
     context_.security = security;
     context_.mapping = mapping_.get();
     context_.ledger = &ledger_;
