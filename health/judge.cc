@@ -33,7 +33,6 @@ Finding find(Kept kept, Answer fresh) {
   const bool answers = kept == Kept::Answers;
   switch (fresh) {
   case Answer::Ok:
-  case Answer::WrongRole:
   case Answer::Error:
   // a live postmaster, whatever it thinks of our password
   case Answer::BadCredentials: return Finding::Good;
@@ -125,7 +124,6 @@ const char* answer_text(shmem::Answer answer) {
   case shmem::Answer::Stopping: return "it is shutting down";
   case shmem::Answer::Refused: return "it refuses connections";
   case shmem::Answer::Silent: return "it does not respond";
-  case shmem::Answer::WrongRole: return "it does not have the expected role";
   case shmem::Answer::BadCredentials: return "the health check cannot log in";
   case shmem::Answer::Unresolved: return "its host name cannot be resolved";
   case shmem::Answer::Garbled: return "its response is not valid PostgreSQL protocol";

@@ -14,7 +14,6 @@ bool answers(shmem::Answer answer) {
   switch (answer) {
   case shmem::Answer::Ok:
   case shmem::Answer::Saturated:
-  case shmem::Answer::WrongRole:
   case shmem::Answer::Error:
   case shmem::Answer::BadCredentials: return true;
   default: return false;

@@ -17,7 +17,7 @@
 namespace weir::shmem {
 
 // The answer of a node to the last attempt to talk to it, which tells the states of its postmaster
-// apart: Saturated, Starting, Stopping, WrongRole and BadCredentials are answers of a live one.
+// apart: Saturated, Starting, Stopping and BadCredentials are answers of a live one.
 // Garbled: something is there that does not speak as PostgreSQL does, or breaks off.
 // Error: a live server returned any other error.
 enum class Answer : std::uint8_t {
@@ -28,13 +28,12 @@ enum class Answer : std::uint8_t {
   Stopping,
   Refused,
   Silent,
-  WrongRole,
   BadCredentials,
   Unresolved,
   Garbled,
   Error
 };
-BOOST_DESCRIBE_ENUM(Answer, None, Ok, Saturated, Starting, Stopping, Refused, Silent, WrongRole,
+BOOST_DESCRIBE_ENUM(Answer, None, Ok, Saturated, Starting, Stopping, Refused, Silent,
                     BadCredentials, Unresolved, Garbled, Error)
 
 // What health makes of the answers. Unknown: there was none yet. Doubtful: something is wrong, and

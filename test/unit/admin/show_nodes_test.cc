@@ -117,9 +117,8 @@ TEST_F(ShowNodes, pg_status_and_pg_role_are_what_the_server_said_last) {
         Case{Answer::Ok, 0, "up", "primary"}, Case{Answer::Ok, -1, "up", "unknown"},
         Case{Answer::Saturated, 1, "up", "standby"},
         Case{Answer::BadCredentials, -1, "up", "unknown"},
-        Case{Answer::WrongRole, 0, "up", "primary"}, Case{Answer::Starting, 1, "down", "unknown"},
-        Case{Answer::Stopping, 1, "down", "unknown"}, Case{Answer::Refused, 1, "down", "unknown"},
-        Case{Answer::Silent, 0, "down", "unknown"},
+        Case{Answer::Starting, 1, "down", "unknown"}, Case{Answer::Stopping, 1, "down", "unknown"},
+        Case{Answer::Refused, 1, "down", "unknown"}, Case{Answer::Silent, 0, "down", "unknown"},
         Case{Answer::Unresolved, -1, "down", "unknown"}}) {
     facts_[1].observation.answer = c.answer;
     facts_[1].observation.in_recovery = static_cast<std::int8_t>(c.in_recovery);

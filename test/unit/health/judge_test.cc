@@ -35,7 +35,6 @@ constexpr Pair kPairs[] = {
      {Finding::Starting, Finding::Starting, Finding::Starting, Finding::Starting}},
     {Answer::Refused, {Finding::Refused, Finding::Closed, Finding::Refused, Finding::Refused}},
     {Answer::Silent, {Finding::Silent, Finding::Closed, Finding::Silent, Finding::Silent}},
-    {Answer::WrongRole, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
     {Answer::Error, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
     {Answer::BadCredentials, {Finding::Good, Finding::Good, Finding::Good, Finding::Good}},
     {Answer::Unresolved, {Finding::Nothing, Finding::Good, Finding::Late, Finding::Silent}},
@@ -153,9 +152,9 @@ TEST(Evidence, Words) {
 }
 
 TEST(Judge, WordsForAllButOk) {
-  for (const Answer answer : {Answer::None, Answer::Saturated, Answer::Starting, Answer::Stopping,
-                              Answer::Refused, Answer::Silent, Answer::WrongRole,
-                              Answer::BadCredentials, Answer::Unresolved, Answer::Garbled}) {
+  for (const Answer answer :
+       {Answer::None, Answer::Saturated, Answer::Starting, Answer::Stopping, Answer::Refused,
+        Answer::Silent, Answer::BadCredentials, Answer::Unresolved, Answer::Garbled}) {
     EXPECT_NE(std::string_view(answer_text(answer)), "") << enum_name(answer);
   }
   EXPECT_EQ(std::string_view(answer_text(Answer::Ok)), "");
