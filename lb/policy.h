@@ -44,8 +44,6 @@ struct PolicySettings : ObjectListSettings {
 class Policy : public ObjectLists {
 public:
   bool load_balance() const { return settings_.load_balance_mode; }
-  // A node is drawn for each exchange; else one is drawn for each session and kept while it is
-  // usable.
   WriteKeeps write_keeps() const { return settings_.write_keeps; }
 
   // True if TEXT must go to the primary by primary_routing_query_pattern_list. TEXT counts with and
