@@ -182,8 +182,7 @@ private:
     if (config_.delegate_ip.empty()) return;
     if (config_.sources.contains("if_up_cmd")) {
       const std::string obstacle = watchdog::vip_obstacle(config_);
-      const auto unusable = findings::finding<findings::Kind::VipUnusable>(obstacle);
-      if (!obstacle.empty()) report_.problem(unusable.cause, unusable.fix);
+      if (!obstacle.empty()) report_.add(findings::finding<findings::Kind::VipUnusable>(obstacle));
       return;
     }
     report_.check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");

@@ -11,10 +11,7 @@ void check_disk(const config::Config& config, DoctorReport& report) {
   if (!disk) return;
   const auto shortage = disk->shortage();
   if (!shortage) return DoctorReport::ok("free space in " + disk->directory);
-  if (findings::kList[static_cast<std::size_t>(shortage->kind)].urgency ==
-      findings::Urgency::Warning)
-    return DoctorReport::warn(shortage->cause, shortage->fix);
-  report.problem(shortage->cause, shortage->fix);
+  report.add(*shortage);
 }
 
 } // namespace
@@ -29,7 +26,8 @@ void check_instance(const config::Config& config, DoctorReport& report) {
   }
   if (warnings->rows.empty()) DoctorReport::ok("the running pgweir has no warnings");
   for (const auto& row : warnings->rows) {
-    if (row.at(1).starts_with("disk_")) continue; // reported above
+    // doctor tests these itself, also while pgweir is stopped.
+    if (row.at(1).starts_with("disk_") || row.at(1) == "vip_unusable") continue;
     row.at(0) == "critical"
         ? report.problem(row.at(2), "see this code in the runbook: " + row.at(1))
         : DoctorReport::warn(row.at(2));

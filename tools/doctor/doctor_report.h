@@ -6,6 +6,7 @@
 #include <string>
 
 #include "common/base/error.h"
+#include "common/base/findings.h"
 
 namespace weir::cli {
 
@@ -17,6 +18,12 @@ public:
   void problem(const std::string& subject, const std::string& fix) {
     fmt::print("PROBLEM  {}\n         fix: {}\n", subject, fix);
     ++problems_;
+  }
+  // A critical finding is a problem, and any other a warning.
+  void add(const findings::Finding& found) {
+    const findings::Urgency urgency = findings::kList[static_cast<std::size_t>(found.kind)].urgency;
+    urgency == findings::Urgency::Warning ? warn(found.cause, found.fix)
+                                          : problem(found.cause, found.fix);
   }
   static void ok(const std::string& subject) { fmt::print("ok       {}\n", subject); }
   static void warn(const std::string& text) { fmt::print("warning  {}\n", text); }
