@@ -293,8 +293,8 @@ void Probe::connect_bare() {
 
 void Probe::bare_connected(int error) {
   if (error == 0) return close_with(shmem::Answer::Ok);
-  const bool is_silent = error == EHOSTUNREACH || error == ENETUNREACH || error == ETIMEDOUT;
-  close_with(is_silent ? shmem::Answer::Silent : shmem::Answer::Refused, std::strerror(error));
+  const std::string message = std::strerror(error);
+  close_with(is_unreachable(message) ? shmem::Answer::Silent : shmem::Answer::Refused, message);
 }
 
 // Ends a check that has used a new connection.
