@@ -55,8 +55,9 @@ Status check_section(std::string_view name) {
 Result<SettingPairs> parse_section_entry(const std::string& name, std::string_view text) {
   SettingPairs settings;
   if (pairs(text, settings)) return settings;
-  return invalid_setting("syntax error in the settings of \"" + name +
-                         "\": expected key=value pairs separated by spaces");
+  return invalid_setting(
+      "syntax error in the settings of \"" + name +
+      "\": expected key=value pairs separated by spaces. A parameter must stand above the sections");
 }
 
 } // namespace weir::config
