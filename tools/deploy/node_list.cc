@@ -23,7 +23,7 @@ namespace {
 using rejoin::Address;
 
 constexpr std::string_view kCopyAndReload =
-    "Next, copy the files to the other machines with pgweir export, and reload the proxies.";
+    "Next, copy the files to any other machines with pgweir export, and reload. Drain a removed node first.";
 
 // The parameter that a line sets.
 std::string_view parameter_of(std::string_view line) {
