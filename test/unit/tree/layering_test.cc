@@ -122,7 +122,7 @@ const std::map<std::string, Rule>& rules() {
         {"libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"pcp",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
-         "common/admin", "pcp/messages"},
+         "common/auth", "common/admin", "pcp/messages"},
         {"event2/", "fmt/"}}},
       {"pcp/messages", {{"common/base", "common/auth"}, {"fmt/"}}},
       {"pcp/client", {{"common/base", "pcp/messages"}, {"fmt/", "boost/json"}}},
