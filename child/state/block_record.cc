@@ -53,7 +53,7 @@ void BlockRecord::set_modes(const Modes& modes) {
 
 void BlockRecord::add(std::string text) {
   if (!open_) return;
-  bytes_ += sizeof(text) + text.size();
+  bytes_ += sizeof(std::string) + text.size();
   texts_.push_back(std::move(text));
 }
 
