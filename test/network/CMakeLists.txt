@@ -9,10 +9,14 @@ foreach(source IN LISTS tests)
   target_link_libraries(network_${name} PRIVATE weir_test_support weir_watchdog weir_warnings GTest::gtest_main)
   use_precompiled(network_${name} weir_harness_headers)
   # The others judge how fast a member takes over, which a machine that does other work cannot tell.
+  set(alone "*")
   if(name MATCHES "^(pair|handover|setup)$")
-    gtest_discover_tests(network_${name} TEST_PREFIX network. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} COST 1000)
-  elseif(NOT name STREQUAL "upgrade")
-    gtest_discover_tests(network_${name} TEST_PREFIX network. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} RUN_SERIAL ON)
+    # These two expect the holder to keep the VIP without a quorum. A stall of two seconds rightly takes it away.
+    set(alone "PairTest.ADeadMemberIsReplaced*:PairTest.AShortStall*")
+    gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER -${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} COST 1000)
+  endif()
+  if(NOT name STREQUAL "upgrade")
+    gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER ${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} RUN_SERIAL ON)
   endif()
 endforeach()
 
