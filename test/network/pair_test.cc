@@ -291,7 +291,7 @@ TEST_F(PairTest, ADeadMemberIsReplacedAtAnotherAddress) {
 TEST_F(PairTest, AFullDiskOnOneMemberDoesNotPreventAFailover) {
   const ScopedFolder folder("disk");
   const SmallDisk disk(folder.path("state"));
-  ASSERT_TRUE(disk.resize(400));
+  ASSERT_TRUE(disk.resize(600));
   make(2);
   weir(1).stop();
   weir(1).set("work_dir", "'" + folder.path("state") + "'");
@@ -301,6 +301,7 @@ TEST_F(PairTest, AFullDiskOnOneMemberDoesNotPreventAFailover) {
       0);
   start(1);
   expect_all_present();
+  ASSERT_FALSE(weir(1).logged("so that etcd can continue")) << "the filler would take the reserve";
   const std::string filler = folder.path("state/filler");
   expect_soon("the disk is filled", [&] {
     const auto free_bytes = std::filesystem::space(folder.path("state")).available;
