@@ -165,10 +165,11 @@ bool drops_unqualified_relations(const Message& statement) {
   const auto is_unqualified = [](const PgQuery__Node* name) {
     return name->node_case == PG_QUERY__NODE__NODE_LIST && name->list->n_items == 1;
   };
-  return drop != nullptr && drop->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE &&
-         (drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
-          drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW ||
-          drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE) &&
+  if (drop == nullptr || drop->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE) return false;
+  const bool drops_relations = drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
+                               drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW ||
+                               drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE;
+  return drops_relations &&
          std::all_of(drop->objects, drop->objects + drop->n_objects, is_unqualified);
 }
 
