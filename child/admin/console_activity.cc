@@ -31,13 +31,12 @@ Rowset show_activity(const ConsoleView& view) {
   for (const SocketFacts* client : clients) {
     const Activity& now = client->activity;
     const bool is_node = now.node >= 0 && now.node != shmem::kDirectNode;
-    out.rows.push_back(to_row(
-        client->id, client->user, client->database, client->address, client->port,
-        client->application_name, now.state, text_if(!now.wait_reason.empty(), now.wait_reason),
-        text_if(is_node, std::to_string(now.node)),
-        text_if(now.server_pid != 0, std::to_string(now.server_pid)), now.age_us / 1000,
-        text_if(now.fingerprint != 0, fmt::format("{:016x}", now.fingerprint)),
-        text_if(now.fingerprint != 0, valid_utf8(now.statement))));
+    out.add(client->id, client->user, client->database, client->address, client->port,
+            client->application_name, now.state, text_if(!now.wait_reason.empty(), now.wait_reason),
+            text_if(is_node, std::to_string(now.node)),
+            text_if(now.server_pid != 0, std::to_string(now.server_pid)), now.age_us / 1000,
+            text_if(now.fingerprint != 0, fmt::format("{:016x}", now.fingerprint)),
+            text_if(now.fingerprint != 0, valid_utf8(now.statement)));
   }
   return out;
 }
@@ -50,9 +49,9 @@ Rowset show_statement_limits(const ConsoleView& view) {
   for (const EffectiveLimit& limit : effective_limits(*view.config, *view.pooler)) {
     const std::string fingerprint = fmt::format("{:016x}", limit.fingerprint);
     const auto statement = std::ranges::find(known, fingerprint, &StatementSummary::fingerprint);
-    out.rows.push_back(Row{
-        fingerprint, number_or_null(limit.calls), limit.from_console ? "console" : "configuration",
-        statement != known.end() ? std::optional(statement->text) : std::nullopt});
+    out.add(fingerprint, number_or_null(limit.calls),
+            limit.from_console ? "console" : "configuration",
+            statement != known.end() ? std::optional(statement->text) : std::nullopt);
   }
   return out;
 }

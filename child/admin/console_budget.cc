@@ -33,10 +33,9 @@ Rowset show_budget(const ConsoleView& view) {
                  {"used", kInt4},    {"demand", kInt4},  {"coordination"}};
   if (view.budget == nullptr) return out;
   for (const shmem::NodeBudget& one : view.budget->node_rows())
-    out.rows.push_back(Row{count_cell(one.node), count_cell(one.budget),
-                           count_cell(one.other_clients), count_cell(one.proxies),
-                           count_cell(one.claimed), count_cell(one.granted), count_cell(one.used),
-                           count_cell(one.demand), std::string(view.budget->coordination.view())});
+    out.add(count_cell(one.node), count_cell(one.budget), count_cell(one.other_clients),
+            count_cell(one.proxies), count_cell(one.claimed), count_cell(one.granted),
+            count_cell(one.used), count_cell(one.demand), view.budget->coordination.view());
   return out;
 }
 

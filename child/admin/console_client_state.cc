@@ -30,12 +30,11 @@ Rowset show_client_state(const ConsoleView& view) {
   for (const SocketFacts* client : clients) {
     const auto* pin = std::ranges::find(kPins, client->held_for, &PinWords::text);
     const bool pinned = pin != std::end(kPins) && !client->held_for.empty();
-    out.rows.push_back(to_row(
-        client->id, client->user, client->database, client->address, client->port,
-        client->application_name, client->child, client->state_bytes,
-        number_or_null(limit > 0 ? client->state_bytes * 100 / limit : -1), client->largest_part,
-        pinned ? std::string(pin->name) : std::string(), client->held_for,
-        number_or_null(client->held_us < 0 ? -1 : client->held_us / kMicroseconds)));
+    out.add(client->id, client->user, client->database, client->address, client->port,
+            client->application_name, client->child, client->state_bytes,
+            number_or_null(limit > 0 ? client->state_bytes * 100 / limit : -1),
+            client->largest_part, pinned ? std::string(pin->name) : std::string(), client->held_for,
+            number_or_null(client->held_us < 0 ? -1 : client->held_us / kMicroseconds));
   }
   return out;
 }

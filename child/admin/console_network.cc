@@ -11,8 +11,8 @@ namespace weir::admin {
 Rowset show_peers(const config::Config& config) {
   Rowset out{{{"peer_id", kInt4}, {"host"}, {"port", kInt4}, {"pool_size", kInt4}}, {}};
   for (const auto& [id, peer] : config.settings.peers)
-    out.rows.push_back(to_row(id, peer.host, peer.port.value_or(config.port),
-                              peer.pool_size.value_or(config.default_pool_size)));
+    out.add(id, peer.host, peer.port.value_or(config.port),
+            peer.pool_size.value_or(config.default_pool_size));
   return out;
 }
 
@@ -28,8 +28,7 @@ Rowset show_peer_pools(const ConsoleView& view) {
     sums[one.peer].active += one.active;
     sums[one.peer].waiting += one.waiting;
   }
-  for (const auto& [id, sum] : sums)
-    out.rows.push_back(to_row(id, sum.active, sum.waiting, sum.active, "0"));
+  for (const auto& [id, sum] : sums) out.add(id, sum.active, sum.waiting, sum.active, "0");
   return out;
 }
 
@@ -41,7 +40,7 @@ Rowset show_dns_hosts(const Census& census) {
     const CachedHost*& known = newest[one.host];
     if (known == nullptr || one.ttl > known->ttl) known = &one;
   }
-  for (const auto& [host, one] : newest) out.rows.push_back(to_row(host, one->ttl, one->addresses));
+  for (const auto& [host, one] : newest) out.add(host, one->ttl, one->addresses);
   return out;
 }
 
@@ -54,8 +53,8 @@ Rowset show_mem(const Census& census) {
              {}};
   const std::int64_t page = ::sysconf(_SC_PAGESIZE);
   for (const ChildMemory& child : census.memory)
-    out.rows.push_back(to_row("child_" + std::to_string(child.pid), page, child.resident_pages, "0",
-                              std::min<std::int64_t>(child.resident_pages * page, INT32_MAX)));
+    out.add("child_" + std::to_string(child.pid), page, child.resident_pages, "0",
+            std::min<std::int64_t>(child.resident_pages * page, INT32_MAX));
   return out;
 }
 

@@ -180,11 +180,10 @@ Rowset show_users(const ConsoleView& view) {
         config::effective_client(*view.config, "", name, overrides);
     const bool blocked = overrides.user.pool_size == 0 || pool.max_user_connections == 0 ||
                          client.max_user_client_connections == 0;
-    out.rows.push_back(to_row(name, own_size(overrides.user.pool_size, said.pool_size),
-                              own_size(overrides.user.reserve_pool_size, said.reserve_pool_size),
-                              own_pool_mode(said), shown_limit(pool.max_user_connections),
-                              sum.servers, shown_limit(client.max_user_client_connections),
-                              sum.clients, blocked));
+    out.add(name, own_size(overrides.user.pool_size, said.pool_size),
+            own_size(overrides.user.reserve_pool_size, said.reserve_pool_size), own_pool_mode(said),
+            shown_limit(pool.max_user_connections), sum.servers,
+            shown_limit(client.max_user_client_connections), sum.clients, blocked);
   }
   return out;
 }
@@ -201,23 +200,20 @@ Rowset show_lists(const ConsoleView& view) {
   }
   Rowset out;
   out.columns = {{"list"}, {"items", kInt4}};
-  const auto add = [&](const char* name, std::size_t items) {
-    out.rows.push_back(to_row(name, items));
-  };
-  add("databases", database_names(view, by_database(view)).size());
-  add("users", user_names(view, by_user(view)).size());
-  add("peers", view.config->settings.peers.size());
-  add("pools", view.census.pools.size());
-  add("peer_pools", show_peer_pools(view).rows.size());
-  add("free_clients", 0);
-  add("used_clients", static_cast<std::size_t>(clients));
-  add("login_clients", static_cast<std::size_t>(view.census.logins));
-  add("free_servers", static_cast<std::size_t>(free_servers));
-  add("used_servers", static_cast<std::size_t>(used_servers));
-  add("dns_names", show_dns_hosts(view.census).rows.size());
-  for (const char* name : {"dns_zones", "dns_queries", "dns_pending"}) add(name, 0);
-  add("nodes", static_cast<std::size_t>(view.nodes->count));
-  add("children", static_cast<std::size_t>(view.children));
+  out.add("databases", database_names(view, by_database(view)).size());
+  out.add("users", user_names(view, by_user(view)).size());
+  out.add("peers", view.config->settings.peers.size());
+  out.add("pools", view.census.pools.size());
+  out.add("peer_pools", show_peer_pools(view).rows.size());
+  out.add("free_clients", 0);
+  out.add("used_clients", clients);
+  out.add("login_clients", view.census.logins);
+  out.add("free_servers", free_servers);
+  out.add("used_servers", used_servers);
+  out.add("dns_names", show_dns_hosts(view.census).rows.size());
+  for (const char* name : {"dns_zones", "dns_queries", "dns_pending"}) out.add(name, 0);
+  out.add("nodes", view.nodes->count);
+  out.add("children", view.children);
   return out;
 }
 

@@ -64,9 +64,8 @@ Rowset show_routes(const ConsoleView& view) {
     if (is_console(pool.database)) continue;
     const config::EffectiveClient client =
         config::effective_client(*view.config, pool.database, pool.user);
-    out.rows.push_back({pool.database, pool.user,
-                        std::string(config::client_route_text(client.route)),
-                        client.standby_fallback ? "on" : "off"});
+    out.add(pool.database, pool.user, config::client_route_text(client.route),
+            client.standby_fallback ? "on" : "off");
   }
   return out;
 }
@@ -78,17 +77,16 @@ Rowset show_console_pools(const ConsoleView& view) {
     const config::EffectivePool limits = config::effective_pool(
         *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
     using enum PoolCount;
-    out.rows.push_back(to_row(
-        pool.database, pool.user, pool.of(ClActive), pool.of(ClWaiting), pool.of(ClActiveCancelReq),
-        pool.of(ClWaitingCancelReq), pool.of(SvActive), pool.of(SvActiveCancel),
-        pool.of(SvBeingCanceled), pool.of(SvIdle), pool.of(SvUsed), pool.of(SvTested),
-        pool.of(SvLogin), pool.longest_wait_us / kMicroseconds,
-        pool.longest_wait_us % kMicroseconds,
-        config::pool_mode_text(console ? config::PoolMode::Statement : limits.pool_mode),
-        host_order(*view.config, pool.database), pool.of(SvClosing),
-        leased(view, pool.database, pool.user), by_node(view, pool.database, pool.user),
-        console ? 0 : shown_limit(limits.pool_size), console ? 0 : limits.min_pool_size,
-        console ? 0 : shown_limit(limits.reserve_pool_size), !console && is_blocked(limits)));
+    out.add(pool.database, pool.user, pool.of(ClActive), pool.of(ClWaiting),
+            pool.of(ClActiveCancelReq), pool.of(ClWaitingCancelReq), pool.of(SvActive),
+            pool.of(SvActiveCancel), pool.of(SvBeingCanceled), pool.of(SvIdle), pool.of(SvUsed),
+            pool.of(SvTested), pool.of(SvLogin), pool.longest_wait_us / kMicroseconds,
+            pool.longest_wait_us % kMicroseconds,
+            config::pool_mode_text(console ? config::PoolMode::Statement : limits.pool_mode),
+            host_order(*view.config, pool.database), pool.of(SvClosing),
+            leased(view, pool.database, pool.user), by_node(view, pool.database, pool.user),
+            console ? 0 : shown_limit(limits.pool_size), console ? 0 : limits.min_pool_size,
+            console ? 0 : shown_limit(limits.reserve_pool_size), !console && is_blocked(limits));
   }
   return out;
 }
@@ -108,11 +106,11 @@ Rowset show_leases(const ConsoleView& view) {
   for (const ledger::PoolRow& pool : view.leases) {
     const config::EffectivePool limits = config::effective_pool(
         *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
-    out.rows.push_back(to_row(
-        pool.database, pool.user, number_or_null(pool.node == shmem::kDirectNode ? -1 : pool.node),
-        pool.leased, pool.waiting, shown_limit(limits.pool_size),
-        shown_limit(limits.reserve_pool_size), shown_limit(limits.max_db_connections),
-        shown_limit(limits.max_user_connections), is_blocked(limits)));
+    out.add(pool.database, pool.user,
+            number_or_null(pool.node == shmem::kDirectNode ? -1 : pool.node), pool.leased,
+            pool.waiting, shown_limit(limits.pool_size), shown_limit(limits.reserve_pool_size),
+            shown_limit(limits.max_db_connections), shown_limit(limits.max_user_connections),
+            is_blocked(limits));
   }
   return out;
 }
@@ -132,15 +130,15 @@ Rowset show_limits(const ConsoleView& view) {
     const bool pool = one.kind == Kind::Pool;
     const bool user = pool || one.kind == Kind::User;
     const bool database = pool || one.kind == Kind::Database;
-    out.rows.push_back(Row{
-        pool   ? "pool"
-        : user ? "user"
-               : "database",
-        user ? std::optional(one.user) : std::nullopt,
-        database ? std::optional(one.database) : std::nullopt, number_or_null(one.limits.pool_size),
-        number_or_null(one.limits.min_pool_size), number_or_null(one.limits.reserve_pool_size),
-        number_or_null(one.limits.max_connections),
-        number_or_null(one.limits.max_client_connections)});
+    out.add(pool   ? "pool"
+            : user ? "user"
+                   : "database",
+            user ? std::optional(one.user) : std::nullopt,
+            database ? std::optional(one.database) : std::nullopt,
+            number_or_null(one.limits.pool_size), number_or_null(one.limits.min_pool_size),
+            number_or_null(one.limits.reserve_pool_size),
+            number_or_null(one.limits.max_connections),
+            number_or_null(one.limits.max_client_connections));
   }
   return out;
 }

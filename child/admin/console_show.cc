@@ -60,8 +60,7 @@ Rowset show_warnings(const shmem::Warnings* warnings) {
   for (std::size_t i = 0; warnings != nullptr && i < warnings->size(); ++i) {
     const findings::Definition& kind = findings::kList[i];
     if (const std::string_view text = warnings->at(i).view(); !text.empty())
-      out.rows.push_back(
-          Row{std::string(urgency_name(kind.urgency)), std::string(kind.code), valid_utf8(text)});
+      out.add(urgency_name(kind.urgency), kind.code, valid_utf8(text));
   }
   return out;
 }

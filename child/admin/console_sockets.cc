@@ -57,14 +57,13 @@ Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
   Rowset out{sockets_columns(), {}};
   out.rows.reserve(sockets.size());
   for (const SocketFacts& s : sockets) {
-    out.rows.push_back(
-        to_row(clients ? "C" : "S", s.user, s.database, s.replication, socket_state_text(s.state),
-               s.address, s.port, s.local_address, s.local_port, zoned_time_text(s.connected_at),
-               zoned_time_text(s.requested_at), s.wait_us / kMicroseconds,
-               s.wait_us % kMicroseconds, s.close_needed, pointer(s.self), pointer(s.link),
-               s.remote_pid, s.tls, s.application_name, s.prepared_statements, s.id, s.child,
-               number_or_null(s.node == shmem::kDirectNode ? -1 : s.node), s.held_for,
-               number_or_null(s.held_us < 0 ? -1 : s.held_us / kMicroseconds)));
+    out.add(clients ? "C" : "S", s.user, s.database, s.replication, socket_state_text(s.state),
+            s.address, s.port, s.local_address, s.local_port, zoned_time_text(s.connected_at),
+            zoned_time_text(s.requested_at), s.wait_us / kMicroseconds, s.wait_us % kMicroseconds,
+            s.close_needed, pointer(s.self), pointer(s.link), s.remote_pid, s.tls,
+            s.application_name, s.prepared_statements, s.id, s.child,
+            number_or_null(s.node == shmem::kDirectNode ? -1 : s.node), s.held_for,
+            number_or_null(s.held_us < 0 ? -1 : s.held_us / kMicroseconds));
   }
   return out;
 }

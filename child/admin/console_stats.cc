@@ -76,9 +76,9 @@ Rowset show_totals(const ConsoleView& view) {
   Rowset out;
   out.columns = {{"name"}, {"value", kNumeric}};
   for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
-    out.rows.push_back(to_row("total_" + std::string(kNames[kind].overall), all.totals[kind]));
+    out.add("total_" + std::string(kNames[kind].overall), all.totals[kind]);
   for (std::size_t kind = 0; kind < shmem::kTrafficKinds; ++kind)
-    out.rows.push_back(to_row("avg_" + std::string(kNames[kind].overall), average(all, kind)));
+    out.add("avg_" + std::string(kNames[kind].overall), average(all, kind));
   return out;
 }
 

@@ -2,7 +2,6 @@
 // shown as 0, as PgBouncer does; "blocked" is 1 where a limit set at run time lets nobody in.
 #pragma once
 
-#include <type_traits>
 #include <vector>
 
 #include "child/admin/console_view.h"
@@ -56,24 +55,9 @@ Rowset show_statement_limits(const ConsoleView& view);
 // console_pins.cc
 Rowset show_pins(const ConsoleView& view);
 
-// An integer is shown in decimal, and a bool as 1 or 0.
-template <typename Value> Row::value_type to_cell(const Value& value) {
-  if constexpr (std::is_integral_v<Value>) {
-    return std::to_string(value);
-  } else {
-    return Row::value_type(value);
-  }
-}
-template <typename... Values> Row to_row(const Values&... values) {
-  return Row{to_cell(values)...};
-}
-
 // A limit as PgBouncer shows it.
 inline std::int32_t shown_limit(std::int32_t limit) {
   return limit == config::kNoLimit ? 0 : limit;
-}
-inline std::optional<std::string> number_or_null(std::int64_t value) {
-  return value >= 0 ? std::optional(std::to_string(value)) : std::nullopt;
 }
 // The load_balance_hosts of the database's own line.
 std::optional<std::string> host_order(const config::Config& config, std::string_view database);

@@ -154,8 +154,7 @@ void adjust_mem(Rowset& result, const ConsoleView& view) {
   const auto add = [&result](const char* name, std::int64_t used, std::int64_t size = 0) {
     const std::int64_t total =
         std::min<std::int64_t>(used * size, std::numeric_limits<std::int32_t>::max());
-    result.rows.push_back(
-        Row{name, std::to_string(size), std::to_string(used), "0", std::to_string(total)});
+    result.add(name, size, used, "0", total);
   };
   add("user_cache", list_items(lists, "users"));
   add("credentials_cache", 0);

@@ -26,12 +26,10 @@ Rowset show_cache(const config::Config& config, const shmem::CacheTotals& totals
   const std::uint64_t lookups = std::max<std::uint64_t>(totals.hits + totals.misses, 1);
   const double ratio = static_cast<double>(totals.hits) / static_cast<double>(lookups);
   const auto size = static_cast<std::uint64_t>(config.memqcache_total_size);
-  return {
-      cache_columns(),
-      {Row{std::to_string(totals.hits), std::to_string(totals.misses), fmt::format("{:.2f}", ratio),
-           std::to_string(config.memqcache_max_num_cache), std::to_string(totals.entries),
-           std::to_string(totals.entries), std::to_string(totals.bytes),
-           std::to_string(size - std::min(size, totals.bytes)), "0"}}};
+  return {cache_columns(),
+          {to_row(totals.hits, totals.misses, fmt::format("{:.2f}", ratio),
+                  config.memqcache_max_num_cache, totals.entries, totals.entries, totals.bytes,
+                  size - std::min(size, totals.bytes), 0)}};
 }
 
 } // namespace weir::admin

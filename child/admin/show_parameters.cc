@@ -64,7 +64,7 @@ bool is_group(std::string_view name) {
 Rowset list(const std::vector<Description>& items, std::string_view name) {
   Rowset out{{{"item"}, {"value"}, {"description"}}, {}};
   for (const Description& item : items) {
-    if (listed(item, name)) out.rows.push_back(Row{item.name, shown_value(item), item.text});
+    if (listed(item, name)) out.add(item.name, shown_value(item), item.text);
   }
   return out;
 }

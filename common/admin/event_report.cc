@@ -37,8 +37,7 @@ std::vector<EventCount> list_events(const shmem::EventTotals& totals) {
 Rowset show_events(const shmem::EventTotals& totals) {
   Rowset out{{{"event"}, {"cause"}, {"total", kNumeric}, {"meaning"}}, {}};
   for (const EventCount& one : list_events(totals))
-    out.rows.push_back(Row{std::string(one.event), std::string(one.cause),
-                           std::to_string(one.total), std::string(one.meaning)});
+    out.add(one.event, one.cause, one.total, one.meaning);
   return out;
 }
 

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 namespace weir::admin {
@@ -24,9 +25,26 @@ struct Column {
 
 using Row = std::vector<std::optional<std::string>>; // as many values as the rowset has columns
 
+// An integer is shown in decimal, and a bool as 1 or 0.
+template <typename Value> Row::value_type to_cell(const Value& value) {
+  if constexpr (std::is_integral_v<Value>) {
+    return std::to_string(value);
+  } else {
+    return Row::value_type(value);
+  }
+}
+template <typename... Values> Row to_row(const Values&... values) {
+  return Row{to_cell(values)...};
+}
+inline std::optional<std::string> number_or_null(std::int64_t value) {
+  return value >= 0 ? std::optional(std::to_string(value)) : std::nullopt;
+}
+
 struct Rowset {
   std::vector<Column> columns;
   std::vector<Row> rows;
+
+  void add(const auto&... values) { rows.push_back(to_row(values...)); }
 };
 
 } // namespace weir::admin

@@ -1,7 +1,6 @@
 #include "common/admin/show_backend_stats.h"
 
 #include <algorithm>
-#include <string>
 
 #include "common/admin/show_text.h"
 
@@ -40,18 +39,11 @@ Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::N
   for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);
-    Row row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
-            std::string(status_text(node)),
-            std::string(role_text(nodes, static_cast<int>(id), streaming))};
-    for (const StatementClass kind :
-         {StatementClass::Select, StatementClass::Insert, StatementClass::Update,
-          StatementClass::Delete, StatementClass::Ddl, StatementClass::Other}) {
-      row.emplace_back(std::to_string(total.of(kind)));
-    }
-    for (const ErrorClass kind : {ErrorClass::Panic, ErrorClass::Fatal, ErrorClass::Error}) {
-      row.emplace_back(std::to_string(total.of(kind)));
-    }
-    out.rows.push_back(std::move(row));
+    using enum StatementClass;
+    out.add(id, node.hostname.view(), node.port, status_text(node),
+            role_text(nodes, static_cast<int>(id), streaming), total.of(Select), total.of(Insert),
+            total.of(Update), total.of(Delete), total.of(Ddl), total.of(Other),
+            total.of(ErrorClass::Panic), total.of(ErrorClass::Fatal), total.of(ErrorClass::Error));
   }
   return out;
 }
@@ -69,11 +61,9 @@ Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::Nod
     const shmem::NodeTotals total = totals_of(totals, id);
     for (std::size_t i = 0; i < std::min(reasons.size(), shmem::kMaxReasons); ++i) {
       if (total.decisions[i] == 0 && total.dry_runs[i] == 0) continue;
-      out.rows.push_back(Row{std::to_string(id), std::string(node.hostname.view()),
-                             std::to_string(node.port),
-                             std::string(role_text(nodes, static_cast<int>(id), streaming)),
-                             std::string(reasons[i].name), std::to_string(total.decisions[i]),
-                             std::to_string(total.dry_runs[i]), std::string(reasons[i].text)});
+      out.add(id, node.hostname.view(), node.port,
+              role_text(nodes, static_cast<int>(id), streaming), reasons[i].name,
+              total.decisions[i], total.dry_runs[i], reasons[i].text);
     }
   }
   return out;

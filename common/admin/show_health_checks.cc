@@ -45,26 +45,12 @@ Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::C
   for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::CheckCounts checks = id < counts.size() ? counts[id] : shmem::CheckCounts{};
-    out.rows.push_back(Row{std::to_string(id),
-                           std::string(node.hostname.view()),
-                           std::to_string(node.port),
-                           std::string(status_text(node)),
-                           std::string(role_text(nodes, static_cast<int>(id), streaming)),
-                           time_text(node.changed_at),
-                           std::to_string(checks.total),
-                           std::to_string(checks.good),
-                           std::to_string(checks.failed),
-                           "0",
-                           std::to_string(checks.retries),
-                           average_text(checks.retries, checks.total),
-                           std::to_string(checks.most_retries),
-                           std::to_string(checks.most_ms),
-                           std::to_string(checks.least_ms),
-                           average_text(checks.sum_ms, checks.total),
-                           time_text(checks.last),
-                           time_text(checks.last_good),
-                           "",
-                           time_text(checks.last_failed)});
+    out.add(id, node.hostname.view(), node.port, status_text(node),
+            role_text(nodes, static_cast<int>(id), streaming), time_text(node.changed_at),
+            checks.total, checks.good, checks.failed, 0, checks.retries,
+            average_text(checks.retries, checks.total), checks.most_retries, checks.most_ms,
+            checks.least_ms, average_text(checks.sum_ms, checks.total), time_text(checks.last),
+            time_text(checks.last_good), "", time_text(checks.last_failed));
   }
   return out;
 }

@@ -1,7 +1,6 @@
 #include "common/admin/show_nodes.h"
 
 #include <algorithm>
-#include <optional>
 #include <string>
 
 #include "common/admin/show_text.h"
@@ -72,17 +71,13 @@ Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts
     const bool is_drained = node.drain.active() && !node.detached();
     const std::string_view reason =
         is_drained ? "receives no new transactions until ATTACH NODE" : node.reason.view();
-    out.rows.push_back(
-        Row{std::to_string(id), std::string(node.hostname.view()), std::to_string(node.port),
-            std::string(status_text(node)), std::string(pg_status_text(seen)),
-            weight_text(node.weight, total), std::string(role_text(nodes, id, streaming)),
-            std::string(pg_role_text(seen)), std::to_string(known.selects),
-            id == load_balance_node ? "true" : "false", delay_of(known, id == nodes.primary, unit),
-            std::string(seen.replication_state.view()), std::string(seen.sync_state.view()),
-            time_text(node.changed_at), std::string(reason.empty() ? known.hindrance : reason),
-            std::to_string(known.connections),
-            known.connection_limit < 0 ? std::nullopt
-                                       : std::optional(std::to_string(known.connection_limit))});
+    out.add(id, node.hostname.view(), node.port, status_text(node), pg_status_text(seen),
+            weight_text(node.weight, total), role_text(nodes, id, streaming), pg_role_text(seen),
+            known.selects, id == load_balance_node ? "true" : "false",
+            delay_of(known, id == nodes.primary, unit), seen.replication_state.view(),
+            seen.sync_state.view(), time_text(node.changed_at),
+            reason.empty() ? known.hindrance : reason, known.connections,
+            number_or_null(known.connection_limit));
   }
   return out;
 }

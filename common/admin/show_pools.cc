@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -64,27 +63,8 @@ std::vector<Column> pools_columns() {
 }
 
 Row free_pool_row(const ProcessFacts& process, std::size_t pool_id, std::size_t node) {
-  return {std::to_string(process.pid),
-          time_text(process.started_at),
-          std::to_string(process.served),
-          std::to_string(pool_id),
-          std::to_string(node),
-          "",
-          "",
-          "",
-          "",
-          "",
-          "0",
-          "0",
-          "0",
-          "0",
-          "0",
-          "0",
-          "Wait for connection",
-          "0",
-          "",
-          "",
-          ""};
+  return to_row(process.pid, time_text(process.started_at), process.served, pool_id, node, "", "",
+                "", "", "", 0, 0, 0, 0, 0, 0, "Wait for connection", 0, "", "", "");
 }
 
 Rowset show_pools(std::span<const ProcessFacts> processes) {
@@ -92,27 +72,11 @@ Rowset show_pools(std::span<const ProcessFacts> processes) {
   for (const ProcessFacts& process : processes) {
     PoolIds ids;
     for (const BackendRow& backend : process.backends) {
-      out.rows.push_back(Row{std::to_string(process.pid),
-                             time_text(process.started_at),
-                             std::to_string(process.served),
-                             std::to_string(ids.id_of(backend)),
-                             std::to_string(backend.node),
-                             std::string(backend.database.view()),
-                             std::string(backend.user.view()),
-                             time_text(backend.created_at),
-                             time_text(backend.client_since),
-                             time_text(backend.client_until),
-                             "0",
-                             "3",
-                             "0",
-                             std::to_string(backend.uses),
-                             std::to_string(backend.pid),
-                             backend.client_connected ? "1" : "0",
-                             std::string(status_of(process, backend)),
-                             "0",
-                             "",
-                             "",
-                             ""});
+      out.add(process.pid, time_text(process.started_at), process.served, ids.id_of(backend),
+              backend.node, backend.database.view(), backend.user.view(),
+              time_text(backend.created_at), time_text(backend.client_since),
+              time_text(backend.client_until), 0, 3, 0, backend.uses, backend.pid,
+              backend.client_connected, status_of(process, backend), 0, "", "", "");
     }
   }
   return out;

@@ -1,7 +1,6 @@
 #include "common/admin/show_processes.h"
 
 #include <algorithm>
-#include <string>
 
 #include "common/admin/show_text.h"
 
@@ -82,14 +81,12 @@ Rowset show_processes(std::span<const ProcessFacts> processes) {
       if (oldest == 0 || backend.created_at < oldest) oldest = backend.created_at;
       uses += backend.uses;
     }
-    out.rows.push_back(Row{
-        std::to_string(process.pid), time_text(process.started_at), std::to_string(process.served),
-        newest != nullptr ? std::string(newest->database.view()) : "",
-        newest != nullptr ? std::string(newest->user.view()) : "", time_text(oldest),
-        std::to_string(uses), std::string(process_status(process)), std::to_string(process.clients),
-        std::to_string(process.waiting), process.draining ? "true" : "false",
-        std::to_string((process.busy + 5) / 10), std::to_string(process.asleep),
-        std::to_string(process.moved_away)});
+    out.add(process.pid, time_text(process.started_at), process.served,
+            newest != nullptr ? newest->database.view() : "",
+            newest != nullptr ? newest->user.view() : "", time_text(oldest), uses,
+            process_status(process), process.clients, process.waiting,
+            process.draining ? "true" : "false", (process.busy + 5) / 10, process.asleep,
+            process.moved_away);
   }
   return out;
 }

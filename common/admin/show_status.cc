@@ -68,13 +68,9 @@ std::vector<Column> status_columns() {
   return {{"item"}, {"value"}, {"description"}};
 }
 
-Rowset show_status(std::vector<StatusItem> items) {
+Rowset show_status(const std::vector<StatusItem>& items) {
   Rowset out{status_columns(), {}};
-  out.rows.reserve(items.size());
-  for (StatusItem& item : items) {
-    out.rows.push_back(
-        Row{std::move(item.item), std::move(item.value), std::string(item.description)});
-  }
+  for (const StatusItem& item : items) out.add(item.item, item.value, item.description);
   return out;
 }
 

@@ -64,11 +64,9 @@ Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& wo
     const char* etcd = config.wd_etcd != "managed" || !known ? ""
                        : word.pgweirs[at].etcd_down          ? "down"
                                                              : "up";
-    out.rows.push_back(Row{std::to_string(id), pgweir.hostname, std::to_string(pgweir.pgpool_port),
-                           std::to_string(pgweir.wd_port), std::string(pgweir_state(word, id).name),
-                           std::string(membership_text(word.pgweirs[at].revoked)),
-                           std::to_string(word.pgweirs[at].priority), local ? "yes" : "no", holds,
-                           etcd});
+    out.add(id, pgweir.hostname, pgweir.pgpool_port, pgweir.wd_port, pgweir_state(word, id).name,
+            membership_text(word.pgweirs[at].revoked), word.pgweirs[at].priority,
+            local ? "yes" : "no", holds, etcd);
   }
   return out;
 }

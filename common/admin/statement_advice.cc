@@ -350,12 +350,10 @@ Rowset show_advice(const StatementReport& report) {
                  {"fix"}};
   for (const Advice& advice : advise(report, ObjectNames::Shown)) {
     const StatementSummary& one = *advice.statement;
-    out.rows.push_back({one.database, one.user, one.fingerprint, one.text,
-                        std::to_string(one.totals[StatementSum::Calls]),
-                        fmt::format("{:.3f}", one.milliseconds(StatementSum::PrimaryTime)),
-                        fmt::format("{:.1f}", advice.primary_percent),
-                        std::to_string(one.totals[StatementSum::Pins]), std::string(advice.reason),
-                        advice.cause, advice.fix});
+    out.add(one.database, one.user, one.fingerprint, one.text, one.totals[StatementSum::Calls],
+            fmt::format("{:.3f}", one.milliseconds(StatementSum::PrimaryTime)),
+            fmt::format("{:.1f}", advice.primary_percent), one.totals[StatementSum::Pins],
+            advice.reason, advice.cause, advice.fix);
   }
   return out;
 }

@@ -165,17 +165,15 @@ Rowset show_statements(const StatementReport& report) {
                  {"cache_hits", kInt8},
                  {"statement"}};
   for (const StatementSummary& one : report.statements) {
-    const auto count = [&one](StatementSum sum) { return std::to_string(one.totals[sum]); };
     const auto time = [](double milliseconds) { return fmt::format("{:.3f}", milliseconds); };
-    out.rows.push_back({one.database, one.user, one.fingerprint, count(StatementSum::Calls),
-                        time(one.milliseconds(StatementSum::Time)), time(one.mean_milliseconds()),
-                        time(one.p99_milliseconds()), time(one.milliseconds(StatementSum::Wait)),
-                        count(StatementSum::Rows), count(StatementSum::Bytes),
-                        count(StatementSum::Errors), fmt::format("{:.1f}", one.standby_percent()),
-                        time(one.milliseconds(StatementSum::PrimaryTime)),
-                        std::string(one.reason.name), count(StatementSum::Pins),
-                        count(StatementSum::PipelinedCalls), count(StatementSum::CachedCalls),
-                        one.text});
+    out.add(one.database, one.user, one.fingerprint, one.totals[StatementSum::Calls],
+            time(one.milliseconds(StatementSum::Time)), time(one.mean_milliseconds()),
+            time(one.p99_milliseconds()), time(one.milliseconds(StatementSum::Wait)),
+            one.totals[StatementSum::Rows], one.totals[StatementSum::Bytes],
+            one.totals[StatementSum::Errors], fmt::format("{:.1f}", one.standby_percent()),
+            time(one.milliseconds(StatementSum::PrimaryTime)), one.reason.name,
+            one.totals[StatementSum::Pins], one.totals[StatementSum::PipelinedCalls],
+            one.totals[StatementSum::CachedCalls], one.text);
   }
   return out;
 }
