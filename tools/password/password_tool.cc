@@ -7,7 +7,6 @@
 #include <cstring>
 #include <iostream>
 
-#include "common/base/sqlstate.h"
 #include "common/base/text_lines.h"
 #include "common/config/loader.h"
 
@@ -56,10 +55,6 @@ Action parse_arguments(const Tool& tool, int argc, char** argv, ToolOptions& out
 
 } // namespace
 
-tl::unexpected<Error> tool_error(std::string message) {
-  return fail(make_error(sqlstate::kInvalidParameterValue, std::move(message)));
-}
-
 int run_tool(const Tool& tool, int argc, char** argv) {
   ToolOptions options;
   if (const Action action = parse_arguments(tool, argc, argv, options); action != Action::Run) {
@@ -67,7 +62,7 @@ int run_tool(const Tool& tool, int argc, char** argv) {
     return action == Action::Help ? 0 : 1;
   }
   Status status = tool.run(options);
-  if (std::fflush(stdout) != 0) status = tool_error("could not write to standard output");
+  if (std::fflush(stdout) != 0) status = invalid_setting("could not write to standard output");
   if (!status) std::fprintf(stderr, "%s: %s\n", tool.name, status.error().one_line().c_str());
   return status ? 0 : 1;
 }
@@ -80,7 +75,7 @@ Result<std::string> prompt_secret(const std::string& prompt) {
     line = typed;
   }
   const auto lines = text_lines(line);
-  if (lines.empty() || lines[0].empty()) return tool_error(prompt + " not provided");
+  if (lines.empty() || lines[0].empty()) return invalid_setting(prompt + " not provided");
   return std::string(lines[0]);
 }
 
@@ -88,24 +83,24 @@ Result<Credential> single_credential(const ToolOptions& options, const std::stri
   const auto password = options.prompt ? prompt_secret(prompt) : options.password.value_or("");
   if (!password) return fail(password.error());
   if (!options.update) return Credential{{}, *password};
-  if (password->empty()) return tool_error("an empty password cannot be stored");
+  if (password->empty()) return invalid_setting("an empty password cannot be stored");
   if (options.user) return Credential{*options.user, *password};
   const passwd* const self = ::getpwuid(::getuid());
-  if (self == nullptr) return tool_error("could not determine the user name; use --username");
+  if (self == nullptr) return invalid_setting("could not determine the user name; use --username");
   return Credential{self->pw_name, *password};
 }
 
 Result<std::vector<InputLine>> read_input_file(const std::string& path) {
   std::printf("trying to read username:password pairs from file %s\n", path.c_str());
   const auto text = config::read_file(path);
-  if (!text) return tool_error(path + ": " + text.error().message);
+  if (!text) return invalid_setting(path + ": " + text.error().message);
   std::vector<InputLine> lines;
   for (std::string_view raw : text_lines(*text)) {
     raw = without_trailing_blanks(raw);
     InputLine line{static_cast<int>(lines.size() + 1), raw.empty(), {}};
     if (raw.find_first_of(std::string_view("\0\r", 2)) != std::string_view::npos) {
-      return tool_error(path + ":" + std::to_string(line.number) +
-                        ": NUL or carriage return; save the file as UTF-8 with LF or CRLF");
+      return invalid_setting(path + ":" + std::to_string(line.number) +
+                             ": NUL or carriage return; save the file as UTF-8 with LF or CRLF");
     }
     const std::size_t colon = raw.find(':');
     if (colon != std::string_view::npos && colon > 0 && colon + 1 < raw.size() && raw[0] != '#')
@@ -117,11 +112,11 @@ Result<std::vector<InputLine>> read_input_file(const std::string& path) {
 
 Status store_credentials(const ToolOptions& options, const std::vector<Credential>& credentials) {
   const auto loaded = config::load({options.config_file, config::pgweir_environment(), {}});
-  if (!loaded.config) return tool_error(config::conf_error_text(loaded.errors.front()));
+  if (!loaded.config) return invalid_setting(config::conf_error_text(loaded.errors.front()));
   const std::string path = loaded.config->resolve_path(loaded.config->pool_passwd);
-  if (path.empty()) return tool_error(options.config_file + ": pool_passwd is empty");
+  if (path.empty()) return invalid_setting(options.config_file + ": pool_passwd is empty");
   const Status status = update_password_file(path, credentials);
-  return status ? status : tool_error(path + ": " + status.error().message);
+  return status ? status : invalid_setting(path + ": " + status.error().message);
 }
 
 } // namespace weir::tools

@@ -35,8 +35,6 @@ struct Tool {
 // Returns the exit status.
 int run_tool(const Tool& tool, int argc, char** argv);
 
-tl::unexpected<Error> tool_error(std::string message);
-
 // Reads a non-empty line of standard input. On a terminal, shows the prompt and hides the input.
 Result<std::string> prompt_secret(const std::string& prompt);
 // The user and password of the command line or the prompt.

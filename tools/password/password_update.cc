@@ -16,14 +16,13 @@
 #include "common/base/unique_fd.h"
 #include "common/config/loader.h"
 #include "common/config/syntax/userlist.h"
-#include "tools/password/password_tool.h"
 
 namespace weir::tools {
 namespace {
 
 tl::unexpected<Error> system_failure(const char* action) {
   const std::string cause = std::strerror(errno);
-  return tool_error(std::string("could not ") + action + ": " + cause);
+  return invalid_setting(std::string("could not ") + action + ": " + cause);
 }
 
 bool needs_quotes(const std::string& user) {
@@ -38,9 +37,10 @@ bool can_quote(const Credential& credential) {
 Status check_user_name(const Credential& credential) {
   const std::string& user = credential.user;
   if (user.empty() || user.find_first_of("\r\n") != std::string::npos)
-    return tool_error("a user name must not be empty or contain a line break");
+    return invalid_setting("a user name must not be empty or contain a line break");
   if (needs_quotes(user) && !can_quote(credential))
-    return tool_error("user name \"" + user + "\" needs quotes, which an AES entry cannot have");
+    return invalid_setting("user name \"" + user +
+                           "\" needs quotes, which an AES entry cannot have");
   return {};
 }
 
@@ -106,15 +106,15 @@ Status update_locked(const std::string& path, const std::vector<Credential>& cre
     if (errno != ENOENT) return system_failure("access the file");
     return replace_file(path, with_credentials("", credentials), nullptr);
   }
-  if (!S_ISREG(old.st_mode)) return tool_error("not a regular file");
+  if (!S_ISREG(old.st_mode)) return invalid_setting("not a regular file");
   const auto text = config::read_file(path);
   if (!text) return fail(text.error());
   if (text->find('\0') != std::string::npos)
-    return tool_error("the file contains a NUL byte; save it as UTF-8");
+    return invalid_setting("the file contains a NUL byte; save it as UTF-8");
   // Replacing such a line would delete the entries after the carriage return.
   for (const std::string_view line : text_lines(*text)) {
     if (without_trailing_blanks(line).find('\r') != std::string_view::npos)
-      return tool_error("a line contains a carriage return; end lines with LF or CRLF");
+      return invalid_setting("a line contains a carriage return; end lines with LF or CRLF");
   }
   return replace_file(path, with_credentials(*text, credentials), &old);
 }
@@ -125,7 +125,7 @@ Status update_password_file(const std::string& path, const std::vector<Credentia
   for (const Credential& credential : credentials) WEIR_TRY(check_user_name(credential));
   std::error_code error;
   const auto target = std::filesystem::weakly_canonical("." / std::filesystem::path(path), error);
-  if (error) return tool_error(error.message());
+  if (error) return invalid_setting(error.message());
   // The lock is on the directory, because the file is replaced or may not exist.
   const UniqueFd directory(::open(target.parent_path().c_str(), O_RDONLY | O_DIRECTORY));
   if (!directory.valid() || ::flock(directory.get(), LOCK_EX) != 0)

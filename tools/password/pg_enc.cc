@@ -41,7 +41,7 @@ Result<std::string> read_key_file(const std::string& path) {
   std::printf("trying to read key from file %s\n", path.c_str());
   const auto text = config::read_file(path);
   if (!text)
-    return tool_error("encryption key not provided: " + path + ": " + text.error().message);
+    return invalid_setting("encryption key not provided: " + path + ": " + text.error().message);
   if (struct stat status{};
       ::stat(path.c_str(), &status) == 0 && (status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     std::fprintf(stderr,

@@ -22,7 +22,7 @@ constexpr option kMd5Options[] = {{"md5auth", no_argument, nullptr, 'm'}};
 Status add_hash(const Credential& plain, bool update, std::vector<Credential>& hashed) {
   // pcp.conf has neither the user name as salt nor the prefix "md5".
   const auto hash = auth::md5_hash(plain.secret, update ? plain.user : "");
-  if (!hash) return tool_error("OpenSSL does not allow MD5 on this machine");
+  if (!hash) return invalid_setting("OpenSSL does not allow MD5 on this machine");
   if (!update) std::puts(hash->substr(3).c_str());
   hashed.push_back({plain.user, *hash});
   return {};
