@@ -9,7 +9,7 @@
 #include "cli/control.h"
 #include "cli/daemonize.h"
 #include "cli/options.h"
-#include "cli/pgbouncer_start.h"
+#include "cli/pgbouncer_options.h"
 #include "common/base/cpu_count.h"
 #include "common/base/journal.h"
 #include "common/base/log.h"
