@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/config/config.h"
 #include "tools/deploy/bundle.h"
 #include "tools/deploy/file_changes.h"
 #include "tools/rejoin/options.h"
@@ -51,5 +52,7 @@ Status uninstall_from_server(const Options& options);
 Status add_node(const Options& options);
 Status remove_node(const Options& options);
 Status replace_member(const Options& options);
+// The text of the status file. Empty if there is none.
+std::string stored_status(const config::Config& config);
 
 } // namespace weir::setup

@@ -2,6 +2,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <boost/algorithm/string/split.hpp>
 
 #include "cluster/standbys/conninfo.h"
 #include "cluster/status_file.h"
@@ -10,11 +11,12 @@
 #include "common/config/database_route.h"
 #include "common/config/loader.h"
 #include "common/config/topology.h"
+#include "parent/state_directory.h"
 #include "tools/deploy/commands.h"
 #include "tools/deploy/member_certificate.h"
-#include "tools/deploy/running_state.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/formats.h"
+#include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
 namespace weir::setup {
@@ -69,6 +71,20 @@ std::string with_servers(std::string_view old_text, rejoin::Settings conninfo,
   for (const auto& [keyword, value] : conninfo)
     text += fmt::format("{}={}\n", keyword, cluster::conninfo_value(value));
   return text;
+}
+
+// The rows of a SHOW command, split at commas. Empty if pgweir does not answer.
+std::vector<std::vector<std::string>> console_rows(const config::Config& config,
+                                                   const std::string& command) {
+  // In another process, because root becomes pgweir's user for good to reach the console.
+  const rejoin::Finished shown =
+      rejoin::run_program({.argv = {fs::read_symlink("/proc/self/exe"), "-f", config.file,
+                                    "console", "--csv", command}});
+  std::vector<std::vector<std::string>> rows;
+  if (!shown.ok) return rows;
+  for (const std::string_view line : text_lines(shown.output))
+    boost::split(rows.emplace_back(), line, [](char c) { return c == ','; });
+  return rows;
 }
 
 // By the running pgweir, or else by what it has stored.
@@ -129,6 +145,12 @@ Status write_nodes(const fs::path& file, const std::string& text, const Address&
 }
 
 } // namespace
+
+std::string stored_status(const config::Config& config) {
+  return rejoin::read_text(
+      cli::default_state_directory(config).value_or(config.resolve_path(config.work_dir)) /
+      "pgpool_status");
+}
 
 Status add_node(const Options& options) {
   const fs::path file = fs::absolute(options.config_file);

@@ -9,7 +9,6 @@
 #include "common/config/topology.h"
 #include "tools/deploy/commands.h"
 #include "tools/deploy/drop_in.h"
-#include "tools/deploy/running_state.h"
 #include "tools/init/init_servers.h"
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/report.h"
