@@ -44,8 +44,7 @@ bool is_of_node(std::string_view line, std::size_t id) {
 // The configuration, with `text` as its main file.
 Result<std::shared_ptr<const config::Config>> load_text(const fs::path& file,
                                                         const std::string& text) {
-  config::LoadRequest request;
-  request.path = file;
+  const config::LoadRequest request{file, {}, {}};
   const config::LoadOutcome loaded = config::load_with(request, [&](const std::string& path) {
     return path == request.path ? Result<std::string>(text) : config::read_file(path);
   });
@@ -179,7 +178,7 @@ Status add_node(const Options& options) {
       end,
       fmt::format("\nbackend_hostname{0} = '{1}'\nbackend_port{0} = {2}\nbackend_weight{0} = 1",
                   listed.size(), node.host, node.port));
-  if (const auto checked = load_text(file, text); !checked) return fail(checked.error());
+  WEIR_TRY(load_text(file, text));
   rejoin::say("Node {} is {} port {}.", listed.size(), node.host, node.port);
   return write_nodes(file, text, node, Edit::Add);
 }

@@ -40,8 +40,7 @@ Status add_proxy_files(const config::Config& config, security::Inputs& inputs, B
   const auto key = cli::read_password_key("");
   if (!key) return fail(key.error());
   WEIR_TRY(parent::await_passphrase(config, inputs));
-  if (const auto loaded = security::load(config, inputs, *key, nullptr); !loaded)
-    return fail(loaded.error());
+  WEIR_TRY(security::load(config, inputs, *key, nullptr));
   std::map<std::string, std::string> files = inputs.files();
   for (const std::string& name :
        {std::string(cli::kRejoinFile), std::string(cli::kClientCaFile),
@@ -79,8 +78,7 @@ Status export_files(const Options& options) {
     return rejoin::refusal("the output has passwords and keys, and is not written to a terminal",
                            "Pipe it to pgweir install or pgweir prepare.");
   security::Inputs inputs;
-  config::LoadRequest request;
-  request.path = fs::absolute(options.config_file);
+  const config::LoadRequest request{fs::absolute(options.config_file), {}, {}};
   const config::LoadOutcome loaded = config::load_with(request, inputs.reader());
   if (loaded.config == nullptr)
     return rejoin::refusal(config::conf_error_text(loaded.errors.at(0)));

@@ -264,8 +264,7 @@ private:
 Status uninstall_from_cluster(const Options& options) {
   const auto conninfo = cli::InitConninfo::create(options.target);
   if (!conninfo) return fail(conninfo.error());
-  config::LoadRequest request;
-  request.path = fs::absolute(options.config_file);
+  const config::LoadRequest request{fs::absolute(options.config_file), {}, {}};
   const auto config = config::load(request).config;
   if (config == nullptr)
     rejoin::say(
