@@ -16,13 +16,6 @@
 namespace weir::rejoin {
 namespace {
 
-struct DebianCluster {
-  std::string version;
-  std::string name;
-  fs::path directory;
-  std::string log;
-};
-
 std::string environment_value(const char* name, const char* fallback = "") {
   const char* value = std::getenv(name);
   return value != nullptr ? value : fallback;
@@ -107,10 +100,8 @@ Status LocalServer::locate(const Options& options) {
            options.cluster != cluster.version + "-" + cluster.name;
   });
   if (clusters.size() == 1) {
-    directory_ = clusters[0].directory;
-    debian_version_ = clusters[0].version;
-    debian_name_ = clusters[0].name;
-    debian_log_ = clusters[0].log;
+    debian_ = clusters[0];
+    directory_ = debian_.directory;
   }
   if (!directory_.empty()) return {};
   const char* problem = clusters.empty() ? "found no Debian cluster" : "found several clusters";
@@ -124,11 +115,11 @@ void LocalServer::read_start_options(const Options& options) {
   last_program_ = words.front();
   words = without_recovery_targets(words);
   fs::path config_file = options.config_file;
-  if (config_file.empty() && !debian_name_.empty()) {
+  if (config_file.empty() && !debian_.name.empty()) {
     config_file = fs::path(environment_value("PG_CLUSTER_CONF_ROOT", "/etc/postgresql")) /
-                  debian_version_ / debian_name_ / "postgresql.conf";
+                  debian_.version / debian_.name / "postgresql.conf";
   }
-  for (std::size_t i = 1; debian_name_.empty() && i < words.size(); ++i) {
+  for (std::size_t i = 1; debian_.name.empty() && i < words.size(); ++i) {
     if (!words[i].starts_with("-D")) {
       start_options_.push_back(words[i]);
       continue;
@@ -152,9 +143,9 @@ int LocalServer::version() const {
 }
 
 Status LocalServer::find_programs(int version) {
-  if (!debian_name_.empty() && debian_version_ != std::to_string(version)) {
-    return refusal(fmt::format("cluster {}/{} cannot hold data of PostgreSQL {}", debian_version_,
-                               debian_name_, version));
+  if (!debian_.name.empty() && debian_.version != std::to_string(version)) {
+    return refusal(fmt::format("cluster {}/{} cannot hold data of PostgreSQL {}", debian_.version,
+                               debian_.name, version));
   }
   std::vector<fs::path> folders{bindir_};
   if (bindir_.empty()) {
@@ -232,8 +223,8 @@ std::string LocalServer::detect_unit() const {
         return unit;
     }
   }
-  if (!debian_name_.empty() && environment_value("PG_CLUSTER_CONF_ROOT").empty())
-    return fmt::format("postgresql@{}-{}.service", debian_version_, debian_name_);
+  if (!debian_.name.empty() && environment_value("PG_CLUSTER_CONF_ROOT").empty())
+    return fmt::format("postgresql@{}-{}.service", debian_.version, debian_.name);
   const Finished files =
       run_program({.argv = {"systemctl", "list-unit-files", "--no-legend", "*postgres*.service"}});
   for (const std::string_view line : text_lines(files.output)) {
@@ -302,8 +293,8 @@ Status LocalServer::start() const {
   Program command{.argv = {}, .on_line = show_output(), .starts_daemon = true};
   if (!unit_.empty()) {
     systemctl("start");
-  } else if (!debian_name_.empty()) {
-    command.argv = {"pg_ctlcluster", "--skip-systemctl-redirect", debian_version_, debian_name_,
+  } else if (!debian_.name.empty()) {
+    command.argv = {"pg_ctlcluster", "--skip-systemctl-redirect", debian_.version, debian_.name,
                     "start"};
   } else {
     std::string words;
@@ -321,11 +312,11 @@ Status LocalServer::start() const {
 
 std::string LocalServer::start_method() const {
   if (!unit_.empty()) return "through " + unit_;
-  return debian_name_.empty() ? "with pg_ctl" : "with pg_ctlcluster";
+  return debian_.name.empty() ? "with pg_ctl" : "with pg_ctlcluster";
 }
 
 std::string LocalServer::log_location() const {
-  if (debian_log_.starts_with('/')) return debian_log_;
+  if (debian_.log.starts_with('/')) return debian_.log;
   return unit_.empty() ? (directory_ / "start.log").string() : "journalctl -u " + unit_;
 }
 

@@ -6,6 +6,13 @@
 
 namespace weir::rejoin {
 
+struct DebianCluster {
+  std::string version;
+  std::string name;
+  fs::path directory;
+  std::string log;
+};
+
 class LocalServer {
 public:
   // Finds the data directory. If the process is root's, it then acts as the directory's owner.
@@ -49,9 +56,7 @@ private:
 
   fs::path directory_;
   fs::path bindir_;
-  std::string debian_version_; // these three are empty unless it is a Debian cluster
-  std::string debian_name_;
-  std::string debian_log_;
+  DebianCluster debian_;                   // its fields are empty unless it is a Debian cluster
   std::string last_program_;               // that last ran in the directory
   std::vector<std::string> start_options_; // of postgres, without -D
   std::string unit_;
