@@ -66,12 +66,6 @@ std::string with_rules(const fs::path& file, const std::vector<std::string>& rul
   return text;
 }
 
-bool allows_rewind(const LocalServer& server) {
-  const Settings control = rejoin::parse_control_data(
-      rejoin::run_program({.argv = {server.program("pg_controldata"), server.directory()}}).output);
-  return rejoin::logs_hint_bits(control);
-}
-
 // A standby's control file has the primary's wal_log_hints, so it does not tell its own.
 Settings missing_settings(const LocalServer& server) {
   Settings missing;
@@ -126,7 +120,7 @@ Status activate(LocalServer& server, const Options& options, bool has_new_hints)
   const pid_t postmaster = server.pid();
   if (postmaster == 0) return {};
   const bool is_primary = !fs::exists(server.directory() / "standby.signal");
-  const bool is_ready = allows_rewind(server);
+  const bool is_ready = rejoin::logs_hint_bits(server.control_data());
   if (options.restart && !(is_primary && is_ready)) {
     WEIR_TRY(server.stop());
     return server.start();

@@ -29,10 +29,8 @@ LocalData::LocalData(const LocalServer& server)
     : server_(server), has_backup_label_(fs::exists(server.directory() / "backup_label")) {
   const fs::path wal = server.directory() / "pg_wal";
   // A running server may be writing the file, and the checksum then fails.
-  for (int attempt = 0; attempt < 2 && control_.empty(); ++attempt) {
-    control_ = parse_control_data(
-        run_program({.argv = {server.program("pg_controldata"), "-D", server.directory()}}).output);
-  }
+  for (int attempt = 0; attempt < 2 && control_.empty(); ++attempt)
+    control_ = server.control_data();
   const std::uint32_t id = latest_timeline(control_, wal);
   const auto history = parse_history(id, read_text(wal / fmt::format("{:08X}.history", id)));
   if (history) history_ = *history;

@@ -175,6 +175,11 @@ std::string LocalServer::setting(const std::string& name) const {
   return finished.ok ? finished.last_line() : "";
 }
 
+Settings LocalServer::control_data() const {
+  const Finished shown = run_program({.argv = {program("pg_controldata"), "-D", directory_}});
+  return parse_control_data(shown.output);
+}
+
 // After a reboot, the process ID in postmaster.pid may be that of another program.
 pid_t LocalServer::pid() const {
   const auto pid = static_cast<pid_t>(number_in(pid_file_line(1)));

@@ -27,6 +27,8 @@ public:
   std::string program(const char* name) const { return bindir_ / name; }
   // The value with which the server would start. Empty if the configuration cannot be read.
   std::string setting(const std::string& name) const;
+  // The lines of pg_controldata by their labels. Empty if the control file is damaged.
+  Settings control_data() const;
 
   // The postmaster, or 0 if the server is not running.
   pid_t pid() const;
