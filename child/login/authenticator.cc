@@ -231,7 +231,7 @@ void Authenticator::take(Bytes body) {
 
 void Authenticator::on_password(auth::ClientAuthStep& step) {
   if (is_external()) return check_external(step.clear_text);
-  result_.reply = std::move(step.send);
+  result_.auth_reply = std::move(step.send);
   result_.secret =
       step.clear_text.empty() ? stored_.secret : auth::Secret::from_plain(step.clear_text);
   if (!step.client_key.empty()) result_.secret->set_client_key(std::move(step.client_key));
@@ -365,7 +365,7 @@ void Authenticator::accept() {
     if (!access) return refuse(access.error());
     result_.console = *access;
   }
-  if (result_.reply.empty()) wire::encode_authentication_ok(result_.reply);
+  if (result_.auth_reply.empty()) wire::encode_authentication_ok(result_.auth_reply);
   done_(std::move(result_));
 }
 

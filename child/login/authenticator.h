@@ -15,18 +15,11 @@
 
 namespace weir::child {
 
-struct Authenticated {
-  std::optional<auth::Secret> secret; // for server logins
-  ConsoleAccess console = ConsoleAccess::None;
-  bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
-  Monotonic verified_at{};     // of the server login on which the client was admitted
-  std::string reply;           // still to be sent; ends with AuthenticationOk
-};
-
 class Authenticator {
 public:
   // An error is for the client. Called once, possibly from inside start() or take().
-  using Done = std::function<void(Result<Authenticated>)>;
+  // The result has no `startup`, `info`, `reported` or `backend` yet.
+  using Done = std::function<void(Result<LoginResult>)>;
 
   // `client` must not change until `done` is called.
   Authenticator(const LoginServices& services, Stream& stream, const ClientIdentity& client,
@@ -82,7 +75,7 @@ private:
   std::size_t message_limit_ = 0;
   AccessCheck::Fallback fallback_ = AccessCheck::Fallback::None;
   std::unique_ptr<AccessCheck> check_;
-  Authenticated result_;
+  LoginResult result_;
   CallbackGuard guard_;
 };
 

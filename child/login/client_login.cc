@@ -55,8 +55,6 @@ ClientLogin::ClientLogin(const LoginServices& services, ClientConnection& sessio
     preamble_.emplace(services.runtime.loop(), session, identity);
 }
 
-ClientLogin::~ClientLogin() = default;
-
 void ClientLogin::abandon() {
   guard_.cancel();
   leave_pending();
@@ -181,9 +179,8 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
     return fail(make_fatal(sqlstate::kFeatureNotSupported,
                            "the admin console does not accept replication connections"));
   phase_ = Phase::Authentication;
-  authenticator_.emplace(
-      services_, session_.stream(), identity_,
-      [this](Result<Authenticated> result) { authenticated(std::move(result)); });
+  authenticator_.emplace(services_, session_.stream(), identity_,
+                         [this](Result<LoginResult> result) { authenticated(std::move(result)); });
   // A client may send its password without waiting for the request.
   authenticator_->start([this] { session_.resume_input(); });
 }
@@ -205,23 +202,14 @@ std::size_t ClientLogin::take_password(Bytes bytes) {
   return header.total();
 }
 
-void ClientLogin::authenticated(Result<Authenticated> result) {
+void ClientLogin::authenticated(Result<LoginResult> result) {
   if (!result) return fail(std::move(result.error()));
   leave_pending();
   if (auto error = admission_error()) return fail(std::move(*error));
-  auth_reply_ = std::move(result->reply);
-  if (result->console != ConsoleAccess::None) {
-    LoginResult console;
-    console.console = result->console;
-    return finish(std::move(console));
-  }
-  LoginResult so_far;
-  so_far.startup = std::move(parameters_);
-  so_far.secret = std::move(result->secret);
-  so_far.check_deferred = result->check_deferred;
-  so_far.verified_at = result->verified_at;
+  if (result->console != ConsoleAccess::None) return finish(std::move(*result));
+  result->startup = std::move(parameters_);
   phase_ = Phase::Server;
-  completion_.emplace(services_, identity_, std::move(so_far), [this](Result<LoginResult> done) {
+  completion_.emplace(services_, identity_, std::move(*result), [this](Result<LoginResult> done) {
     done ? finish(std::move(*done)) : fail(std::move(done.error()));
   });
   completion_->start();
@@ -321,7 +309,6 @@ void ClientLogin::finish(LoginResult result) {
   phase_ = Phase::Over;
   deadline_.disarm();
   session_.stream().cork();
-  result.auth_reply = std::move(auth_reply_);
   done_(result);
 }
 

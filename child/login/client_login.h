@@ -27,7 +27,6 @@ public:
   // `identity` has the address and port. The login fills in the rest.
   ClientLogin(const LoginServices& services, ClientConnection& session, ClientIdentity& identity,
               Done done);
-  ~ClientLogin();
 
   // Bytes of the client; returns how many were taken (0: more are needed, or the login waits for a
   // server).
@@ -52,7 +51,7 @@ private:
   void limit_wait();
   void add_host_to_name();
   std::optional<Error> admission_error() const;
-  void authenticated(Result<Authenticated> result);
+  void authenticated(Result<LoginResult> result);
   void leave_pending();
   void finish(LoginResult result);
   void fail(Error error);
@@ -68,7 +67,6 @@ private:
   SessionState::Parameters parameters_;   // startup parameters that are state
   std::optional<Authenticator> authenticator_;
   std::optional<LoginCompletion> completion_;
-  std::string auth_reply_; // sent with the welcome
   Timer deadline_;
   Timer wait_limit_;
   int requests_ = 0; // SSLRequest and GSSENCRequest seen

@@ -31,12 +31,8 @@ std::string startup_set_key(const SessionState::Parameters& parameters) {
 LoginCompletion::LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
                                  LoginResult authenticated, Done done)
     : services_(services), identity_(identity), done_(std::move(done)),
-      parameters_(std::move(authenticated.startup)), startup_set_(startup_set_key(parameters_)),
-      info_(&services.logins.entry(identity.key.target())),
-      secret_(std::move(authenticated.secret)), verified_at_(authenticated.verified_at),
-      check_deferred_(authenticated.check_deferred) {}
-
-LoginCompletion::~LoginCompletion() = default;
+      result_(std::move(authenticated)), startup_set_(startup_set_key(result_.startup)),
+      info_(&services.logins.entry(identity.key.target())) {}
 
 void LoginCompletion::abandon() {
   over_ = true;
@@ -71,7 +67,7 @@ void LoginCompletion::proceed() {
   }
   if (!defaults_checked_ && !replicates && services_.logins.is_stale(*info_))
     return check_defaults();
-  services_.logins.load_reported(*info_, verified_at_);
+  services_.logins.load_reported(*info_, result_.verified_at);
   clean_name();
   if (!startup_checked_ && !replicates) return check_startup_set();
   welcome();
@@ -106,7 +102,7 @@ void LoginCompletion::open_backend(bool fresh) {
     backend_->resume_reading();
     proceed();
   };
-  request_ = std::make_unique<PoolRequest>(services_, identity_.key, secret_, fresh, done);
+  request_ = std::make_unique<PoolRequest>(services_, identity_.key, result_.secret, fresh, done);
   if (identity_.key.is_default()) poll_facts_after(kFirstPoll);
   request_->start();
 }
@@ -255,7 +251,7 @@ void LoginCompletion::defaults_have_changed(std::uint64_t changes) {
 void LoginCompletion::clean_name() {
   const auto version =
       std::ranges::find(info_->parameters, "server_version", &ParameterList::value_type::first);
-  for (auto& [name, value] : parameters_) {
+  for (auto& [name, value] : result_.startup) {
     if (name == "application_name")
       value =
           clean_application_name(value, version != info_->parameters.end() ? version->second : "");
@@ -264,22 +260,22 @@ void LoginCompletion::clean_name() {
 
 void LoginCompletion::welcome() {
   over_ = true;
-  const auto application = std::find_if(parameters_.begin(), parameters_.end(), [](const auto& p) {
-    return p.first == "application_name";
-  });
-  if (application != parameters_.end())
-    reported_.emplace_back("application_name", application->second);
+  const auto application =
+      std::ranges::find(result_.startup, "application_name", &ParameterList::value_type::first);
+  if (application != result_.startup.end())
+    result_.reported.emplace_back("application_name", application->second);
   if (!identity_.key.is_default() && backend_ != nullptr) {
     // Such a connection has parameters of its own, and a walsender reports other ones than a
     // session without a database.
-    reported_.assign(backend_->parameters.begin(), backend_->parameters.end());
+    result_.reported.assign(backend_->parameters.begin(), backend_->parameters.end());
   }
   if (backend_ != nullptr && identity_.key.is_default()) {
     services_.logins.share(*info_);
     give_backend_back();
   }
-  done_(LoginResult{ConsoleAccess::None, std::move(parameters_), std::move(secret_), info_,
-                    std::move(reported_), std::move(backend_), check_deferred_});
+  result_.info = info_;
+  result_.backend = std::move(backend_);
+  done_(std::move(result_));
 }
 
 // The login would need a server connection, unless another child has published these facts.
@@ -311,13 +307,13 @@ void LoginCompletion::poll_facts_after(Milliseconds delay) {
 void LoginCompletion::check_startup_set() {
   if (const auto known = info_->startup_sets.find(startup_set_);
       known != info_->startup_sets.end()) {
-    reported_ = known->second;
+    result_.reported = known->second;
     startup_checked_ = true;
     return proceed();
   }
   if (backend_ == nullptr) return open_backend(false);
-  state_.set_startup_parameters(parameters_);
-  for (const auto& parameter : parameters_)
+  state_.set_startup_parameters(result_.startup);
+  for (const auto& parameter : result_.startup)
     backend_->custom_settings |= parser::setting_bit(parameter.first);
   ReplayMessages messages;
   if (backend_->applied == Backend::kAsImage) {
@@ -339,10 +335,10 @@ void LoginCompletion::startup_set_applied(const ParameterList& told) {
     const auto usual = std::find_if(info_->parameters.begin(), info_->parameters.end(), is_name);
     const bool differs = usual == info_->parameters.end() || usual->second != value;
     if (differs || std::any_of(told.begin(), told.end(), is_name))
-      reported_.emplace_back(name, value);
+      result_.reported.emplace_back(name, value);
   }
   if (info_->startup_sets.size() < kMaxStartupSets)
-    info_->startup_sets.emplace(startup_set_, reported_);
+    info_->startup_sets.emplace(startup_set_, result_.reported);
   startup_checked_ = true;
   proceed();
 }

@@ -25,10 +25,10 @@ public:
   // Called once, possibly from start(). After an error, the owner must call abandon().
   using Done = std::function<void(Result<LoginResult>)>;
 
-  // Takes `startup`, `secret`, `verified_at` and `check_deferred` from `authenticated`.
+  // Adds `info`, `reported` and `backend` to `authenticated`.
   LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
                   LoginResult authenticated, Done done);
-  ~LoginCompletion();
+  ~LoginCompletion() = default;
   LoginCompletion(const LoginCompletion&) = delete;
   LoginCompletion& operator=(const LoginCompletion&) = delete;
 
@@ -66,18 +66,14 @@ private:
   const LoginServices& services_;
   const ClientIdentity& identity_;
   Done done_;
-  SessionState::Parameters parameters_; // the startup parameters that are session state
+  LoginResult result_;      // `startup` has the startup parameters that are session state
   std::string startup_set_; // their key in LoginInfo::startup_sets; empty if they need no check
   SessionState state_;      // the same, while a server checks them
   LoginInfoPtr info_;
-  std::optional<auth::Secret> secret_;
   std::unique_ptr<PoolRequest> request_;
   std::unique_ptr<Backend> backend_;
   InternalQuery* internal_ = nullptr;
   Timer retry_;
-  ParameterList reported_;
-  Monotonic verified_at_;
-  bool check_deferred_;
   bool opened_fresh_ = false; // the last request was for a new connection
   bool asked_defaults_ = false;
   bool defaults_checked_ = false; // or they cannot be checked now
