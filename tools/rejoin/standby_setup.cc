@@ -23,12 +23,6 @@ std::string host_name() {
   return name.data();
 }
 
-std::string method_line(const Plan& plan) {
-  const char* method = plan.method == Method::Rewind ? "pg_rewind" : "pg_basebackup";
-  return fmt::format("method: {}, because {}", plan.method == Method::Follow ? "no copy" : method,
-                     plan.reason);
-}
-
 } // namespace
 
 StandbySetup::StandbySetup(const Options& options, const LocalServer& server, Primary& primary)
@@ -110,7 +104,10 @@ Status StandbySetup::choose_names(bool must_be_free) {
   return {};
 }
 
-void StandbySetup::print_losses(const Plan& plan) const {
+void StandbySetup::print_plan(const Plan& plan) const {
+  const char* method = plan.method == Method::Rewind ? "pg_rewind" : "pg_basebackup";
+  say_once(fmt::format("method: {}, because {}", plan.method == Method::Follow ? "no copy" : method,
+                       plan.reason));
   if (!data_ || (plan.method == Method::Follow && !data_->ran_as_primary())) return;
   for (const std::string& slot : data_->logical_slots()) {
     const bool survives = primary_.slot(slot).exists;
@@ -149,8 +146,7 @@ Status StandbySetup::check() {
   const bool may_use_its_slot = runs && data_ && !data_->ran_as_primary();
   WEIR_TRY(choose_names(!may_use_its_slot));
   const Plan plan = make_plan();
-  say_once(method_line(plan));
-  print_losses(plan);
+  print_plan(plan);
   WEIR_TRY(primary_.check_slot(slot_));
   if (plan.method == Method::BaseBackup) WEIR_TRY(primary_.check_senders(2, name_));
   WEIR_TRY(check_old_wal(plan));
@@ -208,8 +204,7 @@ Status StandbySetup::carry_out_with_slot() {
 
 Status StandbySetup::carry_out(const Plan& plan) {
   const fs::path& directory = server_.directory();
-  say_once(method_line(plan));
-  print_losses(plan);
+  print_plan(plan);
   if (data_) {
     const OldWal wal(options_, server_, *data_, primary_.peer());
     WEIR_TRY(wal.archive());

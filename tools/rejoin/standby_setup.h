@@ -24,7 +24,7 @@ private:
   bool loses_unlogged_rows() const;
   Plan make_plan() const;
   Status choose_names(bool must_be_free);
-  void print_losses(const Plan& plan) const;
+  void print_plan(const Plan& plan) const;
   Status check_old_wal(const Plan& plan) const;
   Rebuild rebuild(const Plan& plan) const;
   Status replace_data(const Plan& plan);
