@@ -258,18 +258,16 @@ void Authenticator::check_external(const std::string& password) {
   const bool ldap = rule_->method == auth::HbaMethod::Ldap;
   if (rule_->pam_service.empty()) rule_->pam_service = services_.runtime.config().auth_pam_service;
   auto job = [ldap, password, rule = *rule_, user = client_.user,
-              host = client_.is_local() ? "" : client_.peer]() -> Result<std::string> {
-    const Status valid = ldap ? auth::check_ldap(rule.ldap, user, password, kLdapTimeout)
-                              : auth::check_pam(rule.pam_service, user, password, host);
-    if (!valid) return fail(valid.error());
-    return password;
+              host = client_.is_local() ? "" : client_.peer] {
+    return ldap ? auth::check_ldap(rule.ldap, user, password, kLdapTimeout)
+                : auth::check_pam(rule.pam_service, user, password, host);
   };
-  auto checked = [this, ldap](const Result<std::string>& valid) {
+  auto checked = [this, ldap, password](const Status& valid) {
     if (!valid)
       return refuse(method_failed(ldap ? "LDAP" : "PAM", client_.user), valid.error().one_line());
     const bool stored = stored_.secret && stored_.secret->kind() != auth::Secret::Kind::Scram &&
                         !rule_->ldap.backend_use_passwd;
-    result_.secret = stored ? *stored_.secret : auth::Secret::from_plain(*valid);
+    result_.secret = stored ? *stored_.secret : auth::Secret::from_plain(password);
     method_passed();
   };
   (ldap ? services_.threads.ldap : services_.threads.pam).run(std::move(job), guard_, checked);

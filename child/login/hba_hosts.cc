@@ -1,29 +1,11 @@
 #include "child/login/hba_hosts.h"
 
-#include <cstring>
 #include <utility>
 
-#include "common/base/bytes.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
-namespace {
-
-// A job of ThreadPool returns a string, so the networks travel as bytes.
-Result<std::string> resolve_to_bytes(const std::string& host) {
-  const auto found = auth::resolve_networks(host);
-  if (!found) return fail(found.error());
-  return std::string(as_text(std::as_bytes(std::span(*found))));
-}
-
-std::vector<auth::IpNetwork> networks_from_bytes(const std::string& bytes) {
-  std::vector<auth::IpNetwork> networks(bytes.size() / sizeof(auth::IpNetwork));
-  if (!networks.empty()) std::memcpy(networks.data(), bytes.data(), bytes.size());
-  return networks;
-}
-
-} // namespace
 
 void HbaHosts::refresh() {
   const std::optional<auth::Hba>& hba = runtime_.security().hba;
@@ -33,7 +15,7 @@ void HbaHosts::refresh() {
     Lookup& lookup = lookups_[entry.host];
     if (runtime_.loop().now() < lookup.due) continue;
     lookup.due = Monotonic::max(); // until the answer
-    threads_.run([host = entry.host] { return resolve_to_bytes(host); }, guard_,
+    threads_.run([host = entry.host] { return auth::resolve_networks(host); }, guard_,
                  [this, host = entry.host](const auto& answer) { on_answer(host, answer); });
   }
 }
@@ -45,12 +27,13 @@ void HbaHosts::config_changed() {
   refresh();
 }
 
-void HbaHosts::on_answer(const std::string& host, const Result<std::string>& answer) {
+void HbaHosts::on_answer(const std::string& host,
+                         const Result<std::vector<auth::IpNetwork>>& answer) {
   Lookup& lookup = lookups_[host];
   lookup.due = runtime_.loop().now() + std::chrono::seconds(runtime_.config().dns_max_ttl);
   const bool was_failing = std::exchange(lookup.failing, !answer);
   if (answer) {
-    networks_[host] = networks_from_bytes(*answer);
+    networks_[host] = *answer;
     return;
   }
   const bool absent = answer.error().sqlstate == sqlstate::kUndefinedObject;

@@ -5,6 +5,7 @@
 
 #include <map>
 #include <string>
+#include <vector>
 
 #include "child/runtime/runtime.h"
 #include "child/runtime/thread_pool.h"
@@ -28,7 +29,7 @@ private:
     bool failing = false; // the last one failed, and that was logged
   };
 
-  void on_answer(const std::string& host, const Result<std::string>& answer);
+  void on_answer(const std::string& host, const Result<std::vector<auth::IpNetwork>>& answer);
 
   Runtime& runtime_;
   ThreadPool threads_;

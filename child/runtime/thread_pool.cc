@@ -14,10 +14,9 @@ namespace weir::child {
 
 struct ThreadPool::Queues {
   struct Task {
-    Job job;
+    std::function<void()> job;
     std::weak_ptr<void> wanted;
-    Done done;
-    Result<std::string> result;
+    std::function<void(const Status&)> done;
   };
 
   std::mutex mutex;
@@ -27,7 +26,8 @@ struct ThreadPool::Queues {
   UniqueFd wake{::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)};
 };
 
-void ThreadPool::run(Job job, CallbackGuard& guard, Done done) {
+void ThreadPool::submit(std::function<void()> job, CallbackGuard& guard,
+                        std::function<void(const Status&)> done) {
   const auto refuse = [&](std::string cause) {
     loop_.defer(
         guard.wrap([done, error = make_error(sqlstate::kOutOfMemory, "could not start a thread",
@@ -50,7 +50,7 @@ void ThreadPool::run(Job job, CallbackGuard& guard, Done done) {
     if (queues_->threads == 0) return refuse(error.what());
   }
   queues_->waiting.remove_if([](const Queues::Task& task) { return task.wanted.expired(); });
-  queues_->waiting.push_back({std::move(job), guard.token(), std::move(done), {}});
+  queues_->waiting.push_back({std::move(job), guard.token(), std::move(done)});
 }
 
 void ThreadPool::work(const std::shared_ptr<Queues>& queues) {
@@ -62,7 +62,7 @@ void ThreadPool::work(const std::shared_ptr<Queues>& queues) {
     Queues::Task task = std::move(queues->waiting.front());
     queues->waiting.pop_front();
     lock.unlock();
-    if (!task.wanted.expired()) task.result = task.job();
+    if (!task.wanted.expired()) task.job();
     lock.lock();
     queues->finished.push_back(std::move(task));
     ::eventfd_write(queues->wake.get(), 1);
@@ -79,7 +79,7 @@ void ThreadPool::deliver() {
     finished.swap(queues_->finished);
   }
   for (const Queues::Task& task : finished) {
-    if (!task.wanted.expired()) task.done(task.result);
+    if (!task.wanted.expired()) task.done({});
   }
 }
 

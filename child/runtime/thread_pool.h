@@ -2,7 +2,6 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 
 #include "child/runtime/callback_guard.h"
@@ -14,18 +13,25 @@ namespace weir::child {
 class ThreadPool {
 public:
   static constexpr int kMaxThreads = 8;
-  // Must own everything that it uses, because it can outlive the pool.
-  using Job = std::function<Result<std::string>()>;
-  using Done = std::function<void(const Result<std::string>&)>;
 
   explicit ThreadPool(EventLoop& loop) : loop_(loop) {}
 
+  // `job` returns a Result. It must own everything that it uses, because it can outlive the pool.
   // `done` runs on the event loop unless `guard` is cancelled first. A cancelled job that has not
   // started is dropped.
-  void run(Job job, CallbackGuard& guard, Done done);
+  template <typename Job, typename Done> void run(Job job, CallbackGuard& guard, Done done) {
+    const auto result = std::make_shared<decltype(job())>();
+    submit([job = std::move(job), result] { *result = job(); }, guard,
+           [done = std::move(done), result](const Status& started) {
+             if (!started) *result = fail(started.error());
+             done(*result);
+           });
+  }
 
 private:
   struct Queues;
+  void submit(std::function<void()> job, CallbackGuard& guard,
+              std::function<void(const Status&)> done);
   static void work(const std::shared_ptr<Queues>& queues);
   void deliver();
 
