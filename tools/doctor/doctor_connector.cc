@@ -8,15 +8,14 @@
 #include <set>
 
 #include "cluster/standbys/conninfo.h"
+#include "common/process/socket_options.h"
 #include "common/security/token_source.h"
 #include "parent/token_command.h"
 
 namespace weir::cli {
 namespace {
 
-bool is_socket_directory(const std::string& host) {
-  return host.starts_with('/') || host.starts_with('@');
-}
+using process::is_socket_directory;
 
 Result<Addresses> look_up_blocking(const std::string& host, const std::string& resolv_conf) {
   if (is_socket_directory(host)) return Addresses{host};
@@ -27,19 +26,6 @@ Result<Addresses> look_up_blocking(const std::string& host, const std::string& r
       loop, host, [&answer](const Result<Addresses>& found) { answer = found; }, resolv_conf);
   while (!answer) loop.turn();
   return *answer;
-}
-
-std::string conninfo_at(const security::ServiceLogin& login, const Addresses& addresses) {
-  std::string conninfo = security::service_conninfo(login);
-  // libpq's default is the name of the user ID, which may have none in a container.
-  if (login.user.empty() && ::getpwuid(::geteuid()) == nullptr) conninfo += " user=pgweir";
-  if (is_socket_directory(login.address))
-    return conninfo + " hostaddr='' host=" + cluster::conninfo_value(login.address);
-  // libpq needs one name for each address.
-  const std::vector<std::string> names(addresses.size(), login.address);
-  return fmt::format("{} hostaddr={} host={}", conninfo,
-                     cluster::conninfo_value(fmt::format("{}", fmt::join(addresses, ","))),
-                     cluster::conninfo_value(fmt::format("{}", fmt::join(names, ","))));
 }
 
 } // namespace
@@ -59,13 +45,22 @@ const Result<std::string>* DoctorConnector::token(const security::ServiceLogin& 
   return &tokens_.at(key);
 }
 
-security::ServiceLogin DoctorConnector::with_token(security::ServiceLogin login) {
+std::string DoctorConnector::conninfo_at(security::ServiceLogin login, const Addresses& addresses) {
   if (const auto* fetched = token(login)) login.password = fetched->value_or("");
-  return login;
+  std::string conninfo = security::service_conninfo(login);
+  // libpq's default is the name of the user ID, which may have none in a container.
+  if (login.user.empty() && ::getpwuid(::geteuid()) == nullptr) conninfo += " user=pgweir";
+  if (is_socket_directory(login.address))
+    return conninfo + " hostaddr='' host=" + cluster::conninfo_value(login.address);
+  // libpq needs one name for each address.
+  const std::vector<std::string> names(addresses.size(), login.address);
+  return fmt::format("{} hostaddr={} host={}", conninfo,
+                     cluster::conninfo_value(fmt::format("{}", fmt::join(addresses, ","))),
+                     cluster::conninfo_value(fmt::format("{}", fmt::join(names, ","))));
 }
 
 std::string DoctorConnector::conninfo(const security::ServiceLogin& login) {
-  return conninfo_at(with_token(login), resolve(login.address).value());
+  return conninfo_at(login, resolve(login.address).value());
 }
 
 bool DoctorConnector::needs_tls(security::ServiceLogin login) {
@@ -90,7 +85,7 @@ DoctorConnector::Servers DoctorConnector::servers_behind(const security::Service
   std::optional<SetupConnection> first; // stays open, for a balancer that counts connections
   for (std::size_t i = 0; i < kConnections && !addresses.empty(); ++i) {
     const std::string address = addresses[i % addresses.size()];
-    SetupConnection server(conninfo_at(with_token(login), {address}));
+    SetupConnection server(conninfo_at(login, {address}));
     const auto identity =
         server.rows("SELECT pg_is_in_recovery(), extract(epoch FROM pg_postmaster_start_time())");
     if (identity) {

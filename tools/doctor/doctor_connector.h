@@ -38,7 +38,7 @@ public:
   Servers servers_behind(const security::ServiceLogin& login);
 
 private:
-  security::ServiceLogin with_token(security::ServiceLogin login);
+  std::string conninfo_at(security::ServiceLogin login, const Addresses& addresses);
 
   const config::Config& config_;
   std::map<std::string, Result<Addresses>> resolved_;
