@@ -21,7 +21,9 @@ constexpr std::size_t kLargest = 16U << 10U;
 SessionTable::SessionTable(const SessionServices& services, std::function<void()> on_removed)
     : services_(services), runtime_(services.runtime), rows_(services.rows),
       on_removed_(std::move(on_removed)),
-      sleepers_(runtime_.loop(), [this](int slot) { resume(slot); }) {}
+      sleepers_(runtime_.loop(), [this](int slot) { resume(slot); }) {
+  time_check_.set(runtime_.loop(), [this] { check_times(); });
+}
 
 int SessionTable::take_slot() {
   int slot = static_cast<int>(sessions_.size());
@@ -131,7 +133,15 @@ ClientSession& SessionTable::restore(int slot, Sleepers::Asleep asleep) {
   return *session;
 }
 
-Monotonic SessionTable::check_times(Monotonic now) {
+void SessionTable::set_deadline(Monotonic when) {
+  if (when >= time_check_at_) return;
+  time_check_at_ = when;
+  time_check_.arm(when - runtime_.loop().now());
+}
+
+void SessionTable::check_times() {
+  constexpr Milliseconds kPace{333}; // as in PgBouncer; limits are whole seconds
+  const Monotonic now = runtime_.loop().now();
   std::vector<int> over;
   Monotonic next = Monotonic::max();
   sleepers_.for_each([&](int slot, const Sleepers::Asleep& asleep) {
@@ -140,7 +150,8 @@ Monotonic SessionTable::check_times(Monotonic now) {
   });
   for (const int slot : over) restore(slot, sleepers_.take(slot)).check_times(now);
   for_each([&](ClientSession& session) { next = std::min(next, session.check_times(now)); });
-  return next;
+  time_check_at_ = Monotonic::max();
+  set_deadline(std::max(next, now + kPace));
 }
 
 void SessionTable::migrate_soon(int slot) {

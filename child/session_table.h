@@ -51,8 +51,10 @@ public:
   void resume_all() {
     resume_if([](const auto&) { return true; });
   }
-  // Ends sessions that exceeded a time limit. Returns the next deadline.
-  Monotonic check_times(Monotonic now);
+  // Checks the time limits of all sessions no later than `when`; Monotonic::max() means no
+  // deadline. They share one timer, so nothing is armed or disarmed when a query begins or ends,
+  // and without limits it never fires.
+  void set_deadline(Monotonic when);
 
   // Assigns that share of the active sessions to `child`; each migrates when it is next idle. Child
   // -1 cancels the assignments. Sessions stay if migration_room() has no place for them.
@@ -69,6 +71,8 @@ private:
   void suspend(std::unique_ptr<ClientSession>& session);
   void make_room_for_newcomer(int slot);
   void resume(int slot);
+  // Ends sessions that exceeded a time limit, and schedules the next check.
+  void check_times();
   ClientSession& restore(int slot, Sleepers::Asleep asleep);
 
   const SessionServices& services_;
@@ -83,6 +87,8 @@ private:
   LoginIds login_ids_{runtime_};
   std::uint64_t session_numbers_ = 0;
   std::uint64_t served_ = 0;
+  Timer time_check_;
+  Monotonic time_check_at_ = Monotonic::max();
 };
 
 } // namespace weir::child

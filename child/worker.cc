@@ -120,7 +120,7 @@ void Worker::reload() {
   on_idle();
   sessions_.for_each([](ClientSession& session) { session.config_changed(); });
   update_statement_limits();
-  times_.expect(loop().now());
+  sessions_.set_deadline(loop().now());
   refresh_nodes();
   hba_hosts_.config_changed();
   rows_.set_config_generation(generation);
@@ -156,7 +156,7 @@ void Worker::apply_control() {
       if (session.waits() && session.held().empty()) session.kill("server shutting down");
     });
   }
-  times_.expect(loop().now()); // for server_fast_close
+  sessions_.set_deadline(loop().now()); // for server_fast_close
 }
 
 void Worker::begin_shutdown() {

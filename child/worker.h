@@ -24,7 +24,6 @@
 #include "child/routing/write_marks.h"
 #include "child/routing/write_predictor.h"
 #include "child/session_table.h"
-#include "child/time_sweep.h"
 #include "child/vip_clients.h"
 #include "common/base/spaced_reports.h"
 #include "common/shmem/counters/statement_table.h"
@@ -49,7 +48,7 @@ public:
 private:
   // SessionHost
   void schedule_idle_check() override { idle_timer_.arm(SessionTable::kSuspendCheck); }
-  void set_deadline(Monotonic at) override { times_.expect(at); }
+  void set_deadline(Monotonic at) override { sessions_.set_deadline(at); }
   void on_closed(int slot) override { sessions_.remove(slot); }
   void migrate_soon(int slot) override { sessions_.migrate_soon(slot); }
   std::uint64_t next_session_number() override { return sessions_.next_number(); }
@@ -166,7 +165,6 @@ private:
       {runtime_, cluster_, backends_.leases(), survey_, node_asker_, control_}};
 
   SessionTable sessions_{session_services_, [this] { on_session_removed(); }};
-  TimeSweep times_{runtime_, sessions_};
   CancelDesk cancels_{backend_services_, sessions_};
   MemoryGuard memory_{runtime_, sessions_, query_cache_};
   Listener listener_{login_services_, sessions_, [this] { reload(); }};
