@@ -30,7 +30,6 @@
 #include "tools/doctor/doctor_instance.h"
 #include "tools/doctor/doctor_logins.h"
 #include "tools/doctor/doctor_rejoin.h"
-#include "tools/doctor/doctor_replication.h"
 #include "tools/setup_connection.h"
 #include "watchdog/settings.h"
 
@@ -242,7 +241,7 @@ private:
     const bool has_positions = streams() && check_wal_position(id, *server, standby);
     if (has_positions && standby && monitors) check_wal_receiver(id, *server);
     if (streams()) check_cluster(id, *server);
-    if (streams()) check_weight(config_, id, standby);
+    if (streams()) failover_.check_weight(id, standby);
     if (has_positions) {
       check_inactive_slots(config_, id, *server, standby);
       rejoin_.check_node(id, login, *server);

@@ -1,5 +1,7 @@
 #include "tools/doctor/doctor_failover.h"
 
+#include <algorithm>
+
 #include "cluster/failover/switchover_survey.h"
 #include "cluster/nodes/primary_mark.h"
 #include "cluster/scripts/node_commands.h"
@@ -96,6 +98,23 @@ void DoctorFailover::check_mark(int id, const SetupConnection& server,
                   id, obstacle),
       fmt::format("ALTER ROLE {} REPLICATION; and leave a replication slot free",
                   double_quoted(admin)));
+}
+
+void DoctorFailover::check_weight(int id, bool standby) const {
+  if (!config_.load_balance_mode || config_.backends[static_cast<std::size_t>(id)].weight > 0)
+    return;
+  if (standby)
+    return DoctorReport::warn(
+        fmt::format("node {}: this standby has weight 0, so load balancing sends it no reads", id),
+        fmt::format("set backend_weight{} = 1, unless that is intended. To keep reads off "
+                    "whichever node is the primary, set primary_weight = 0",
+                    id));
+  const bool others_take_reads = std::ranges::any_of(
+      config_.backends, [](const auto& node) { return node.port != 0 && node.weight > 0; });
+  if (others_take_reads)
+    DoctorReport::warn(
+        fmt::format("node {}: the primary has weight 0, and would keep it as a standby", id),
+        fmt::format("set backend_weight{} = 1 and primary_weight = 0", id));
 }
 
 void DoctorFailover::check_database(const std::string& name, const SetupConnection& primary) const {

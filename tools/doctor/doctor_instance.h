@@ -3,8 +3,13 @@
 
 #include "common/config/config.h"
 #include "tools/doctor/doctor_report.h"
+#include "tools/setup_connection.h"
 
 namespace weir::cli {
+
+// Warns about each inactive slot that retains inactive_slot_warning_size of WAL, or more.
+void check_inactive_slots(const config::Config& config, int id, const SetupConnection& server,
+                          bool standby);
 
 // Checks the free space, and reports the warnings of the instance if it runs. Call it last, because
 // root becomes that instance's user.
