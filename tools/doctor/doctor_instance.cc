@@ -5,17 +5,6 @@
 #include "tools/console_client/console.h"
 
 namespace weir::cli {
-namespace {
-
-void check_disk(const config::Config& config, DoctorReport& report) {
-  const auto disk = parent::StateDisk::of(config);
-  if (!disk) return;
-  const auto shortage = disk->shortage();
-  if (!shortage) return DoctorReport::ok("free space in " + disk->directory);
-  report.add(*shortage);
-}
-
-} // namespace
 
 void check_inactive_slots(const config::Config& config, int id, const SetupConnection& server,
                           bool standby) {
@@ -35,7 +24,10 @@ void check_inactive_slots(const config::Config& config, int id, const SetupConne
 }
 
 void check_instance(const config::Config& config, DoctorReport& report) {
-  check_disk(config, report);
+  if (const auto disk = parent::StateDisk::of(config)) {
+    const auto shortage = disk->shortage();
+    shortage ? report.add(*shortage) : DoctorReport::ok("free space in " + disk->directory);
+  }
   const auto warnings = console_command::query_console(config.file, "SHOW WARNINGS");
   if (!warnings) {
     if (config.use_watchdog)
