@@ -64,27 +64,22 @@ Listener::Listener(const LoginServices& services, SessionTable& sessions,
       most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)),
       spread_(std::max(usable_cpus(), kLeastSpread)) {
   retry_.set(services.runtime.loop(), [this] {
-    if (stopped_) return;
     overdue_ = has_waiting_client();
     arm_all();
   });
 }
 
 void Listener::start() {
-  stopped_ = false;
   auto& sockets = *services_.runtime.context().sockets;
+  events_ = std::vector<FdEvent>(sockets.size());
   for (std::size_t i = 0; i < sockets.size(); ++i) {
-    auto event = sockets[i].fd.valid() ? std::make_unique<FdEvent>() : nullptr;
-    if (event != nullptr)
-      event->watch_read(services_.runtime.loop(), sockets[i].fd.get(),
-                        [this, i] { accept_from(i); });
-    events_.push_back(std::move(event));
+    if (sockets[i].fd.valid())
+      events_[i].watch_read(services_.runtime.loop(), sockets[i].fd.get(),
+                            [this, i] { accept_from(i); });
   }
-  accepting_ = true;
 }
 
 void Listener::stop() {
-  stopped_ = true;
   retry_.disarm();
   events_.clear();
   // As long as one process has a socket open the kernel takes clients in whom nobody will ever
@@ -96,7 +91,7 @@ void Listener::stop_tcp() {
   auto& sockets = *services_.runtime.context().sockets;
   for (std::size_t i = 0; i < events_.size(); ++i) {
     if (sockets[i].is_unix) continue;
-    events_[i].reset();
+    events_[i].release();
     sockets[i].fd.reset();
   }
 }
@@ -109,9 +104,8 @@ bool Listener::has_waiting_client() const {
 }
 
 void Listener::arm_all() {
-  accepting_ = true;
   for (auto& event : events_) {
-    if (event != nullptr) event->arm();
+    if (event.assigned()) event.arm();
   }
 }
 
@@ -164,10 +158,7 @@ Listener::Turn Listener::turn() {
 }
 
 void Listener::pause(Milliseconds time) {
-  accepting_ = false;
-  for (auto& event : events_) {
-    if (event != nullptr) event->disarm();
-  }
+  for (auto& event : events_) event.disarm();
   retry_.arm(time);
 }
 
@@ -180,13 +171,12 @@ void Listener::exhausted(std::string_view cause, Milliseconds time) {
 }
 
 void Listener::reconsider() {
-  if (stopped_ || accepting_ || turn() != Turn::Now) return;
+  if (!retry_.armed() || turn() != Turn::Now) return;
   retry_.disarm();
   arm_all();
 }
 
 void Listener::accept_from(std::size_t index) {
-  if (stopped_) return;
   before_accept_();
   const bool overdue = std::exchange(overdue_, false);
   const Turn next = turn();

@@ -4,7 +4,6 @@
 
 #include <sys/socket.h>
 
-#include <memory>
 #include <vector>
 
 #include "child/login/login_services.h"
@@ -48,16 +47,14 @@ private:
   const LoginServices& services_;
   SessionTable& sessions_;
   std::function<void()> before_accept_;
-  std::vector<std::unique_ptr<FdEvent>> events_;
-  Timer retry_;
+  std::vector<FdEvent> events_; // by socket; not assigned if it is closed
+  Timer retry_;                 // armed exactly while accepting is paused
   std::vector<ChildLoad> loads_;
   const std::size_t most_clients_;
   const int spread_; // see whose_spread_client()
   const Monotonic created_at_ = monotonic_now();
   Milliseconds pause_{}; // how long others are given who should have the client
   SpacedReports failures_{std::chrono::seconds(1)};
-  bool accepting_ = false;
-  bool stopped_ = true;
   bool overdue_ = false; // was paused for a while: accept one even so, since a sibling may be stuck
 };
 
