@@ -8,8 +8,6 @@
 
 namespace weir::cli {
 
-using weir::double_quoted;
-
 class SetupConnection : public BlockingConnection {
 public:
   explicit SetupConnection(const std::string& conninfo,

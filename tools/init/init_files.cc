@@ -7,7 +7,6 @@
 #include "cluster/synchronous/synchronous_list.h"
 #include "common/base/sql_literal.h"
 #include "tools/init/init_rejoin.h"
-#include "tools/setup_connection.h"
 
 namespace weir {
 std::string_view auth_query_sql(); // etc/auth_query.sql, embedded by the build

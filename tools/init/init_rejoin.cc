@@ -9,7 +9,6 @@
 
 #include "cluster/standbys/conninfo.h"
 #include "common/base/sql_literal.h"
-#include "tools/setup_connection.h"
 
 namespace weir::cli {
 namespace {

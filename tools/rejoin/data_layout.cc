@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "tools/rejoin/data_names.h"
-#include "tools/rejoin/report.h"
 
 namespace weir::rejoin {
 namespace {

@@ -71,9 +71,7 @@ public:
   // Replaces what a killed run has left at `path`.
   explicit TemporaryDirectory(fs::path path);
   TemporaryDirectory(const TemporaryDirectory&) = delete;
-  TemporaryDirectory(TemporaryDirectory&&) = delete;
   TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
-  TemporaryDirectory& operator=(TemporaryDirectory&&) = delete;
   ~TemporaryDirectory();
 
   const fs::path& path() const { return path_; }

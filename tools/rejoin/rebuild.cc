@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/lsn.h"
+#include "common/base/sql_literal.h"
 #include "common/command/placeholders.h"
 #include "tools/rejoin/kept_files.h"
 #include "tools/rejoin/old_wal.h"
@@ -147,10 +148,9 @@ void Rebuild::seal(const fs::path& copy) const {
   write_text(copy / "standby.signal", "");
   write_text(copy / "pg_hba.conf", "local all all trust\n");
   write_text(copy / "pg_ident.conf", "");
-  std::string settings =
-      data_->private_configuration() +
-      setting_line("unix_socket_directories", cli::double_quoted(kept_.string())) +
-      setting_line("unix_socket_permissions", "0700");
+  std::string settings = data_->private_configuration() +
+                         setting_line("unix_socket_directories", double_quoted(kept_.string())) +
+                         setting_line("unix_socket_permissions", "0700");
   if (!places_.empty()) settings += setting_line("allow_in_place_tablespaces", "on");
   // A subscription of the copy would consume the changes that are meant for the primary.
   settings += setting_line("max_logical_replication_workers", "0") +
