@@ -23,14 +23,13 @@ std::int64_t processor_time_ns() {
 
 Balancer::Balancer(Runtime& runtime, SessionTable& sessions)
     : runtime_(runtime), sessions_(sessions), measured_at_(monotonic_now()),
-      used_at_then_ns_(processor_time_ns()),
-      most_clients_(static_cast<std::size_t>(runtime.context().client_capacity)) {
+      used_at_then_ns_(processor_time_ns()) {
   publish(measured_at_); // the first clients are placed by it too
 }
 
 void Balancer::look(Monotonic now) {
   if (!measure(now)) return;
-  read_loads(*runtime_.context().mapping, now, most_clients_, loads_);
+  read_loads(runtime_.context(), now, loads_);
   const Move move = choose_move(runtime_.context().slot, loads_);
   // Twice the same: one measurement is no load.
   const bool again = move.to >= 0 && move.to == last_.to;
@@ -62,18 +61,17 @@ void Balancer::publish(Monotonic now) {
   row.busy_at_ms.store(monotonic_milliseconds(now), std::memory_order_relaxed);
 }
 
-void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
-                std::vector<ChildLoad>& loads) {
+void read_loads(const process::RoleContext& context, Monotonic now, std::vector<ChildLoad>& loads) {
+  shmem::Mapping& mapping = *context.mapping;
   loads.resize(static_cast<std::size_t>(mapping.children()));
   for (int slot = 0; slot < mapping.children(); ++slot) {
     const shmem::ChildRow& row = mapping.child_row(slot);
     const std::int64_t age =
         monotonic_milliseconds(now) - row.busy_at_ms.load(std::memory_order_relaxed);
     ChildLoad& load = loads[static_cast<std::size_t>(slot)];
-    load.serves = row.running() && age <= kFreshMs &&
-                  row.clients.load(std::memory_order_relaxed) < most_clients;
-    load.busy = static_cast<int>(row.busy.load(std::memory_order_relaxed));
     load.clients = row.clients.load(std::memory_order_relaxed);
+    load.serves = row.running() && age <= kFreshMs && load.clients < context.client_capacity;
+    load.busy = static_cast<int>(row.busy.load(std::memory_order_relaxed));
     load.has_waiters = row.waiting.load(std::memory_order_relaxed) > 0;
   }
 }

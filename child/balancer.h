@@ -8,17 +8,12 @@
 #include "child/runtime/runtime.h"
 #include "common/base/clock.h"
 
-namespace weir::shmem {
-class Mapping;
-}
-
 namespace weir::child {
 
 class SessionTable;
 
-// How busy each child has lately said to be, into LOADS; MOST_CLIENTS that one may have.
-void read_loads(shmem::Mapping& mapping, Monotonic now, std::size_t most_clients,
-                std::vector<ChildLoad>& loads);
+// How busy each child has lately said to be, into LOADS.
+void read_loads(const process::RoleContext& context, Monotonic now, std::vector<ChildLoad>& loads);
 
 class Balancer {
 public:
@@ -35,7 +30,6 @@ private:
   Monotonic measured_at_;
   std::int64_t used_at_then_ns_; // processor time
   int busy_ = 0;                 // thousandths
-  std::size_t most_clients_;
   std::vector<ChildLoad> loads_;
   Move last_;
   bool giving_ = false; // some may still be on their way

@@ -61,7 +61,6 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
 Listener::Listener(const LoginServices& services, SessionTable& sessions,
                    std::function<void()> before_accept)
     : services_(services), sessions_(sessions), before_accept_(std::move(before_accept)),
-      most_clients_(static_cast<std::size_t>(services.runtime.context().client_capacity)),
       spread_(std::max(usable_cpus(), kLeastSpread)) {
   retry_.set(services.runtime.loop(), [this] {
     overdue_ = has_waiting_client();
@@ -134,7 +133,7 @@ bool Listener::gathers_clients() const {
 Listener::Turn Listener::turn() {
   const Runtime& runtime = services_.runtime;
   const int me = runtime.context().slot;
-  read_loads(*runtime.context().mapping, services_.runtime.loop().now(), most_clients_, loads_);
+  read_loads(runtime.context(), services_.runtime.loop().now(), loads_);
   const std::int64_t max_pool = runtime.config().max_pool;
   const std::optional<NewClient> gathered =
       gathers_clients() ? whose_gathered_client(me, loads_, runtime.smallest_pool(), max_pool)
@@ -181,7 +180,8 @@ void Listener::accept_from(std::size_t index) {
   const bool overdue = std::exchange(overdue_, false);
   const Turn next = turn();
   if (next == Turn::Never || (next == Turn::IfOverdue && !overdue)) return pause(pause_);
-  const bool full = sessions_.size() >= most_clients_ + process::kSpareClients;
+  const auto most_clients = static_cast<std::size_t>(services_.runtime.context().client_capacity);
+  const bool full = sessions_.size() >= most_clients + process::kSpareClients;
   const auto most_pending = static_cast<std::size_t>(services_.runtime.config().max_pending_logins);
   const Monotonic now = services_.runtime.loop().now();
   if (full ? !services_.pending_logins.free_descriptor(now)

@@ -50,7 +50,6 @@ private:
   std::vector<FdEvent> events_; // by socket; not assigned if it is closed
   Timer retry_;                 // armed exactly while accepting is paused
   std::vector<ChildLoad> loads_;
-  const std::size_t most_clients_;
   const int spread_; // see whose_spread_client()
   const Monotonic created_at_ = monotonic_now();
   Milliseconds pause_{}; // how long others are given who should have the client
