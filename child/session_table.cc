@@ -50,7 +50,7 @@ void SessionTable::add(UniqueFd socket, std::string peer, int peer_port) {
   const int slot = take_slot();
   make_room_for_newcomer(slot);
   ++served_;
-  rows_.count_served();
+  ++rows_.own_row().served;
   sessions_[static_cast<std::size_t>(slot)] = std::make_unique<ClientSession>(
       services_, slot, std::move(socket), std::move(peer), peer_port);
 }
@@ -203,7 +203,7 @@ bool SessionTable::migrate(ClientSession& session, int child) {
   }
   login_ids_.hand_over(slot);
   session.leave();
-  rows_.count_moved();
+  ++rows_.own_row().moved_away;
   runtime_.loop().destroy_later(std::move(sessions_[static_cast<std::size_t>(slot)]));
   free_slot(slot);
   return true;
@@ -238,7 +238,7 @@ void SessionTable::migrate_idle() {
 }
 
 void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
-  runtime_.context().mapping->child_row(runtime_.context().slot).end_arrival();
+  rows_.own_row().end_arrival();
   std::optional<SessionSnapshot> snapshot = decode_snapshot(bytes);
   if (!snapshot || !socket.valid()) {
     log::error(

@@ -62,7 +62,7 @@ int Worker::run() {
   next_file_reload_ = context_.reloads->next_attempt();
   if (next_file_reload_ > 1 && !context_.reloads->outcome_of(next_file_reload_ - 1))
     --next_file_reload_; // it is still running
-  rows_.set_config_generation(config_generation_);
+  rows_.own_row().config_generation = config_generation_;
   reload();
   hba_hosts_.refresh();
   cluster_.isolation().look();
@@ -125,7 +125,7 @@ void Worker::reload() {
   sessions_.set_deadline(loop().now());
   refresh_nodes();
   hba_hosts_.config_changed();
-  rows_.set_config_generation(generation);
+  rows_.own_row().config_generation = generation;
 }
 
 void Worker::apply_control() {
@@ -307,7 +307,7 @@ void Worker::refresh_nodes() {
 void Worker::stop(Runtime::Phase how) {
   runtime_.enter(how);
   listener_.stop();
-  rows_.draining();
+  rows_.own_row().state = shmem::ChildState::Draining;
   if (how == Runtime::Phase::FastStop) {
     sessions_.resume_all();
     sessions_.for_each([](ClientSession& session) { session.shut_down(); });
@@ -321,7 +321,7 @@ void Worker::maybe_exit() {
     // What the servers have not ended when this process goes, health has to find out.
     if (may_exit_at_ == Monotonic{}) may_exit_at_ = loop().now() + kEnding;
     const bool closing = backends_.leases().ending() > 0 && !runtime_.stopping();
-    const bool client_arrives = context_.mapping->child_row(context_.slot).arriving > 0;
+    const bool client_arrives = rows_.own_row().arriving > 0;
     if ((closing || client_arrives) && loop().now() < may_exit_at_) return;
     loop().stop();
   }

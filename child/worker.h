@@ -127,7 +127,7 @@ private:
   RecentTables recent_tables_{runtime_, cluster_};
   WriteMarks write_marks_{runtime_, resolver_, recent_tables_, backends_.leases()};
   WritePredictor write_predictor_;
-  shmem::StatementTable statement_table_{rows_.statement_region()};
+  shmem::StatementTable statement_table_{context_.mapping->statement_region(context_.slot)};
   ReadChannels read_channels_{backend_services_, backends_};
   QueryCache query_cache_{runtime_};
   UnknownCode unknown_code_;

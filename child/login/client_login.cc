@@ -284,7 +284,7 @@ std::optional<Error> ClientLogin::admission_error() const {
     return make_fatal(sqlstate::kCannotConnectNow, "pgweir is shutting down");
   }
   const process::RoleContext& context = services_.runtime.context();
-  const shmem::ChildRow& row = context.mapping->child_row(context.slot);
+  const shmem::ChildRow& row = services_.rows.own_row();
   if (row.clients - row.unauthenticated + (pending_ ? 1 : 0) >
       context.client_capacity +
           (admin::is_console(identity_.database) ? process::kSpareClients / 2 : 0)) {

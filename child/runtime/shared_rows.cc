@@ -7,18 +7,11 @@
 
 namespace weir::child {
 
-SharedRows::SharedRows(process::RoleContext& context)
-    : context_(context), node_seen_(shmem::kMaxNodes, false) {}
-
 void SharedRows::started() {
   shmem::ChildRow& row = own_row();
   row.started_at = epoch_seconds(wall_now());
   row.pid = getpid();
   row.state = shmem::ChildState::Running;
-}
-
-void SharedRows::draining() {
-  own_row().state = shmem::ChildState::Draining;
 }
 
 bool SharedRows::has_spare_slot() const {
@@ -32,20 +25,12 @@ void SharedRows::set_clients(std::size_t clients) {
   own_row().clients.store(static_cast<std::uint32_t>(clients), std::memory_order_relaxed);
 }
 
-void SharedRows::count_served() {
-  own_row().served.fetch_add(1, std::memory_order_relaxed);
-}
-
 void SharedRows::set_waiting(std::size_t waiting) {
   own_row().waiting.store(static_cast<std::uint32_t>(waiting), std::memory_order_relaxed);
 }
 
 void SharedRows::set_asleep(std::size_t asleep) {
   own_row().asleep.store(static_cast<std::uint32_t>(asleep), std::memory_order_relaxed);
-}
-
-void SharedRows::count_moved() {
-  own_row().moved_away.fetch_add(1, std::memory_order_relaxed);
 }
 
 void SharedRows::set_unauthenticated(std::size_t clients) {
@@ -60,10 +45,6 @@ std::int64_t SharedRows::authenticated_clients() const {
     sum += row.clients - unauthenticated;
   }
   return sum;
-}
-
-void SharedRows::set_config_generation(std::uint64_t generation) {
-  own_row().config_generation = generation;
 }
 
 SharedRows::Clients SharedRows::count_clients(std::string_view database,
@@ -173,14 +154,10 @@ shmem::NodeCounts& SharedRows::counts(int node) {
   return context_.mapping->counts(context_.slot, node);
 }
 
-std::span<std::byte> SharedRows::statement_region() {
-  return context_.mapping->statement_region(context_.slot);
-}
-
 void SharedRows::use_node(int node) {
   const auto index = static_cast<std::size_t>(node);
-  if (!node_seen_.at(index) && node != shmem::kDirectNode) {
-    node_seen_.at(index) = true;
+  if (!node_seen_.test(index) && node != shmem::kDirectNode) {
+    node_seen_.set(index);
     if (context_.mapping->requests(context_.slot).push({shmem::Request::Kind::NodeSeen, node})) {
       context_.wake_parent();
     }

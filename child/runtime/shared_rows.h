@@ -2,8 +2,8 @@
 // its load. Nobody else writes them.
 #pragma once
 
+#include <bitset>
 #include <cstdint>
-#include <span>
 #include <vector>
 
 #include "common/process/role_context.h"
@@ -17,23 +17,18 @@ namespace weir::child {
 
 class SharedRows {
 public:
-  explicit SharedRows(process::RoleContext& context);
+  explicit SharedRows(process::RoleContext& context) : context_(context) {}
 
+  shmem::ChildRow& own_row() const { return context_.mapping->child_row(context_.slot); }
   void started();
-  void draining();
   // Whether the parent could start a successor while this child still runs.
   bool has_spare_slot() const;
   void set_clients(std::size_t clients);
-  void count_served();
   void set_waiting(std::size_t waiting);
   void set_asleep(std::size_t asleep);
-  // A client was given to another child.
-  void count_moved();
   void set_unauthenticated(std::size_t clients);
   // Over all children.
   std::int64_t authenticated_clients() const;
-
-  void set_config_generation(std::uint64_t generation);
 
   struct Clients {
     std::int64_t of_database = 0;
@@ -56,20 +51,18 @@ public:
   // A client's statement goes to NODE: the parent is told of the first.
   void use_node(int node);
   // The node table says that no client has been served by NODE: the next one is told of again.
-  void not_seen(int node) { node_seen_.at(static_cast<std::size_t>(node)) = false; }
+  void not_seen(int node) { node_seen_.reset(static_cast<std::size_t>(node)); }
   shmem::NodeCounts& counts(int node);
-  std::span<std::byte> statement_region();
 
 private:
   struct Counted {
     shmem::ClientCounts::Place database;
     shmem::ClientCounts::Place user;
   };
-  shmem::ChildRow& own_row() const { return context_.mapping->child_row(context_.slot); }
   void update_counts(int slot, const shmem::SessionRow& row);
 
   process::RoleContext& context_;
-  std::vector<bool> node_seen_;
+  std::bitset<shmem::kMaxNodes> node_seen_;
   std::vector<std::optional<Counted>> counted_; // by session slot
 };
 
