@@ -17,25 +17,25 @@ constexpr std::chrono::seconds kDeskPatience{1};
 } // namespace
 
 CancelDesk::CancelDesk(const BackendServices& services, SessionTable& sessions)
-    : services_(services), sessions_(sessions) {}
+    : runtime_(services.runtime), sessions_(sessions), peers_(services), replicas_(services) {}
 
 // There is room for more children than there are.
 bool CancelDesk::is_there(int child) const {
-  shmem::Mapping& mapping = *services_.runtime.context().mapping;
+  shmem::Mapping& mapping = *runtime_.context().mapping;
   return child >= 0 && child < mapping.children() &&
          mapping.child_row(child).state.load(std::memory_order_relaxed) != shmem::ChildState::Empty;
 }
 
 bool CancelDesk::post(int child, const shmem::CancelNote& note) {
-  if (!is_there(child) || !services_.runtime.context().mapping->cancel_mailbox(child).post(note))
+  if (!is_there(child) || !runtime_.context().mapping->cancel_mailbox(child).post(note))
     return false;
-  services_.runtime.wake_child(child);
+  runtime_.wake_child(child);
   return true;
 }
 
 void CancelDesk::route(CancelKey key, const Over& over) {
-  const auto peer_id = static_cast<int>(services_.runtime.config().peer_id);
-  const CancelRoute route = route_of(key, peer_id, services_.runtime.config().settings.peers);
+  const auto peer_id = static_cast<int>(runtime_.config().peer_id);
+  const CancelRoute route = route_of(key, peer_id, runtime_.config().settings.peers);
   switch (route.kind) {
   case CancelRoute::Kind::Peer: return peers_.forward(route.peer, route.key, over);
   case CancelRoute::Kind::NoSuchPeer:
@@ -51,7 +51,7 @@ void CancelDesk::route(CancelKey key, const Over& over) {
     return over();
   case CancelRoute::Kind::Own: break;
   }
-  const bool has_replicas = peer_id == 0 && !services_.runtime.config().peer_host.empty();
+  const bool has_replicas = peer_id == 0 && !runtime_.config().peer_host.empty();
   const bool may_forward = has_replicas && is_login_id(key.pid);
   if (has_replicas) key.pid &= ~kForwardedBit;
   ask(key, shmem::CancelNote::Action::Cancel, [=, this](const shmem::CancelNote* found) {
@@ -78,7 +78,7 @@ void CancelDesk::signal(CancelKey key, parser::Signal signal, std::function<void
 
 void CancelDesk::ask(CancelKey key, shmem::CancelNote::Action action, Answered over) {
   if (!is_login_id(key.pid)) return over(nullptr);
-  const process::RoleContext& context = services_.runtime.context();
+  const process::RoleContext& context = runtime_.context();
   shmem::CancelNote note{.pid = key.pid,
                          .secret = key.secret,
                          .received_ms = monotonic_milliseconds(monotonic_now()),
@@ -87,27 +87,20 @@ void CancelDesk::ask(CancelKey key, shmem::CancelNote::Action action, Answered o
                          .action = action};
   // With peers a key does not tell the child. A child that has exited has passed its clients on.
   const int first = first_child_of(key.pid, context.mapping->children());
-  const bool asks_all = services_.runtime.config().peer_id != 0 || !is_there(first);
+  const bool asks_all = runtime_.config().peer_id != 0 || !is_there(first);
   note.passed_on = asks_all;
   int answers = 0;
   for (int child = 0; child < context.mapping->children(); ++child) {
     if ((asks_all || child == first) && post(child, note)) ++answers;
   }
   if (answers == 0) return over(nullptr);
-  asked_[note.number] = {std::move(over), answers, services_.runtime.loop().now()};
+  asked_[note.number] = {std::move(over), answers, runtime_.loop().now()};
 }
 
 void CancelDesk::look() {
-  for (const shmem::CancelNote& note :
-       services_.runtime.context()
-           .mapping->cancel_mailbox(services_.runtime.context().slot)
-           .drain()) {
-    if (note.answer) {
-      answered(note);
-    } else {
-      deal_with(note);
-    }
-  }
+  const process::RoleContext& context = runtime_.context();
+  for (const shmem::CancelNote& note : context.mapping->cancel_mailbox(context.slot).drain())
+    note.answer ? answered(note) : deal_with(note);
 }
 
 // False if this child does not have the client.
@@ -137,8 +130,8 @@ void CancelDesk::deal_with(const shmem::CancelNote& note) {
   std::vector<int> others;
   if (!answer.found && !note.passed_on) {
     // The client may have been moved to another child: nobody knows to which.
-    for (int child = 0; child < services_.runtime.context().mapping->children(); ++child) {
-      if (child != services_.runtime.context().slot && is_there(child)) others.push_back(child);
+    for (int child = 0; child < runtime_.context().mapping->children(); ++child) {
+      if (child != runtime_.context().slot && is_there(child)) others.push_back(child);
     }
   }
   answer.more = static_cast<std::int32_t>(others.size());

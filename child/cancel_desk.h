@@ -55,10 +55,10 @@ private:
   bool is_there(int child) const;
   bool post(int child, const shmem::CancelNote& note);
 
-  const BackendServices& services_;
+  Runtime& runtime_;
   SessionTable& sessions_;
-  PeerCancels peers_{services_};
-  ReplicaCancels replicas_{services_};
+  PeerCancels peers_;
+  ReplicaCancels replicas_;
   std::map<std::uint32_t, Asked> asked_; // by number
   std::uint32_t numbers_ = 0;
 };
