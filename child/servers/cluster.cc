@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "child/servers/drained_nodes.h"
 #include "common/config/topology.h"
 #include "common/shmem/mapping.h"
 
@@ -33,6 +32,26 @@ std::vector<std::uint64_t> read_earlier_places(const shmem::Observations& observ
 
 bool weight_differs(const shmem::NodeView& a, const shmem::NodeView& b, int node) {
   return a.has(node) && b.has(node) && a.at(node).weight != b.at(node).weight;
+}
+
+// A drained node takes nothing new. If it is the primary, the child acts as if there were none:
+// writes wait, and the standbys serve reads, logins and catalog lookups.
+void withhold_drained(shmem::NodeView& view) {
+  for (int id = 0; id < view.count; ++id) {
+    shmem::Node& node = view.at(id);
+    if (!node.drain.active()) continue;
+    if (node.admin == shmem::NodeAdmin::Ready) node.admin = shmem::NodeAdmin::Draining;
+    if (id == view.primary) view.primary = -1;
+  }
+}
+
+// After withhold_drained(): the primary that clients wait for until ATTACH NODE, or -1.
+int find_drained_primary(const shmem::NodeView& view) {
+  for (int id = 0; view.primary < 0 && id < view.count; ++id) {
+    const shmem::Node& node = view.at(id);
+    if (node.drain.active() && node.role == shmem::NodeRole::Primary && !node.detached()) return id;
+  }
+  return -1;
 }
 
 } // namespace
