@@ -173,7 +173,7 @@ void ClientLogin::on_startup(const wire::StartupMessage& startup) {
                                             startup.unknown_options);
     session_.write(out);
   }
-  if (!read_parameters(startup)) return;
+  if (const Status read = read_parameters(startup); !read) return fail(read.error());
   if (auto error = admission_error()) return fail(std::move(*error));
   if (identity_.is_replication() && admin::is_console(identity_.database))
     return fail(make_fatal(sqlstate::kFeatureNotSupported,
@@ -215,15 +215,12 @@ void ClientLogin::authenticated(Result<LoginResult> result) {
   completion_->start();
 }
 
-bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
+Status ClientLogin::read_parameters(const wire::StartupMessage& startup) {
   const config::Config& config = services_.runtime.config();
   std::string options;
   Result<StartupRequest> request = read_startup_request(without_ignored(startup, config, options),
                                                         services_.runtime.security().passwords);
-  if (!request) {
-    fail(request.error());
-    return false;
-  }
+  if (!request) return weir::fail(request.error());
   identity_.key = std::move(request->key);
   identity_.user = identity_.key.user;
   identity_.database = identity_.key.database;
@@ -239,7 +236,7 @@ bool ClientLogin::read_parameters(const wire::StartupMessage& startup) {
     std::ranges::move(std::exchange(parameters_, {}), std::back_inserter(identity_.key.fixed));
   limit_wait();
   log_login_attempt(services_.runtime, identity_, session_.stream().tls());
-  return true;
+  return {};
 }
 
 bool ClientLogin::awaits_server() const {

@@ -46,7 +46,7 @@ private:
   std::size_t take_startup(Bytes bytes);
   std::size_t take_password(Bytes bytes);
   void on_startup(const wire::StartupMessage& startup);
-  bool read_parameters(const wire::StartupMessage& startup);
+  Status read_parameters(const wire::StartupMessage& startup);
   bool awaits_server() const;
   void limit_wait();
   void add_host_to_name();

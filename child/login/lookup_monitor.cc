@@ -96,10 +96,6 @@ void LookupMonitor::try_next() {
     return std::exchange(must_list_, false) ? list_databases() : end_round(problem_);
   const std::string database = std::move(untried_.front());
   untried_.pop_front();
-  test(database);
-}
-
-void LookupMonitor::test(const std::string& database) {
   const config::Config& config = services_.runtime.config();
   const config::EffectiveAuthQuery lookup = config::effective_auth_query(config, database);
   const shmem::PoolerState& control = services_.control.state();

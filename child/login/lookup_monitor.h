@@ -22,7 +22,6 @@ private:
   bool is_responsible() const;
   void start_round();
   void try_next();
-  void test(const std::string& database);
   void list_databases();
   void run(ServiceQuery query, ServiceClient::Done done);
   void note_failure(const std::string& user, const std::string& database, const Error& error);

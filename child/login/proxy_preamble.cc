@@ -36,13 +36,9 @@ std::size_t ProxyPreamble::take(Bytes bytes) {
     break;
   case NoClient: break;
   }
-  finish();
-  return header.size;
-}
-
-void ProxyPreamble::finish() {
   pending_ = false;
   timeout_.disarm();
+  return header.size;
 }
 
 // This does not use ClientConnection::fail(), whose log line log_pooler_errors can turn off.

@@ -25,7 +25,6 @@ public:
   void abandon() { timeout_.disarm(); }
 
 private:
-  void finish();
   void refuse(std::string_view cause);
 
   ClientConnection& connection_;
