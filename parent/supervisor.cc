@@ -44,17 +44,20 @@ Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context,
 void Supervisor::start() {
   lone_signals_.start(loop_, [this](pid_t pid, int signal) { stop_one(pid, signal); });
   const process::RoleContext& context = context_;
-  const auto add = [this](Role role, const char* title, bool wanted) {
+  const auto add = [this](Role role, const char* title, Main entry, bool wanted) {
     if (!wanted) return;
-    slots_.emplace_back().title = title;
-    slots_.back().role = role;
+    Slot& slot = slots_.emplace_back();
+    slot.title = title;
+    slot.entry = entry;
+    slot.role = role;
   };
-#define ROLE(name, title, main, wanted, sockets) add(Role::name, title, wanted);
+#define ROLE(name, title, main, wanted) add(Role::name, title, main, wanted);
 #include "parent/roles.def"
 #undef ROLE
   for (int i = 0; i < context_.mapping->children(); ++i) {
     Slot& slot = slots_.emplace_back();
     slot.title = "child " + std::to_string(i);
+    slot.entry = child::child_main;
     slot.child = i;
   }
   wanted_children_ = static_cast<int>(context_.config->num_init_children);
@@ -111,32 +114,12 @@ void Supervisor::run(const Slot& slot, pid_t parent) {
   setproctitle("-pgweir: %s", slot.title.c_str());
   process::RoleContext context = context_;
   context.slot = slot.child;
-  int code = 1;
-  if (slot.child >= 0) {
-    close_all(*context.pcp_sockets);
-    close_all(*context.http_sockets);
-    code = child::child_main(context);
-  } else {
-    close_all(*context.sockets);
-    code = run_role(slot.role, context);
-  }
+  if (slot.child < 0) close_all(*context.sockets);
+  if (slot.role != Role::Pcp) close_all(*context.pcp_sockets);
+  if (slot.role != Role::Http) close_all(*context.http_sockets);
   // No destructors of the parent's objects in a child: they would act on what the parent still
   // uses.
-  _exit(code);
-}
-
-int Supervisor::run_role(Role role, process::RoleContext& context) {
-  enum class Sockets { None, Pcp, Http };
-  switch (role) {
-#define ROLE(name, title, main, wanted, sockets)                                                   \
-  case Role::name:                                                                                 \
-    if (Sockets::sockets != Sockets::Pcp) close_all(*context.pcp_sockets);                         \
-    if (Sockets::sockets != Sockets::Http) close_all(*context.http_sockets);                       \
-    return main(context);
-#include "parent/roles.def"
-#undef ROLE
-  }
-  return 1;
+  _exit(slot.entry(context));
 }
 
 void Supervisor::reap() {

@@ -51,8 +51,10 @@ private:
 #include "parent/roles.def"
 #undef ROLE
   };
+  using Main = int (*)(process::RoleContext&);
   struct Slot {
     std::string title;
+    Main entry = nullptr;
     int child = -1; // row of a child; -1: none, it has a role
     Role role = Role::Health;
     pid_t pid = 0;
@@ -70,7 +72,6 @@ private:
   bool reclaim(Slot& slot);
   Slot* spare();
   [[noreturn]] void run(const Slot& slot, pid_t parent);
-  static int run_role(Role role, process::RoleContext& context);
   void ended(Slot& slot, int status);
   void stop_one(pid_t pid, int signal);
   void look_at_end();
