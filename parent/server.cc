@@ -71,7 +71,6 @@ Server::Server(Accepted accepted, int ready_pipe, const StartFlags& flags, Activ
   descriptor_limit_ = process::raise_descriptor_limit();
   context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
                                                       process::connections_per_client(*config_));
-  context_.password_key = context_.security->password_key;
   context_.salt_seed = std::to_string(secure_random_u64()) + std::to_string(secure_random_u64());
 }
 
