@@ -238,10 +238,7 @@ Result<Accepted> Reloader::load_again(const config::Discovered& discovered,
 }
 
 Status Reloader::set_discovered(const config::Discovered& discovered) {
-  Result<Accepted> accepted = load_again(discovered);
-  if (!accepted) return fail(accepted.error());
-  apply_(*std::move(accepted));
-  return {};
+  return load_again(discovered).map(apply_);
 }
 
 Status Reloader::accept() {
