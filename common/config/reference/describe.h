@@ -21,10 +21,9 @@ struct Description {
 // for a node without health_check_password.
 std::vector<Description> describe(const Config& config, std::string_view no_password = "*****");
 
-// The four texts that are kept in the tree; weir_describe writes them.
+// The three texts that are kept in the tree; weir_describe writes them.
 // etc/pgweir.conf.sample: every parameter, commented out, with its default
 std::string sample_conf();
-std::string minimal_conf();    // etc/pgweir-minimal.conf: a primary and two standbys
 std::string parameters_page(); // doc/parameters.md
 std::string manual_page();     // doc/man/pgweir.conf.5
 

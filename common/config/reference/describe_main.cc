@@ -13,7 +13,6 @@ int main(int argc, char** argv) {
   const std::filesystem::path tree(argc > 1 ? argv[1] : ".");
   const std::pair<const char*, std::string> files[] = {
       {"etc/pgweir.conf.sample", config::sample_conf()},
-      {"etc/pgweir-minimal.conf", config::minimal_conf()},
       {"doc/parameters.md", config::parameters_page()},
       {"doc/man/pgweir.conf.5", config::manual_page()}};
   for (const auto& [name, text] : files) {

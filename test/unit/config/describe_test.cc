@@ -32,7 +32,6 @@ std::string committed(const std::string& name) {
 // If this fails: build weir_describe and run it with the folder of the repository.
 TEST(generated, files_are_those_of_the_table) {
   EXPECT_TRUE(committed("etc/pgweir.conf.sample") == sample_conf());
-  EXPECT_TRUE(committed("etc/pgweir-minimal.conf") == minimal_conf());
   EXPECT_TRUE(committed("doc/parameters.md") == parameters_page());
   EXPECT_TRUE(committed("doc/man/pgweir.conf.5") == manual_page());
 }
@@ -78,7 +77,7 @@ TEST(generated, sample_says_the_defaults) {
 }
 
 TEST(generated, minimal_file_loads_without_a_word) {
-  const LoadOutcome outcome = load_text(minimal_conf());
+  const LoadOutcome outcome = load_text(committed("etc/pgweir-minimal.conf"));
   ASSERT_NE(outcome.config, nullptr);
   EXPECT_TRUE(outcome.notices.empty());
   EXPECT_EQ(outcome.config->backends.size(), 3u);
