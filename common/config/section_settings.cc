@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <variant>
 
 #include "common/base/ascii.h"
 #include "common/base/number.h"
@@ -30,25 +29,65 @@ struct KeyRow {
   bool secret;
   double minimum;
   double maximum;
-  std::variant<
-      std::optional<std::int64_t> SectionSettings::*, std::optional<PoolMode> SectionSettings::*,
-      std::optional<CausalMode> SectionSettings::*,
-      std::optional<TransactionRouting> SectionSettings::*,
-      std::optional<ClientRoute> SectionSettings::*, std::optional<LossAction> SectionSettings::*,
-      std::optional<HostOrder> SectionSettings::*, std::optional<bool> SectionSettings::*,
-      std::optional<std::string> SectionSettings::*>
-      field;
+  // Stores the text and returns an empty string, or returns what is wrong with it.
+  std::string (*set)(SectionSettings& settings, const KeyRow& row, const std::string& text);
 };
 
-enum class KeyKind { INT, BOOL, MODE, CAUSAL, ROUTING, ROUTE, LOSS, BALANCE, TEXT, SECRET };
+std::string shown(std::string_view text) {
+  return text.size() <= kMaxShown ? std::string(text)
+                                  : fmt::format("{}...", text.substr(0, kMaxShown));
+}
 
-const KeyRow kKeys[] = {
+std::string set_value(std::optional<std::int64_t>& field, const KeyRow& row,
+                      const std::string& text) {
+  const auto value = parse_integer(text, row.key.unit);
+  if (!value) {
+    return fmt::format(
+        "{}: \"{}\" is not a valid {}", row.key.name, shown(text),
+        row.key.unit.empty() ? "integer" : "time (a number of seconds, or a number with a unit)");
+  }
+  if (static_cast<double>(*value) < row.minimum || static_cast<double>(*value) > row.maximum) {
+    return fmt::format("{}: {} is outside the valid range ({:.0f} .. {:.0f})", row.key.name, *value,
+                       row.minimum, row.maximum);
+  }
+  field = *value == -1 ? std::nullopt : value;
+  return {};
+}
+
+template <typename Enum>
+std::string set_value(std::optional<Enum>& field, const KeyRow& row, const std::string& text) {
+  field = parse_enum<Enum>(text);
+  if (field) return {};
+  return fmt::format("{}: \"{}\" is not one of: {}", row.key.name, shown(text),
+                     fmt::join(kEnumWords<Enum>, ", "));
+}
+
+std::string set_value(std::optional<bool>& field, const KeyRow& row, const std::string& text) {
+  field = parse_bool(text);
+  if (field.has_value()) return {};
+  return fmt::format("{}: \"{}\" is not one of: on, off", row.key.name, shown(text));
+}
+
+std::string set_value(std::optional<std::string>& field, const KeyRow& row,
+                      const std::string& text) {
+  if (text.find('\0') != std::string::npos)
+    return fmt::format("{}: the value contains a NUL byte", row.key.name);
+  field = text;
+  return {};
+}
+
+template <auto kField>
+std::string set_key(SectionSettings& settings, const KeyRow& row, const std::string& text) {
+  return set_value(settings.*kField, row, text);
+}
+
+constexpr KeyRow kKeys[] = {
 #define KEY(kind, name, sections, low, high, unit, aliases, doc)                                   \
   {{#name, sections, unit, aliases, doc},                                                          \
-   KeyKind::kind == KeyKind::SECRET,                                                               \
+   std::string_view(#kind) == "SECRET",                                                            \
    low,                                                                                            \
    high,                                                                                           \
-   &SectionSettings::name},
+   set_key<&SectionSettings::name>},
 #include "common/config/section_keys.def"
 #undef KEY
 };
@@ -75,11 +114,6 @@ const KeyRow* find_key(std::string_view name) {
   return nullptr;
 }
 
-std::string shown(std::string_view text) {
-  return text.size() <= kMaxShown ? std::string(text)
-                                  : fmt::format("{}...", text.substr(0, kMaxShown));
-}
-
 std::string unknown_key(std::string_view section, std::string_view name) {
   if (const KeyRow* elsewhere = find_key(name))
     return fmt::format("key {} is not allowed in [{}]; it belongs in [{}]", elsewhere->key.name,
@@ -98,46 +132,6 @@ template <typename Enum> std::string_view word_for(Enum value) {
   const auto index = static_cast<std::size_t>(value);
   return index < kEnumWords<Enum>.size() ? kEnumWords<Enum>[index] : "?";
 }
-
-// Each call stores `text` and returns an empty string, or returns what is wrong with it.
-struct Setter {
-  SectionSettings& settings;
-  const KeyRow& row;
-  const std::string& text;
-
-  std::string operator()(std::optional<std::int64_t> SectionSettings::*field) const {
-    const auto value = parse_integer(text, row.key.unit);
-    if (!value) {
-      return fmt::format(
-          "{}: \"{}\" is not a valid {}", row.key.name, shown(text),
-          row.key.unit.empty() ? "integer" : "time (a number of seconds, or a number with a unit)");
-    }
-    if (static_cast<double>(*value) < row.minimum || static_cast<double>(*value) > row.maximum) {
-      return fmt::format("{}: {} is outside the valid range ({:.0f} .. {:.0f})", row.key.name,
-                         *value, row.minimum, row.maximum);
-    }
-    settings.*field = *value == -1 ? std::nullopt : value;
-    return {};
-  }
-  template <typename Enum>
-  std::string operator()(std::optional<Enum> SectionSettings::*field) const {
-    settings.*field = parse_enum<Enum>(text);
-    if (settings.*field) return {};
-    return fmt::format("{}: \"{}\" is not one of: {}", row.key.name, shown(text),
-                       fmt::join(kEnumWords<Enum>, ", "));
-  }
-  std::string operator()(std::optional<bool> SectionSettings::*field) const {
-    settings.*field = parse_bool(text);
-    if ((settings.*field).has_value()) return {};
-    return fmt::format("{}: \"{}\" is not one of: on, off", row.key.name, shown(text));
-  }
-  std::string operator()(std::optional<std::string> SectionSettings::*field) const {
-    if (text.find('\0') != std::string::npos)
-      return fmt::format("{}: the value contains a NUL byte", row.key.name);
-    settings.*field = text;
-    return {};
-  }
-};
 
 std::optional<int> peer_id(std::string_view name) {
   return number_between(name, 1, 65535);
@@ -230,7 +224,7 @@ std::vector<std::string> add_settings(SectionTables& tables, std::string_view se
       note(*std::move(unknown));
     } else {
       const KeyRow* row = find_key(key);
-      note(std::visit(Setter{line, *row, value}, row->field));
+      note(row->set(line, *row, value));
     }
   }
   if (wrong.empty()) note(check_whole(bit, name, line));
