@@ -44,17 +44,6 @@ std::unordered_map<std::string, const Parameter*> index_of_names() {
   return index;
 }
 
-// The unit that a bare number has under the name NAME, where that is another one than the
-// parameter's own.
-std::string alias_unit(const Parameter& parameter, std::string_view name) {
-  for (const std::string& alias : split_list(parameter.aliases, ',')) {
-    const std::size_t colon = alias.find(':');
-    if (colon != std::string::npos && lower(name) == lower(alias.substr(0, colon)))
-      return alias.substr(colon + 1);
-  }
-  return {};
-}
-
 tl::unexpected<Error> not_a_choice(const Parameter& parameter, std::string_view text) {
   return invalid_setting(fmt::format("\"{}\" is not one of: {}", text, choice_words(parameter)));
 }
@@ -160,9 +149,13 @@ std::span<const Parameter> parameters() {
 
 std::string with_unit_of_name(const Parameter& parameter, std::string_view name,
                               std::string_view text) {
-  const std::string unit = alias_unit(parameter, name);
   const bool number = !text.empty() && text.find_first_not_of("0123456789.") == text.npos;
-  return std::string(text) + (number ? unit : "");
+  for (const std::string& alias : split_list(parameter.aliases, ',')) {
+    const std::size_t colon = alias.find(':');
+    if (number && colon != std::string::npos && lower(name) == lower(alias.substr(0, colon)))
+      return std::string(text) + alias.substr(colon + 1);
+  }
+  return std::string(text);
 }
 
 const Parameter* find_parameter(std::string_view name) {
