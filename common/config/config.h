@@ -34,6 +34,7 @@ struct BackendConfig {
   std::string health_check_password;
   std::string health_check_database;
 
+  bool is_configured() const { return port != 0; }
   // As backend_flag is written.
   std::string flags() const {
     const std::string failover = allow_to_failover ? "ALLOW_TO_FAILOVER" : "DISALLOW_TO_FAILOVER";

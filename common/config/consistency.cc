@@ -84,17 +84,13 @@ void check_watchdog_members(const Config& config, std::vector<Conflict>& out) {
     out.push_back({"wd_etcd", "external requires wd_etcd_endpoints, which is empty"});
 }
 
-bool is_configured(const BackendConfig& node) {
-  return node.port != 0;
-}
-
 void note_missing_redirect_nodes(const Config& config, std::vector<std::string>& out) {
   for (const auto& [name, list] : kListsOfRedirects) {
     for (const std::string& text : config.*list) {
       const auto entry = parse_redirect(text);
       if (!entry || entry->to != RedirectEntry::To::Node) continue;
       const auto id = static_cast<std::size_t>(entry->node);
-      if (id >= config.backends.size() || !is_configured(config.backends[id]))
+      if (id >= config.backends.size() || !config.backends[id].is_configured())
         out.push_back(fmt::format("{}: node {} in \"{}\" is not configured", name, id, text));
     }
   }
@@ -155,7 +151,7 @@ std::vector<std::string> find_surprises(const Config& config) {
   const bool balances = config.load_balance_mode && config.backend_clustering_mode != "raw" &&
                         configured_nodes(config) > 1;
   const auto has_weight = [](const BackendConfig& node) {
-    return is_configured(node) && node.weight > 0;
+    return node.is_configured() && node.weight > 0;
   };
   // With a positive primary_weight, reads on the primary alone are deliberate.
   const bool discovers_readers =

@@ -37,9 +37,7 @@ bool has_nodes(const Config& config) {
   const bool awaits_dns = config.dialect == Dialect::Native &&
                           !config.backend_discovery_host.empty() &&
                           discovery_mode(config) == DiscoveryMode::Dns;
-  return awaits_dns || std::ranges::any_of(config.backends, [](const BackendConfig& node) {
-           return node.port != 0;
-         });
+  return awaits_dns || std::ranges::any_of(config.backends, &BackendConfig::is_configured);
 }
 
 std::optional<DatabaseRoute> database_route(const Config& config, std::string_view name) {

@@ -14,7 +14,7 @@ namespace weir::config {
 namespace {
 
 std::string text_of(const BackendConfig& node) {
-  if (node.port == 0) return "unused";
+  if (!node.is_configured()) return "unused";
   const std::string who = node.health_check_user.empty()
                               ? "sr_check_user"
                               : node.health_check_user + " in " + node.health_check_database;

@@ -31,7 +31,7 @@ std::optional<ServerAddress> stored_server(std::string_view host, std::string_vi
 }
 
 bool is_in_file(const BackendConfig& node) {
-  return node.port != 0 && !node.discovered;
+  return node.is_configured() && !node.discovered;
 }
 
 bool configures_server(const Config& config, const ServerAddress& server) {
@@ -170,7 +170,7 @@ Discovered fit_discovered(const Discovered& discovered, const Config& loaded) {
 
 bool replaces_all_nodes(const Config& running, const Config& loaded) {
   const auto remains = [&](const BackendConfig& node) {
-    return node.port != 0 &&
+    return node.is_configured() &&
            configures_server(loaded, {node.hostname, static_cast<int>(node.port)});
   };
   return std::ranges::any_of(running.backends, is_in_file) &&

@@ -369,12 +369,12 @@ private:
   void check_nodes() {
     for (std::size_t id = 0; id < config_.backends.size(); ++id) {
       const auto host = places_.find(fmt::format("backend_hostname{}", id));
-      const bool has_port = places_.contains(fmt::format("backend_port{}", id));
-      if (host != places_.end() && !has_port && config_.backends[id].port == 0)
+      const auto port = places_.find(fmt::format("backend_port{}", id));
+      const bool is_used = config_.backends[id].is_configured();
+      if (host != places_.end() && port == places_.end() && !is_used)
         warn(host->second.file, host->second.line,
              fmt::format("node {0} is not used, because backend_port{0} is not set", id));
-      if (config_.backends[id].port == 0 || indexed_.has_host(static_cast<int>(id))) continue;
-      const auto port = places_.find(fmt::format("backend_port{}", id));
+      if (!is_used || indexed_.has_host(static_cast<int>(id))) continue;
       const Place place = port != places_.end() ? port->second : Place{request_.path, 0, ""};
       error(
           place.file, place.line,

@@ -11,8 +11,7 @@
 namespace weir::config {
 
 int configured_nodes(const Config& config) {
-  return static_cast<int>(std::ranges::count_if(
-      config.backends, [](const BackendConfig& node) { return node.port != 0; }));
+  return static_cast<int>(std::ranges::count_if(config.backends, &BackendConfig::is_configured));
 }
 
 bool knows_roles(const Config& config) {

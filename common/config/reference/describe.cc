@@ -63,7 +63,7 @@ std::vector<Description> describe(const Config& config, std::string_view no_pass
                     std::move(source), std::string(parameter.documentation)});
   }
   for (std::size_t id = 0; id < config.backends.size(); ++id) {
-    if (config.backends[id].port != 0) describe_node(config, id, no_password, rows);
+    if (config.backends[id].is_configured()) describe_node(config, id, no_password, rows);
   }
   return rows;
 }
