@@ -20,10 +20,7 @@ struct ServerAddress {
   int port = 0;
 
   std::string text() const;
-  bool operator==(const ServerAddress&) const = default;
-  bool operator<(const ServerAddress& other) const {
-    return host != other.host ? host < other.host : port < other.port;
-  }
+  auto operator<=>(const ServerAddress&) const = default;
 };
 
 struct DiscoveredNode {
