@@ -19,21 +19,6 @@ tl::unexpected<Error> bad_redirect(fmt::format_string<Args...> format, Args&&...
   return invalid_setting(fmt::format(format, std::forward<Args>(args)...));
 }
 
-// "primary", "standby" or a number into ENTRY.
-bool set_node(RedirectEntry& entry, std::string_view text) {
-  if (is_same_word(text, "primary")) {
-    entry.to = RedirectEntry::To::Primary;
-    return true;
-  }
-  if (is_same_word(text, "standby")) {
-    entry.to = RedirectEntry::To::Standby;
-    return true;
-  }
-  entry.to = RedirectEntry::To::Node;
-  entry.node = number_between(text, 0, kLastNode).value_or(-1);
-  return entry.node >= 0;
-}
-
 } // namespace
 
 Result<RedirectEntry> parse_redirect(std::string_view text) {
@@ -57,7 +42,12 @@ Result<RedirectEntry> parse_redirect(std::string_view text) {
     }
     node = trim_spaces(node.substr(0, open));
   }
-  if (!set_node(entry, node)) {
+  if (is_same_word(node, "standby")) {
+    entry.to = RedirectEntry::To::Standby;
+  } else if (const auto number = number_between(node, 0, kLastNode)) {
+    entry.to = RedirectEntry::To::Node;
+    entry.node = *number;
+  } else if (!is_same_word(node, "primary")) {
     return bad_redirect(
         "\"{}\" in \"{}\" is not a valid node (primary, standby or a number from 0 to {})", node,
         text, kLastNode);
