@@ -14,20 +14,28 @@
 namespace weir::config {
 namespace {
 
+enum class Family { Time, Size };
+
 struct Unit {
   std::string_view name;
+  Family family;
   std::int64_t in_least; // microseconds or bytes
 };
-constexpr Unit kTimes[] = {{"us", 1},         {"ms", 1000},        {"s", 1000000},
-                           {"min", 60000000}, {"h", 3600000000LL}, {"d", 86400000000LL}};
-constexpr Unit kSizes[] = {
-    {"B", 1}, {"kB", 1024}, {"MB", 1LL << 20}, {"GB", 1LL << 30}, {"TB", 1LL << 40}};
+constexpr Unit kUnits[] = {{"us", Family::Time, 1},
+                           {"ms", Family::Time, 1000},
+                           {"s", Family::Time, 1000000},
+                           {"min", Family::Time, 60000000},
+                           {"h", Family::Time, 3600000000LL},
+                           {"d", Family::Time, 86400000000LL},
+                           {"B", Family::Size, 1},
+                           {"kB", Family::Size, 1024},
+                           {"MB", Family::Size, 1LL << 20},
+                           {"GB", Family::Size, 1LL << 30},
+                           {"TB", Family::Size, 1LL << 40}};
 
-template <std::size_t N> const Unit* find_unit(const Unit (&units)[N], std::string_view name) {
-  for (const Unit& unit : units) {
-    if (unit.name == name) return &unit;
-  }
-  return nullptr;
+const Unit* find_unit(std::string_view name) {
+  const Unit* unit = std::ranges::find(kUnits, name, &Unit::name);
+  return unit != std::end(kUnits) ? unit : nullptr;
 }
 
 } // namespace
@@ -45,11 +53,8 @@ std::optional<bool> parse_bool(std::string_view text) {
 
 std::optional<std::int64_t> parse_integer(std::string_view text, std::string_view base) {
   text = trim_spaces(text);
-  bool negative = false;
-  if (!text.empty() && (text[0] == '-' || text[0] == '+')) {
-    negative = text[0] == '-';
-    text.remove_prefix(1);
-  }
+  const bool negative = text.starts_with('-');
+  if (negative || text.starts_with('+')) text.remove_prefix(1);
   const bool hex = text.starts_with("0x") || text.starts_with("0X");
   if (hex) text.remove_prefix(2);
   std::int64_t number = 0;
@@ -60,14 +65,9 @@ std::optional<std::int64_t> parse_integer(std::string_view text, std::string_vie
       trim_spaces(text.substr(static_cast<std::size_t>(end - text.data())));
   if (negative) number = -number;
   if (unit_name.empty()) return number;
-  if (base.empty() || hex) return std::nullopt;
-  const Unit* from = find_unit(kTimes, unit_name);
-  const Unit* to = find_unit(kTimes, base);
-  if (from == nullptr || to == nullptr) {
-    from = find_unit(kSizes, unit_name);
-    to = find_unit(kSizes, base);
-  }
-  if (from == nullptr || to == nullptr) return std::nullopt;
+  const Unit* from = find_unit(unit_name);
+  const Unit* to = find_unit(base);
+  if (hex || from == nullptr || to == nullptr || from->family != to->family) return std::nullopt;
   const double value = static_cast<double>(number) * static_cast<double>(from->in_least) /
                        static_cast<double>(to->in_least);
   if (std::abs(value) > 9e15) return std::nullopt;
@@ -79,17 +79,13 @@ std::optional<std::int64_t> parse_integer(std::string_view text, std::string_vie
 
 std::string in_largest_unit(std::int64_t value, std::string_view unit) {
   std::string best = std::to_string(value);
-  if (value <= 0) return best;
-  const auto search = [&](const auto& units) {
-    const Unit* from = find_unit(units, unit);
-    if (from == nullptr || value > INT64_MAX / from->in_least) return;
-    for (const Unit& to : units) {
-      if (to.in_least < from->in_least || value * from->in_least % to.in_least != 0) continue;
-      best = std::to_string(value * from->in_least / to.in_least) + std::string(to.name);
-    }
-  };
-  search(kTimes);
-  search(kSizes);
+  const Unit* from = find_unit(unit);
+  if (value <= 0 || from == nullptr || value > INT64_MAX / from->in_least) return best;
+  const std::int64_t in_least = value * from->in_least;
+  for (const Unit& to : kUnits) {
+    if (to.family == from->family && to.in_least >= from->in_least && in_least % to.in_least == 0)
+      best = std::to_string(in_least / to.in_least) + std::string(to.name);
+  }
   return best;
 }
 
