@@ -8,34 +8,28 @@
 namespace weir::config {
 namespace {
 
-bool pairs(std::string_view text, std::vector<std::pair<std::string, std::string>>& out) {
-  std::size_t i = 0;
-  const auto blank = [](char c) { return c == ' ' || c == '\t'; };
+bool pairs(std::string_view text, SettingPairs& out) {
   // A line that was copied from a web page may have no-break spaces.
-  const auto at_no_break = [&] { return text.substr(i).starts_with("\xc2\xa0"); };
-  const auto skip = [&] {
-    while (i < text.size() && (blank(text[i]) || at_no_break())) i += at_no_break() ? 2U : 1U;
+  const auto at_no_break = [&] { return text.starts_with("\xc2\xa0"); };
+  const auto at_blank = [&] {
+    return text.starts_with(' ') || text.starts_with('\t') || at_no_break();
   };
-  for (skip(); i < text.size(); skip()) {
-    const std::size_t equals = text.find('=', i);
-    if (equals == std::string_view::npos) return false;
-    std::string_view key = text.substr(i, equals - i);
-    while (!key.empty() && blank(key.back())) key.remove_suffix(1);
+  const auto skip = [&] {
+    while (at_blank()) text.remove_prefix(at_no_break() ? 2 : 1);
+  };
+  for (skip(); !text.empty(); skip()) {
+    std::string_view key = take_until(text, '=');
+    key = key.substr(0, key.find_last_not_of(" \t") + 1);
     if (key.empty() || key.find_first_of(" \t'") != std::string_view::npos) return false;
-    i = equals + 1;
     skip();
-    std::string value;
-    if (i < text.size() && text[i] == '\'') {
-      std::string_view rest = text.substr(i);
-      auto unquoted = take_quoted(rest, '\'');
-      if (!unquoted) return false;
-      value = *std::move(unquoted);
-      i = text.size() - rest.size();
-    } else {
-      while (i < text.size() && !blank(text[i]) && !at_no_break()) value += text[i++];
-      if (value.empty()) return false;
+    if (auto unquoted = take_quoted(text, '\'')) {
+      out.emplace_back(key, *std::move(unquoted));
+      continue;
     }
-    out.emplace_back(key, std::move(value));
+    // The = or the value is missing, or its quotes do not end.
+    if (text.empty() || text.starts_with('\'')) return false;
+    std::string& value = out.emplace_back(key, "").second;
+    for (; !text.empty() && !at_blank(); text.remove_prefix(1)) value += text.front();
   }
   return true;
 }
