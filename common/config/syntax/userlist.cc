@@ -15,6 +15,25 @@ bool has_stray_return(std::string_view line) {
   return false;
 }
 
+void add_quoted_user(std::string_view line, int number, UserList& list) {
+  const auto user = take_quoted(line, '"');
+  while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
+  auto secret = take_quoted(line, '"');
+  if (!user || !secret) return list.errors.push_back({number, "expected \"user\" \"secret\""});
+  // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that
+  // begins so.
+  if (secret->starts_with("AES") || secret->starts_with("TEXT")) secret->insert(0, "TEXT");
+  list.entries.push_back({number, *user, *secret, true});
+}
+
+void add_plain_user(std::string_view line, int number, UserList& list) {
+  const std::size_t colon = line.find(':');
+  if (colon == std::string_view::npos || colon == 0)
+    return list.errors.push_back({number, "expected user:secret"});
+  list.entries.push_back(
+      {number, std::string(line.substr(0, colon)), std::string(line.substr(colon + 1)), false});
+}
+
 } // namespace
 
 UserList parse_userlist(std::string_view text) {
@@ -35,32 +54,7 @@ UserList parse_userlist(std::string_view text) {
           {number, "the line is too long or contains a NUL byte; save the file as UTF-8"});
       continue;
     }
-    std::string user;
-    std::string secret;
-    const bool quoted = line.front() == '"';
-    if (quoted) {
-      const auto first_field = take_quoted(line, '"');
-      while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
-      const auto second_field = take_quoted(line, '"');
-      if (!first_field || !second_field) {
-        list.errors.push_back({number, "expected \"user\" \"secret\""});
-        continue;
-      }
-      user = *first_field;
-      secret = *second_field;
-      // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that
-      // begins so.
-      if (secret.starts_with("AES") || secret.starts_with("TEXT")) secret.insert(0, "TEXT");
-    } else {
-      const std::size_t colon = line.find(':');
-      if (colon == std::string_view::npos || colon == 0) {
-        list.errors.push_back({number, "expected user:secret"});
-        continue;
-      }
-      user = line.substr(0, colon);
-      secret = line.substr(colon + 1);
-    }
-    list.entries.push_back({number, user, secret, quoted});
+    line.front() == '"' ? add_quoted_user(line, number, list) : add_plain_user(line, number, list);
   }
   return list;
 }
