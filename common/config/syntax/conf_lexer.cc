@@ -108,27 +108,34 @@ void parameter_line(std::string_view line, int number, ConfSyntax syntax, ConfTe
   out.entries.push_back(std::move(entry));
 }
 
+void header_line(std::string_view line, int number, ConfText& out) {
+  const std::size_t close = line.find(']');
+  const std::string_view behind =
+      close == std::string_view::npos ? line : skip_spaces(line.substr(close + 1));
+  if (close == std::string_view::npos || close == 1 || (!behind.empty() && behind.front() != '#'))
+    return out.errors.push_back({{}, number, "expected a section name in square brackets"});
+  out.sections.push_back({std::string(line.substr(1, close - 1)), number});
+}
+
 // key = rest of the line, as PgBouncer has it.
-void section_line(std::string_view line, int number, const std::string& section, ConfText& out) {
+void section_line(std::string_view line, int number, ConfText& out) {
+  const std::string& section = out.sections.back().name;
   ConfEntry entry;
   entry.section = section;
   entry.line = number;
   if (line.front() == '\'') {
     const std::size_t close = line.find('\'', 1);
-    if (close == std::string_view::npos) {
-      out.errors.push_back({{}, number, "unterminated quoted name"});
-      return;
-    }
+    if (close == std::string_view::npos)
+      return out.errors.push_back({{}, number, "unterminated quoted name"});
     entry.name = line.substr(1, close - 1);
     line.remove_prefix(close + 1);
   } else {
     entry.name = take_while(line, name_char);
   }
   line = skip_spaces(line);
-  if (entry.name.empty() || !line.starts_with('=')) {
-    out.errors.push_back({{}, number, "expected name = settings in section [" + section + "]"});
-    return;
-  }
+  if (entry.name.empty() || !line.starts_with('='))
+    return out.errors.push_back(
+        {{}, number, "expected name = settings in section [" + section + "]"});
   entry.value = trim_spaces(line.substr(1));
   out.entries.push_back(std::move(entry));
 }
@@ -141,7 +148,6 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
       text.substr(0, text.find_last_not_of('\n')).find('\n') != std::string_view::npos;
   const std::string_view line_ends = has_lf ? "\n" : "\r\n";
   ConfText out;
-  std::string section;
   int number = 0;
   while (!text.empty()) {
     const std::size_t end = text.find_first_of(line_ends);
@@ -153,26 +159,16 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
       continue;
     }
     if (number == 1) line = without_bom(line);
-    const std::string spaced = with_plain_spaces(line, section.empty());
+    const bool in_section = !out.sections.empty();
+    const std::string spaced = with_plain_spaces(line, !in_section);
     line = skip_spaces(spaced);
-    if (line.empty() || line.front() == '#' || (!section.empty() && line.front() == ';')) continue;
+    if (line.empty() || line.front() == '#' || (in_section && line.front() == ';')) continue;
     if (line.front() == '[') {
-      const std::size_t close = line.find(']');
-      const std::string_view behind =
-          close == std::string_view::npos ? line : skip_spaces(line.substr(close + 1));
-      if (close == std::string_view::npos || close == 1 ||
-          (!behind.empty() && behind.front() != '#')) {
-        out.errors.push_back({{}, number, "expected a section name in square brackets"});
-        continue;
-      }
-      section = line.substr(1, close - 1);
-      out.sections.push_back({section, number});
-      continue;
-    }
-    if (section.empty()) {
-      parameter_line(line, number, syntax, out);
+      header_line(line, number, out);
+    } else if (in_section) {
+      section_line(line, number, out);
     } else {
-      section_line(line, number, section, out);
+      parameter_line(line, number, syntax, out);
     }
   }
   return out;
