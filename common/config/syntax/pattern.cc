@@ -22,16 +22,11 @@ RE2::Options options() {
 
 } // namespace
 
-Pattern::Pattern(std::unique_ptr<re2::RE2> regex) : regex_(std::move(regex)) {}
-Pattern::~Pattern() = default;
-Pattern::Pattern(Pattern&&) noexcept = default;
-Pattern& Pattern::operator=(Pattern&&) noexcept = default;
-
 Result<Pattern> Pattern::compile(std::string_view text) {
   std::string anchored(text);
   if (!anchored.starts_with('^')) anchored.insert(0, 1, '^');
   if (!anchored.ends_with('$')) anchored += '$';
-  auto regex = std::make_unique<RE2>(anchored, options());
+  auto regex = std::make_shared<const RE2>(anchored, options());
   if (!regex->ok()) return invalid_setting(regex->error());
   return Pattern(std::move(regex));
 }

@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <string_view>
+#include <utility>
 
 #include "common/base/result.h"
 
@@ -19,16 +20,13 @@ class Pattern {
 public:
   // Fails (22023) if TEXT is no regular expression; the message says why.
   static Result<Pattern> compile(std::string_view text);
-  ~Pattern();
-  Pattern(Pattern&&) noexcept;
-  Pattern& operator=(Pattern&&) noexcept;
 
   // Bytes, not characters: TEXT may be in any encoding.
   bool matches(std::string_view text) const;
 
 private:
-  explicit Pattern(std::unique_ptr<re2::RE2> regex);
-  std::unique_ptr<re2::RE2> regex_;
+  explicit Pattern(std::shared_ptr<const re2::RE2> regex) : regex_(std::move(regex)) {}
+  std::shared_ptr<const re2::RE2> regex_;
 };
 
 } // namespace weir::config
