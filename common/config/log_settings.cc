@@ -7,6 +7,8 @@
 #include <string_view>
 #include <utility>
 
+#include "common/config/modes.h"
+
 namespace weir::config {
 namespace {
 
@@ -37,14 +39,10 @@ bool logs_less(const Config& session, const Config& configured) {
   const auto turned_off = [&](bool Config::*field) {
     return configured.*field && !(session.*field);
   };
-  const auto backend_detail = [](const Config& config) {
-    if (config.log_backend_messages == "verbose") return 2;
-    return config.log_backend_messages == "terse" ? 1 : 0;
-  };
   if (turned_off(&Config::log_statement) || turned_off(&Config::log_per_node_statement) ||
       turned_off(&Config::log_client_messages))
     return true;
-  if (backend_detail(session) < backend_detail(configured)) return true;
+  if (modes_of(session).backend_messages < modes_of(configured).backend_messages) return true;
   return log_level(session) > log_level(configured) ||
          log_verbosity(session) < log_verbosity(configured);
 }
@@ -53,8 +51,7 @@ log::Settings log_settings(const Config& config) {
   log::Settings settings;
   settings.min_level = log_level(config);
   const auto has = [&](std::string_view name) {
-    return std::find(config.log_destination.begin(), config.log_destination.end(), name) !=
-           config.log_destination.end();
+    return std::ranges::count(config.log_destination, name) > 0;
   };
   settings.to_stderr = has("stderr") || !has("syslog");
   settings.to_syslog = has("syslog") || config.syslog;
