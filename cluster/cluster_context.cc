@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/etcd_coordinator.h"
+#include "common/base/log.h"
 
 namespace weir::cluster {
 namespace {
@@ -17,18 +18,18 @@ std::unique_ptr<Coordinator> make_coordinator(const ClusterHost& host, NodeTable
 
 ClusterContext::ClusterContext(ClusterHost from)
     : host(std::move(from)), nodes(host.mapping), stored(config(), nodes, pause),
-      coordinator(make_coordinator(host, nodes)), scripts(host.loop),
-      guard(host.loop, nodes.view(), logins()), rights(host.loop) {}
+      coordinator(make_coordinator(host, nodes)) {}
 
-std::function<ServerLogin(int, security::ServiceRole)> ClusterContext::logins() const {
-  return [this](int node, security::ServiceRole role) {
-    return service_login(config(), view(), node, host.credentials, role);
-  };
+ServerLogin ClusterContext::login(int node, security::ServiceRole role) const {
+  return service_login(config(), view(), node, host.credentials, role);
+}
+
+std::unique_ptr<ServerQuery> ClusterContext::new_query(int node, security::ServiceRole role) const {
+  return std::make_unique<ServerQuery>(host.loop, login(node, role));
 }
 
 NodeAddress ClusterContext::address(int node) const {
-  return {node, std::string(view().at(node).hostname.view()), view().at(node).port,
-          logins()(node, security::ServiceRole::Admin)};
+  return {node, std::string(view().at(node).hostname.view()), view().at(node).port, login(node)};
 }
 
 void ClusterContext::publish() {
@@ -54,6 +55,12 @@ void ClusterContext::check(int node) {
 void ClusterContext::check_all() {
   for (int node = 0; node < view().count; ++node) host.mapping.looks().add(node);
   host.health.notify();
+}
+
+void ClusterContext::note_patroni() {
+  if (!std::exchange(saw_patroni_, true))
+    log::info(
+        "the servers are managed by Patroni: pgweir follows its failovers and promotes no standby");
 }
 
 shmem::FailoverMode ClusterContext::failover_mode() const {

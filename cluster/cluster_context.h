@@ -6,7 +6,6 @@
 #include <memory>
 
 #include "cluster/coordinator.h"
-#include "cluster/failover/promotion_guard.h"
 #include "cluster/failover/rights.h"
 #include "cluster/nodes/node_drains.h"
 #include "cluster/scripts/node_commands.h"
@@ -16,6 +15,7 @@
 #include "cluster/synchronous/replication_risks.h"
 #include "cluster/synchronous/synchronous_store.h"
 #include "common/ledger/ledger.h"
+#include "common/pgclient/service_login.h"
 
 namespace weir::cluster {
 
@@ -41,9 +41,11 @@ public:
 
   const config::Config& config() const { return *host.config; }
   const shmem::NodeView& view() const { return nodes.view(); }
-  // The login is recovery_user's, or else that of the checks.
+  // Admin is recovery_user, or else the user of the checks.
+  ServerLogin login(int node, security::ServiceRole role = security::ServiceRole::Admin) const;
+  std::unique_ptr<ServerQuery>
+  new_query(int node, security::ServiceRole role = security::ServiceRole::Admin) const;
   NodeAddress address(int node) const;
-  std::function<ServerLogin(int, security::ServiceRole)> logins() const;
 
   // Makes changes of `nodes` take effect, stores them, and runs the scripts for them.
   void publish();
@@ -51,7 +53,11 @@ public:
   void check(int node);
   void check_all();
 
-  bool managed_by_patroni() const { return rights.managed() || guard.saw_patroni(); }
+  // Some check has seen Patroni. That holds until pgweir restarts, because Patroni may be stopped
+  // for maintenance.
+  bool saw_patroni() const { return saw_patroni_; }
+  void note_patroni();
+  bool managed_by_patroni() const { return rights.managed() || saw_patroni_; }
   bool has_script(NodeEvent event) const { return NodeCommands::has(config(), event); }
   // This member is alone, and may still promote after it has stopped the other one.
   bool can_fence_peer() const { return coordinator->alone() && !config().wd_fence_command.empty(); }
@@ -71,13 +77,13 @@ public:
   StoredState stored;
   const std::unique_ptr<Coordinator> coordinator;
   SynchronousStore synchronous{stored, *coordinator};
-  NodeCommands scripts;
+  NodeCommands scripts{host.loop};
   ScriptCalls script_calls{scripts, nodes.view()};
-  PromotionGuard guard;
-  RightsReporter rights;
+  RightsReporter rights{host.loop};
 
 private:
   int last_primary_ = -1;
+  bool saw_patroni_ = false;
 };
 
 } // namespace weir::cluster

@@ -11,9 +11,9 @@ public:
   Move(Cascade& owner, const ClusterContext& cluster, NodeId source, NodeId target,
        const Replica& standby, const std::vector<NodeAddress>& others)
       : owner_(owner), node_(standby.node), followed_(standby.up), name_(standby.name()),
-        standby_(cluster.host.loop, cluster.address(node_).login),
-        source_(cluster.host.loop, cluster.address(source.number()).login),
-        target_(cluster.host.loop, cluster.address(target.number()).login) {
+        standby_(cluster.host.loop, cluster.login(node_)),
+        source_(cluster.host.loop, cluster.login(source.number())),
+        target_(cluster.host.loop, cluster.login(target.number())) {
     pause_.set(cluster.host.loop,
                [this] { position_.empty() ? await_departure() : await_target(); });
     ask(standby_,

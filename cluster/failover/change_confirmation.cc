@@ -35,7 +35,7 @@ constexpr const char* kTestCommit =
 
 ChangeConfirmation::ChangeConfirmation(ClusterContext& cluster, NodeId primary)
     : cluster_(cluster), primary_(primary),
-      server_(cluster.host.loop, cluster.address(primary.number()).login) {
+      server_(cluster.host.loop, cluster.login(primary.number())) {
   archive_fork();
 }
 

@@ -108,9 +108,7 @@ shmem::FailoverStatus FailoverReporter::status() {
 
 std::string FailoverReporter::obstacle(bool by_command) {
   const ChangeState& state = change_.state();
-  std::string of_standbys =
-      readiness_.look(cluster_.view(), cluster_.nodes.observations(), state.primary.number(),
-                      cluster_.failover_policy(), by_command);
+  std::string of_standbys = readiness_.look(state.primary.number(), by_command);
   const bool replaces_primary =
       state.step > ChangeStep::Probing && state.step != ChangeStep::Repointing;
   if (replaces_primary) return {};

@@ -15,8 +15,7 @@ class FailoverReporter {
 public:
   FailoverReporter(ClusterContext& cluster, const PrimaryChange& change,
                    const SynchronousKeeper& keeper)
-      : cluster_(cluster), change_(change), keeper_(keeper),
-        readiness_(cluster.host.loop, cluster.logins()) {}
+      : cluster_(cluster), change_(change), keeper_(keeper) {}
 
   void update();
   void reloaded() { readiness_.rehearse_soon(); }
@@ -31,7 +30,7 @@ private:
   ClusterContext& cluster_;
   const PrimaryChange& change_;
   const SynchronousKeeper& keeper_;
-  PromotionReadiness readiness_;
+  PromotionReadiness readiness_{cluster_};
   const Monotonic created_at_ = monotonic_now();
   std::pair<std::string, bool> logged_; // the text, and whether as a warning
   CommitWatch commits_;

@@ -41,7 +41,7 @@ void ForkCheck::update() {
 void ForkCheck::mark() {
   constexpr std::chrono::seconds kRetryPause{5};
   retry_at_.reset();
-  marking_ = std::make_unique<ServerQuery>(cluster_.host.loop, cluster_.address(unmarked_).login);
+  marking_ = cluster_.new_query(unmarked_);
   marking_->ask(
       fmt::format("SELECT pg_catalog.pg_create_physical_replication_slot('pgweir_lost_{}')",
                   timeline_),

@@ -327,7 +327,7 @@ void PrimaryChange::check() {
     const bool heeded = command_.request.action == NodeAction::PromoteStandby;
     return heeded && !objection.empty() ? objection + ". FORCE overrides this check" : "";
   };
-  cluster_.guard.check(
+  guard_.check(
       planned ? -1 : state_.primary.number(),
       [judge, done = task_verdict()](const std::string& objection) { done(judge(objection)); });
 }
@@ -363,8 +363,7 @@ void PrimaryChange::probe() {
             state_.target, command_.request.asked_by.view());
   const int primary = state_.primary.number();
   servers_ = std::make_unique<SwitchoverServers>(
-      cluster_.host.loop, cluster_.address(primary).login,
-      cluster_.address(state_.target.number()).login,
+      cluster_.host.loop, cluster_.login(primary), cluster_.login(state_.target.number()),
       [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
   servers_->greet([this, done = task_verdict()](const std::string& error) {
     if (!error.empty()) return done(error);

@@ -11,6 +11,7 @@
 #include "cluster/failover/change_confirmation.h"
 #include "cluster/failover/change_machine.h"
 #include "cluster/failover/fork_check.h"
+#include "cluster/failover/promotion_guard.h"
 #include "cluster/failover/switchover_servers.h"
 #include "cluster/failover/switchover_survey.h"
 #include "cluster/failover/target_promotion.h"
@@ -81,6 +82,7 @@ private:
   ClusterContext& cluster_;
   Followers& followers_;
   ChangeState state_;
+  PromotionGuard guard_{cluster_};
   ForkCheck fork_{cluster_};
   std::optional<LastPrimary> stored_; // until a primary has answered in this run
   Command command_;                   // until it is answered

@@ -15,9 +15,8 @@ constexpr Milliseconds kCheckLimit{5000};
 
 } // namespace
 
-PromotionGuard::PromotionGuard(EventLoop& loop, const shmem::NodeView& view, Login login)
-    : loop_(loop), view_(view), login_(std::move(login)) {
-  next_.set(loop_, [this] { ask_all(); });
+PromotionGuard::PromotionGuard(ClusterContext& cluster) : cluster_(cluster) {
+  next_.set(cluster.host.loop, [this] { ask_all(); });
 }
 
 void PromotionGuard::check(int lost, Done done) {
@@ -25,10 +24,9 @@ void PromotionGuard::check(int lost, Done done) {
   if (waiting_.size() > 1) return;
   lost_ = lost;
   deadline_ = monotonic_now() + kCheckLimit;
-  for (int id = 0; id < view_.count; ++id) {
-    if (id != lost && view_.at(id).status == shmem::NodeStatus::Up)
-      standbys_[id].query =
-          std::make_unique<ServerQuery>(loop_, login_(id, security::ServiceRole::Monitor));
+  for (int id = 0; id < cluster_.view().count; ++id) {
+    if (id != lost && cluster_.view().at(id).status == shmem::NodeStatus::Up)
+      standbys_[id].query = cluster_.new_query(id, security::ServiceRole::Monitor);
   }
   next_.arm(Milliseconds::zero());
 }
@@ -50,8 +48,9 @@ void PromotionGuard::ask_all() {
 std::string PromotionGuard::objection_of(const StandbyReport& report, bool& settled) {
   Standby& standby = standbys_.at(report.node);
   if (!standby.first) standby.first = report;
-  if (!view_.has(lost_) || report.node >= view_.count ||
-      !receives_from(lost_, report, reports_, view_))
+  const shmem::NodeView& view = cluster_.view();
+  if (!view.has(lost_) || report.node >= view.count ||
+      !receives_from(lost_, report, reports_, view))
     return {};
   switch (primary_sign(*standby.first, report, standby.pinged)) {
   case PrimarySign::Silent: return {};
@@ -63,29 +62,24 @@ std::string PromotionGuard::objection_of(const StandbyReport& report, bool& sett
   settled = false;
   if (standby.ping == nullptr && !report.last_message.empty()) {
     log::info("node {}: lowering wal_receiver_timeout briefly to probe the primary", report.node);
-    standby.ping = std::make_unique<ReceiverPing>(
-        loop_, login_(report.node, security::ServiceRole::Admin), report.silence);
+    standby.ping = std::make_unique<ReceiverPing>(cluster_.host.loop, cluster_.login(report.node),
+                                                  report.silence);
   }
   return fmt::format("node {} is still connected to the primary, which may only be "
                      "idle; waiting up to the standby's wal_receiver_timeout",
                      report.node);
 }
 
-void PromotionGuard::note_patroni() {
-  if (!std::exchange(saw_patroni_, true))
-    log::info(
-        "the servers are managed by Patroni: pgweir follows its failovers and promotes no standby");
-}
-
 void PromotionGuard::judge() {
-  if (std::ranges::any_of(reports_, &StandbyReport::patroni)) note_patroni();
+  if (std::ranges::any_of(reports_, &StandbyReport::patroni)) cluster_.note_patroni();
   std::string objection;
   bool settled = true;
   if (reports_.empty() && !standbys_.empty())
     objection = "could not query any standby to confirm that the primary is down";
   for (const StandbyReport& report : reports_) {
     // Patroni's servers are left as they are, without a ping.
-    if (std::string text = saw_patroni_ ? "" : objection_of(report, settled); !text.empty())
+    if (std::string text = cluster_.saw_patroni() ? "" : objection_of(report, settled);
+        !text.empty())
       objection = std::move(text);
   }
   const bool pinging = std::ranges::any_of(standbys_, [](const auto& one) {

@@ -74,9 +74,9 @@ std::string promotion_obstacle(const shmem::NodeView& view,
   return proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
 }
 
-std::string PromotionReadiness::look(const shmem::NodeView& view,
-                                     const std::vector<shmem::Observation>& seen, int primary,
-                                     const FailoverPolicy& policy, bool by_command) {
+std::string PromotionReadiness::look(int primary, bool by_command) {
+  const shmem::NodeView& view = cluster_.view();
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
   facts_.now_ms = monotonic_milliseconds(monotonic_now());
   if (std::exchange(facts_.primary, primary) != primary) facts_.primary_lsn = next_lsn_ = 0;
   if (view.has(primary) && facts_.now_ms >= next_lsn_ms_) {
@@ -95,16 +95,12 @@ std::string PromotionReadiness::look(const shmem::NodeView& view,
     if (std::exchange(rehearsal.last_check, check) != check) rehearsal.due_ms = 0;
     if (rehearsal.query == nullptr && facts_.now_ms >= rehearsal.due_ms) rehearse(id, by_command);
   }
-  return promotion_obstacle(view, seen, facts_, policy);
-}
-
-void PromotionReadiness::rehearse_soon() {
-  rehearsals_.clear();
+  return promotion_obstacle(view, seen, facts_, cluster_.failover_policy());
 }
 
 void PromotionReadiness::rehearse(int node, bool by_command) {
   std::unique_ptr<ServerQuery>& query = rehearsals_.at(node).query;
-  query = std::make_unique<ServerQuery>(loop_, login_(node, security::ServiceRole::Monitor));
+  query = cluster_.new_query(node, security::ServiceRole::Monitor);
   ask_standby(*query, kRehearsalLimit, [this, node, by_command](const Result<SqlRows>& rows) {
     if (!rows) return finish(node, "cannot be queried: " + rows.error().one_line());
     if (rows->empty()) return finish(node, "does not show its WAL receiver: grant pg_monitor");
@@ -113,9 +109,9 @@ void PromotionReadiness::rehearse(int node, bool by_command) {
 }
 
 void PromotionReadiness::check_privilege(int node) {
-  const ServerLogin login = login_(node, security::ServiceRole::Admin);
+  const ServerLogin login = cluster_.login(node);
   std::unique_ptr<ServerQuery>& query = rehearsals_.at(node).query;
-  query = std::make_unique<ServerQuery>(loop_, login);
+  query = std::make_unique<ServerQuery>(cluster_.host.loop, login);
   query->ask("SELECT 1 WHERE pg_catalog.has_function_privilege("
              "'pg_catalog.pg_promote(boolean, integer)', 'EXECUTE')",
              kRehearsalLimit, [this, node, user = login.user](const Result<SqlRows>& rows) {

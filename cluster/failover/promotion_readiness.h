@@ -2,15 +2,14 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "cluster/cluster_context.h"
 #include "cluster/failover/failover_plan.h"
 #include "common/pgclient/server_query.h"
-#include "common/pgclient/service_login.h"
 
 namespace weir::cluster {
 
@@ -31,14 +30,12 @@ std::string promotion_obstacle(const shmem::NodeView& view,
 // privilege for pg_promote(). A changed password goes unnoticed on the health check's connection.
 class PromotionReadiness {
 public:
-  using Login = std::function<ServerLogin(int node, security::ServiceRole role)>;
-  PromotionReadiness(EventLoop& loop, Login login) : loop_(loop), login_(std::move(login)) {}
+  explicit PromotionReadiness(const ClusterContext& cluster) : cluster_(cluster) {}
 
   // Call about once a second. Returns promotion_obstacle(). `by_command`: a script promotes.
-  std::string look(const shmem::NodeView& view, const std::vector<shmem::Observation>& seen,
-                   int primary, const FailoverPolicy& policy, bool by_command);
+  std::string look(int primary, bool by_command);
   // The configuration has changed.
-  void rehearse_soon();
+  void rehearse_soon() { rehearsals_.clear(); }
 
 private:
   struct Rehearsal {
@@ -50,8 +47,7 @@ private:
   void check_privilege(int node);
   void finish(int node, std::string error);
 
-  EventLoop& loop_;
-  Login login_;
+  const ClusterContext& cluster_;
   std::map<int, Rehearsal> rehearsals_;
   ReadinessFacts facts_;
   std::uint64_t next_lsn_ = 0; // becomes facts_.primary_lsn at next_lsn_ms_

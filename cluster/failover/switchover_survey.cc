@@ -15,7 +15,7 @@ std::string unlogged_tables_text(std::string_view database, std::string_view tab
 SwitchoverSurvey::SwitchoverSurvey(ClusterContext& cluster, NodeId source, NodeId target,
                                    Milliseconds limit, Done done)
     : cluster_(cluster), source_(source), target_(target), until_(began_ + limit / 4),
-      done_(std::move(done)), login_(cluster.address(source.number()).login) {
+      done_(std::move(done)), login_(cluster.login(source.number())) {
   pause_.set(cluster.host.loop, [this] { judge_settings(); });
   pause_.arm(Milliseconds::zero());
 }

@@ -30,7 +30,7 @@ TargetPromotion::TargetPromotion(ClusterContext& cluster, const ChangeState& cha
                                  Milliseconds limit, Done done)
     : cluster_(cluster), change_(change), limit_(limit), done_(std::move(done)),
       standbys_(cluster.layout().replicas),
-      target_(cluster.host.loop, cluster.address(change.target.number()).login) {
+      target_(cluster.host.loop, cluster.login(change.target.number())) {
   pause_.set(cluster.host.loop, [this] { look_for_strays(); });
   next_look_.set(cluster.host.loop, [this] { await_promotion(); });
   if (cluster.synchronous_mode() == SynchronousMode::Off) {

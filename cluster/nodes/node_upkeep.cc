@@ -29,7 +29,7 @@ void NodeUpkeep::update(const ChangeState& change) {
         change.is_free() && was_chosen_outside(view, id, change.primary.number(), seen);
     if (chosen || may_rejoin(view, id, seen)) cluster_.nodes.release(id);
     if (view.at(id).status == shmem::NodeStatus::Up)
-      cluster_.rights.look(id, cluster_.address(id).login, promotes_by_sql);
+      cluster_.rights.look(id, cluster_.login(id), promotes_by_sql);
   }
   const NodeProposal open =
       decides && change.is_free() ? cluster_.coordinator->open_change() : NodeProposal{};
@@ -48,7 +48,7 @@ void NodeUpkeep::heed_patroni(const std::vector<shmem::Observation>& seen) {
   for (std::size_t id = 0; id < seen.size(); ++id) {
     const shmem::Observation& server = seen[id];
     if (!server.replication.has_patroni) continue;
-    cluster_.guard.note_patroni();
+    cluster_.note_patroni();
     const auto is_as_new = [&](const shmem::Observation& other) {
       return other.in_recovery == 0 && other.timeline >= server.timeline;
     };
@@ -69,7 +69,7 @@ bool NodeUpkeep::is_abandoned(const NodeProposal& open,
   if (!abandoned_since_) {
     abandoned_since_ = monotonic_now();
     // This makes the old primary writable again if a switchover has closed it.
-    cluster_.rights.look_again(open.other, cluster_.address(open.other).login);
+    cluster_.rights.look_again(open.other, cluster_.login(open.other));
   }
   return seen.at(static_cast<std::size_t>(open.node)).asked_at_ms >=
          monotonic_milliseconds(*abandoned_since_ + kReopening);

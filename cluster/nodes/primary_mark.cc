@@ -102,8 +102,7 @@ void PrimaryMarker::update(bool decides, const std::vector<shmem::Observation>& 
 void PrimaryMarker::write(Task& task) {
   // update() is no longer called after a reload has removed the check user.
   if (!config::knows_roles(cluster_.config()) || task.mark.node >= cluster_.view().count) return;
-  task.query =
-      std::make_unique<ServerQuery>(cluster_.host.loop, cluster_.address(task.mark.node).login);
+  task.query = cluster_.new_query(task.mark.node);
   task.query->ask(mark_sql(task.mark, task.mark.chosen ? cluster_.view().count - 1 : 0),
                   kMarkTimeout, [this, &task](const Result<SqlRows>& rows) { finish(task, rows); });
 }

@@ -86,7 +86,7 @@ void Recovery::enter(RecoveryState state) {
 }
 
 void Recovery::ask() {
-  ServerLogin login = cluster_.address(order_.primary.id).login;
+  ServerLogin login = cluster_.login(order_.primary.id);
   if (asked_template_) login.database = kOldDatabase;
   query_ = std::make_unique<ServerQuery>(cluster_.host.loop, std::move(login));
   query_->ask(kExtensionQuestion, kAskLimit, [this](const Result<SqlRows>& rows) { asked(rows); });

@@ -64,7 +64,7 @@ void SynchronousKeeper::remove_lists() {
 }
 
 void SynchronousKeeper::remove_list(int id) {
-  ServerQuery& server = removals_.emplace_back(cluster_.host.loop, cluster_.address(id).login);
+  ServerQuery& server = removals_.emplace_back(cluster_.host.loop, cluster_.login(id));
   const auto report = [this, &server, id](const Status& reset) {
     server.close();
     if (!reset && id == cluster_.view().primary)

@@ -56,8 +56,7 @@ PrimaryReport primary_report_in(const Result<SqlRows>& rows) {
 } // namespace
 
 SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary)
-    : cluster_(cluster), primary_(primary),
-      server_(cluster.host.loop, cluster.address(primary).login) {
+    : cluster_(cluster), primary_(primary), server_(cluster.host.loop, cluster.login(primary)) {
   next_.set(cluster.host.loop, [this] { locked_ ? poll() : lock(); });
   server_.on_idle_close(
       [this] { end(make_error(sqlstate::kConnectionFailure, "the connection was closed")); });
@@ -170,7 +169,7 @@ void SynchronousSession::wake(const Replica& replica, const PrimaryReport& repor
                           std::ranges::count(report.senders, replica.name(), &WalSender::name) == 0;
   if (!is_awaited || woken_.contains(replica.node)) return;
   ServerQuery& standby =
-      woken_.try_emplace(replica.node, cluster_.host.loop, cluster_.address(replica.node).login)
+      woken_.try_emplace(replica.node, cluster_.host.loop, cluster_.login(replica.node))
           .first->second;
   standby.ask("SELECT pg_reload_conf()", kStatementLimit,
               [&standby](const Result<SqlRows>&) { standby.close(); });
@@ -189,8 +188,7 @@ void SynchronousSession::rename(const Replica& replica) {
     return log::warning("node {} cannot be a synchronous standby: {}", replica.node,
                         replica.name().empty() ? "sr_check_user needs pg_monitor to read its name"
                                                : "another standby uses its application_name");
-  renaming.standby =
-      std::make_unique<ServerQuery>(cluster_.host.loop, cluster_.address(replica.node).login);
+  renaming.standby = cluster_.new_query(replica.node);
   ServerQuery& standby = *renaming.standby;
   const auto report = [this, &standby, node = replica.node, name](const Status& renamed) {
     standby.close();
