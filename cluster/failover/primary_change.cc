@@ -361,10 +361,7 @@ void PrimaryChange::require_proof() {
 void PrimaryChange::probe() {
   log::info("starting a switchover from node {} to node {}, requested by {}", state_.primary,
             state_.target, command_.request.asked_by.view());
-  const int primary = state_.primary.number();
-  servers_ = std::make_unique<SwitchoverServers>(
-      cluster_.host.loop, cluster_.login(primary), cluster_.login(state_.target.number()),
-      [this, primary] { return cluster_.host.mapping.backend_pids(primary); });
+  servers_ = std::make_unique<SwitchoverServers>(cluster_, state_.primary, state_.target);
   servers_->greet([this, done = task_verdict()](const std::string& error) {
     if (!error.empty()) return done(error);
     survey_ = std::make_unique<SwitchoverSurvey>(cluster_, state_.primary, state_.target,

@@ -6,14 +6,15 @@
 #include <utility>
 
 #include "cluster/failover/rights.h"
+#include "cluster/server_setting.h"
 
 namespace weir::cluster {
 namespace {
 
-constexpr Milliseconds kAnswerLimit{5000}; // of one question: each takes a moment
-constexpr Milliseconds kPause{10};         // between two looks
+constexpr Milliseconds kPause{10}; // between two looks
 
-// What a session of the source has to be for its end not to be pgweir's own loss.
+// What a session of the source has to be for its end not to be pgweir's own loss. OWN: the server
+// processes that pgweir's children have there at the moment.
 std::string others(const std::vector<std::int32_t>& own) {
   std::string text =
       "a.backend_type = 'client backend' AND a.pid <> pg_catalog.pg_backend_pid() AND a.application_name IS DISTINCT FROM 'pgweir service' "
@@ -24,17 +25,13 @@ std::string others(const std::vector<std::int32_t>& own) {
 
 } // namespace
 
-SwitchoverServers::SwitchoverServers(EventLoop& loop, ServerLogin source, ServerLogin target,
-                                     std::function<std::vector<std::int32_t>()> own)
-    : source_(loop, std::move(source)), target_(loop, std::move(target)), own_(std::move(own)) {
-  pause_.set(loop, [this] {
-    if (const auto what = std::exchange(later_, nullptr)) what();
-  });
-}
+SwitchoverServers::SwitchoverServers(const ClusterContext& cluster, NodeId source, NodeId target)
+    : host_(cluster.host), source_node_(source),
+      source_(host_.loop, cluster.login(source.number())),
+      target_(host_.loop, cluster.login(target.number())) {}
 
 void SwitchoverServers::begin(Done done) {
   ++task_;
-  later_ = nullptr;
   pause_.disarm();
   done_ = std::move(done);
 }
@@ -48,7 +45,7 @@ void SwitchoverServers::ask(ServerQuery& server, std::string text, Next next) {
   if (server.busy()) server.close();
   const bool alters_system = text.starts_with("ALTER SYSTEM");
   server.ask(
-      std::move(text), kAnswerLimit,
+      std::move(text), kStatementLimit,
       [this, alters_system, task = task_, next = std::move(next)](const Result<SqlRows>& rows) {
         if (task != task_) return;
         if (!rows) {
@@ -61,7 +58,7 @@ void SwitchoverServers::ask(ServerQuery& server, std::string text, Next next) {
 }
 
 void SwitchoverServers::again(std::function<void()> what) {
-  later_ = std::move(what);
+  pause_.set(host_.loop, std::move(what));
   pause_.arm(kPause);
 }
 
@@ -113,7 +110,7 @@ void SwitchoverServers::end_others(const std::string& before) {
       // The worker of a subscription that was just disabled finishes its transaction.
       "SELECT (SELECT pg_catalog.count(backend_xid) FROM pg_catalog.pg_stat_activity WHERE backend_type LIKE 'logical replication%') + "
       "pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM pg_catalog.pg_stat_activity a WHERE a.backend_start <= '{}' AND {}",
-      before, others(own_()));
+      before, others(host_.mapping.backend_pids(source_node_.number())));
   ask(source_, std::move(text), [this, before](const SqlRow& answer) {
     if (cell_text(answer) != "0") return again([this, before] { end_others(before); });
     flush_source();

@@ -9,8 +9,9 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
+#include "cluster/cluster_context.h"
+#include "cluster/nodes/node_id.h"
 #include "common/base/io/event.h"
 #include "common/pgclient/server_query.h"
 
@@ -21,9 +22,7 @@ public:
   // WHY: why it could not be done; empty: it was. Called once for each task, unless the object is
   // destroyed.
   using Done = std::function<void(const std::string& why)>;
-  // OWN: server processes that pgweir's children have at the source at the moment.
-  SwitchoverServers(EventLoop& loop, ServerLogin source, ServerLogin target,
-                    std::function<std::vector<std::int32_t>()> own);
+  SwitchoverServers(const ClusterContext& cluster, NodeId source, NodeId target);
 
   // One task at a time; the next one may be begun before the last is done, which is not told then.
   // Both are there, and the target can become the primary.
@@ -51,11 +50,11 @@ private:
   void flush_source();
   void await_replay();
 
+  const ClusterHost& host_;
+  const NodeId source_node_;
   ServerQuery source_;
   ServerQuery target_;
-  std::function<std::vector<std::int32_t>()> own_;
   Timer pause_;
-  std::function<void()> later_;
   Done done_;
   std::uint64_t task_ = 0;
   std::uint64_t last_lsn_ = 0; // of the source, in bytes
