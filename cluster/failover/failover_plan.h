@@ -45,7 +45,7 @@ struct FailoverFacts {
   std::int64_t fresh_since_ms = 0;
   // what the one who was to be promoted before had: commits may hang on that
   std::uint64_t floor = 0;
-  std::vector<int> excluded; // could not be promoted
+  std::vector<int> excluded = {}; // could not be promoted
   // to become the primary, before, and may still do so; the last one first
   std::vector<int> told = {};
   // Counts if `lost` has not answered since the start.

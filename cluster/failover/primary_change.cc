@@ -340,15 +340,11 @@ void PrimaryChange::require_proof() {
   if (!cluster_.view().has(state_.primary.number()) || !cluster_.view().has(state_.target.number()))
     return task_end()(TaskState::Failed, "a reload has removed one of the nodes");
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
-  const CommitProof proof = proof_for(seen,
-                                      {state_.primary.number(),
-                                       monotonic_milliseconds(state_.since),
-                                       0,
-                                       {},
-                                       {},
-                                       stored_,
-                                       stored_lsn()},
-                                      *set);
+  const FailoverFacts known{.lost = state_.primary.number(),
+                            .fresh_since_ms = monotonic_milliseconds(state_.since),
+                            .stored = stored_,
+                            .stored_lsn = stored_lsn()};
+  const CommitProof proof = proof_for(seen, known, *set);
   if (proof.is_pending && monotonic_now() - state_.since < kPositionsKnown)
     return cluster_.check_all();
   if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
