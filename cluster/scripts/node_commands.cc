@@ -118,24 +118,4 @@ void NodeCommands::next(Kind& kind) {
       });
 }
 
-void NodeCommands::follow(int primary, int old_primary, const std::vector<int>& nodes,
-                          const config::Config& config, std::function<void()> ended,
-                          const std::function<void(int node)>& failed_for) {
-  auto left = std::make_shared<std::size_t>(nodes.size());
-  const auto one_less = [left, ended = std::move(ended)] {
-    if (--*left == 0 && ended) ended();
-  };
-  if (nodes.empty()) {
-    *left = 1;
-    return loop_.defer(one_less);
-  }
-  for (const int node : nodes) {
-    run(NodeEvent::Follow, {node, primary, old_primary, old_primary}, config,
-        [node, failed_for, one_less](const Status& status) {
-          if (!status && failed_for) failed_for(node);
-          one_less();
-        });
-  }
-}
-
 } // namespace weir::cluster

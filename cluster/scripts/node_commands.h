@@ -44,11 +44,6 @@ public:
   // Runs it, if there is one; ENDED is called later, once, in any case.
   void run(NodeEvent event, const NodeChange& change, const config::Config& config,
            Ended ended = {});
-  // follow_primary_command for each of NODES, one after the other. `failed_for` is called for each
-  // node whose command fails.
-  void follow(int primary, int old_primary, const std::vector<int>& nodes,
-              const config::Config& config, std::function<void()> ended,
-              const std::function<void(int node)>& failed_for = {});
 
 private:
   struct Run {

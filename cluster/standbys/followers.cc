@@ -29,19 +29,18 @@ void Followers::repoint(NodeId primary, NodeId replaced, bool requested) {
 }
 
 void Followers::run_script(NodeId primary, NodeId replaced) {
-  std::vector<int> others; // as in Pgpool-II, also the old primary and nodes that are down
+  // As in Pgpool-II, also for the old primary and for nodes that are down.
   for (int id = 0; id < cluster_.view().count; ++id) {
-    if (id != primary.number() && cluster_.view().at(id).status != shmem::NodeStatus::Unused)
-      others.push_back(id);
+    if (id == primary.number() || cluster_.view().at(id).status == shmem::NodeStatus::Unused)
+      continue;
+    const NodeChange change{id, primary.number(), replaced.number(), replaced.number()};
+    ++scripts_running_;
+    cluster_.scripts.run(NodeEvent::Follow, change, cluster_.config(),
+                         [this, id](const Status& ended) {
+                           if (!ended) failed_.push_back(id);
+                           if (--scripts_running_ == 0) cluster_.host.update_soon();
+                         });
   }
-  ++scripts_running_;
-  cluster_.scripts.follow(
-      primary.number(), replaced.number(), others, cluster_.config(),
-      [this] {
-        --scripts_running_;
-        cluster_.host.update_soon();
-      },
-      [this](int node) { failed_.push_back(node); });
 }
 
 void Followers::start(int primary, const std::vector<int>& standbys) {

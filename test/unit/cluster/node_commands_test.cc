@@ -70,7 +70,8 @@ TEST_F(NodeCommandsTest, OfOneKindOneAfterTheOtherAndOfSeveralAtOnce) {
     failed = !ended;
     EXPECT_EQ(written().find("end 1"), std::string::npos) << "another kind is not waited for";
   });
-  commands.follow(2, 0, {0, 1}, config, [&] { loop_.stop(); });
+  commands.run(NodeEvent::Follow, {0, 2, 0, 0}, config);
+  commands.run(NodeEvent::Follow, {1, 2, 0, 0}, config, [&](const Status&) { loop_.stop(); });
   EXPECT_EQ(written().find("end"), std::string::npos) << "nothing is waited for";
   loop_.run();
   EXPECT_TRUE(failed);
@@ -99,7 +100,7 @@ TEST_F(NodeCommandsTest, WithoutACommandItHasEnded) {
   int ended = 0;
   commands.run(NodeEvent::StandbyLost, {1, 0, 0, 0}, cluster(),
                [&](const Status& status) { ended += status ? 1 : 0; });
-  commands.follow(2, 0, {}, cluster(), [&] { loop_.stop(); });
+  commands.run(NodeEvent::Follow, {1, 2, 0, 0}, cluster(), [&](const Status&) { loop_.stop(); });
   EXPECT_EQ(ended, 0) << "never at once";
   loop_.run();
   EXPECT_EQ(ended, 1);
