@@ -178,7 +178,8 @@ private:
     at_standby_.close();
     at_primary_.close();
     next_.disarm();
-    owner_.ended(standby_.node, std::move(status));
+    owner_.outcomes_.push_back({standby_.node, std::move(status)});
+    if (owner_.outcomes_.size() == owner_.followers_.size()) owner_.done_(owner_.outcomes_);
   }
 
   Repointing& owner_;
@@ -200,20 +201,10 @@ Repointing::Repointing(ClusterContext& cluster, int primary, const std::vector<i
   for (const int id : standbys) standbys_.push_back(cluster.address(id));
   for (const NodeAddress& standby : standbys_)
     followers_.push_back(std::make_unique<Follower>(*this, standby));
-  nobody_.set(cluster.host.loop, [this] {
-    const Done nothing = std::exchange(done_, nullptr);
-    nothing({});
-  });
+  nobody_.set(cluster.host.loop, [this] { done_({}); });
   if (followers_.empty()) nobody_.arm(Milliseconds::zero());
 }
 
 Repointing::~Repointing() = default;
-
-void Repointing::ended(int node, Status status) {
-  outcomes_.push_back({node, std::move(status)});
-  if (outcomes_.size() < followers_.size()) return;
-  const Done done = std::exchange(done_, nullptr);
-  done(std::move(outcomes_));
-}
 
 } // namespace weir::cluster

@@ -37,8 +37,8 @@ public:
     int node = -1;
     Status status; // an error: what could not be done there, and what to do
   };
-  // Called once, when all have ended; may destroy the Repointing.
-  using Done = std::function<void(std::vector<Outcome>)>;
+  // Called once, when all have ended; must not destroy the Repointing at once.
+  using Done = std::function<void(const std::vector<Outcome>&)>;
 
   // Begins at once, all standbys at the same time. PRIMARY takes writes already, or will soon.
   // LIMIT: for all of it.
@@ -50,7 +50,6 @@ public:
 
 private:
   class Follower;
-  void ended(int node, Status status);
 
   ClusterContext& cluster_;
   const NodeAddress primary_;
@@ -58,7 +57,7 @@ private:
   std::vector<NodeAddress> standbys_;
   std::vector<std::unique_ptr<Follower>> followers_;
   std::vector<Outcome> outcomes_;
-  Done done_;
+  const Done done_;
   Timer nobody_; // there is none to be re-pointed
 };
 
