@@ -7,10 +7,11 @@
 
 #include "cluster/nodes/rival_primary.h"
 #include "common/config/config.h"
+#include "common/config/modes.h"
 
 namespace weir::cluster {
 
-enum class Clustering : std::uint8_t { Streaming, Logical, Raw };
+using config::Clustering;
 
 // Whether `seen` is about this server. After a reload, its node number may have been another's.
 bool is_about(const shmem::Observation& seen, std::string_view host, std::int64_t port);

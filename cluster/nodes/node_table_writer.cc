@@ -11,6 +11,7 @@
 #include "cluster/nodes/next_view.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
+#include "common/config/modes.h"
 
 namespace weir::cluster {
 namespace {
@@ -47,11 +48,6 @@ void explain_transition(shmem::NodeView& view, const std::vector<shmem::Observat
   }
 }
 
-Clustering clustering_of(const config::Config& config) {
-  if (config.backend_clustering_mode == "logical_replication") return Clustering::Logical;
-  return config.backend_clustering_mode == "raw" ? Clustering::Raw : Clustering::Streaming;
-}
-
 } // namespace
 
 bool NodeTableWriter::update(const config::Config& config) {
@@ -62,7 +58,7 @@ bool NodeTableWriter::update(const config::Config& config) {
     if (config.backends[id].discovered) seen[id] = screen_discovered(seen[id], expected_system_);
     if (agreed_) seen[id] = as_agreed(seen[id], (*agreed_)[id].down);
   }
-  const Clustering clustering = clustering_of(config);
+  const Clustering clustering = config::modes_of(config).clustering;
   const bool has_user = !config.sr_check_user.empty() || !config.health_check_user.empty();
   if (clustering == Clustering::Streaming) mark_overtaken(seen);
   update_incumbent(config, seen);
