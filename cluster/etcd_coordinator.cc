@@ -37,7 +37,9 @@ EtcdCoordinator::EtcdCoordinator(EventLoop& loop, shmem::Mapping& mapping, const
   leave_limit_.set(loop_, [this] {
     if (auto left = std::exchange(left_, nullptr)) left();
   });
-  handover_limit_.set(loop_, [this] { end_handover(); });
+  handover_limit_.set(loop_, [this] {
+    for (const auto& done : std::exchange(await_handover_, {})) done();
+  });
   // Until the watchdog reports, no node is down and no client writes.
   nodes_.agree_on(AgreedNodes{});
   mapping_.watchdog().passage = shmem::Passage::Held;
@@ -252,10 +254,6 @@ void EtcdCoordinator::await_handover(Milliseconds limit, const std::function<voi
   if (!word_.has_address) return done();
   if (await_handover_.empty()) handover_limit_.arm(limit);
   await_handover_.push_back(done);
-}
-
-void EtcdCoordinator::end_handover() {
-  for (const auto& done : std::exchange(await_handover_, {})) done();
 }
 
 void EtcdCoordinator::leave(const std::function<void()>& done) {

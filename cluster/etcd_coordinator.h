@@ -56,7 +56,6 @@ private:
   void finish_agreement(const std::string& refusal);
   void propose();
   void send(const NodeProposal& proposal);
-  void end_handover();
   void notify();
 
   EventLoop& loop_;

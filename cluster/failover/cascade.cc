@@ -134,7 +134,7 @@ private:
   }
   void end() {
     stop();
-    owner_.on_moved();
+    if (++owner_.moved_ == owner_.moves_.size()) owner_.done_(owner_.objection_);
   }
   void stop() {
     pause_.disarm();
@@ -171,10 +171,6 @@ Cascade::Cascade(ClusterContext& cluster, NodeId source, NodeId target, Done don
 }
 
 Cascade::~Cascade() = default;
-
-void Cascade::on_moved() {
-  if (++moved_ == moves_.size()) done_(objection_);
-}
 
 void Cascade::undo() {
   for (Move& move : moves_) move.undo();

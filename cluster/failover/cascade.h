@@ -28,7 +28,6 @@ public:
 
 private:
   class Move;
-  void on_moved();
 
   std::list<Move> moves_;
   const bool refuses_; // switchover_checks

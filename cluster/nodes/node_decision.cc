@@ -48,11 +48,6 @@ NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int
   return {true, {}, true};
 }
 
-NodeDecision may_drain(const shmem::NodeView& view, int id) {
-  if (view.at(id).detached()) return refuse(fmt::format("node {} is detached", id));
-  return accept();
-}
-
 // SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers
 // that can be written to is the right one.
 NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, bool streaming) {
@@ -128,7 +123,8 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
   }
   switch (request.action) {
   case NodeAction::Attach: return accept();
-  case NodeAction::Drain: return may_drain(view, id);
+  case NodeAction::Drain:
+    return view.at(id).detached() ? refuse(fmt::format("node {} is detached", id)) : accept();
   case NodeAction::Detach:
   case NodeAction::DetachGracefully: return may_detach(view, id, streaming, pid);
   case NodeAction::Promote:

@@ -46,10 +46,6 @@ void NodeDrains::begin(const shmem::NodeRequest& request, Answer answer) {
       {request.node, std::chrono::seconds(request.timeout), now, now, std::move(answer)});
 }
 
-void NodeDrains::end(int node, std::string_view by) {
-  set(node, false, by);
-}
-
 void NodeDrains::set(int node, bool active, std::string_view by) {
   const shmem::Drain drain = nodes_.view().at(node).drain;
   if (drain.active() == active) return;
@@ -160,10 +156,8 @@ bool NodeDrains::try_answer(Command& command, const config::Config& config,
 }
 
 bool NodeDrains::waiting() const {
-  const shmem::NodeView& view = nodes_.view();
-  return !commands_.empty() ||
-         std::any_of(view.nodes.begin(), view.nodes.begin() + view.count,
-                     [](const shmem::Node& node) { return node.drain.waits(); });
+  const auto waits = [](const shmem::Node& node) { return node.drain.waits(); };
+  return !commands_.empty() || std::ranges::any_of(nodes_.view().nodes, waits);
 }
 
 } // namespace weir::cluster

@@ -26,7 +26,7 @@ public:
 
   // `answer` is called by a later settle().
   void begin(const shmem::NodeRequest& request, Answer answer);
-  void end(int node, std::string_view by);
+  void end(int node, std::string_view by) { set(node, false, by); }
   // Adopts the later commands of other members.
   void merge_members();
   // Call it when the node table has been published. True if it must be published again.
