@@ -10,6 +10,9 @@
 namespace weir::cluster {
 namespace {
 
+constexpr const char* kOtherCluster =
+    "it belongs to another cluster (its system identifier differs)";
+
 // The node is up, and does not lead to several servers as a load balancer does.
 bool identifies_server(const shmem::Observation& seen) {
   return seen.belief == shmem::Belief::Up && seen.started_at != 0 && !seen.several_servers;
@@ -142,8 +145,7 @@ private:
 
   // Empty if a server that is not yet a node may become one.
   std::string_view objection_to(const ServerIdentity& identity) const {
-    if (identity.system != plan_.discovered.system)
-      return "it belongs to another cluster (its system identifier differs)";
+    if (identity.system != plan_.discovered.system) return kOtherCluster;
     if (identity.standby)
       return identity.delayed ? "it is a delayed standby (recovery_min_apply_delay is set)" : "";
     if (has_primary_) return "it is writable, but another node is the primary";
@@ -232,15 +234,10 @@ std::optional<int> port_in_application_name(std::string_view name) {
 }
 
 shmem::Observation screen_discovered(shmem::Observation seen, std::uint64_t system) {
-  if (seen.belief == shmem::Belief::Unknown) return seen;
-  std::string_view objection;
-  if (seen.system == 0) {
-    objection = "its system identifier has not been read yet";
-  } else if (seen.system != system) {
-    objection = "it belongs to another cluster (its system identifier differs)";
-  } else {
-    return seen;
-  }
+  const bool is_member = seen.system != 0 && seen.system == system;
+  if (is_member || seen.belief == shmem::Belief::Unknown) return seen;
+  const std::string_view objection =
+      seen.system == 0 ? "its system identifier has not been read yet" : kOtherCluster;
   if (seen.belief == shmem::Belief::Up) {
     seen.belief = shmem::Belief::Doubtful;
     if (seen.text.view().empty()) seen.text.assign(objection);
