@@ -16,45 +16,35 @@ constexpr std::size_t kStateColumn = 4;
 constexpr const char* kBufferColumns[] = {"recv_pos",    "pkt_pos",   "pkt_remain", "send_pos",
                                           "send_remain", "pkt_avail", "send_avail"};
 
-std::vector<Column> sockets_columns() {
-  return {{"type"},
-          {"user"},
-          {"database"},
-          {"replication"},
-          {"state"},
-          {"addr"},
-          {"port", kInt4},
-          {"local_addr"},
-          {"local_port", kInt4},
-          {"connect_time"},
-          {"request_time"},
-          {"wait", kInt4},
-          {"wait_us", kInt4},
-          {"close_needed", kInt4},
-          {"ptr"},
-          {"link"},
-          {"remote_pid", kInt4},
-          {"tls"},
-          {"application_name"},
-          {"prepared_statements", kInt4},
-          {"id", kInt4},
-          {"child", kInt4},
-          {"node", kInt4},
-          {"held_for"},
-          {"held_seconds", kInt8}};
-}
-
-std::vector<Column> all_sockets_columns() {
-  std::vector<Column> columns = sockets_columns();
-  auto at = columns.begin() + kPgBouncerColumns;
-  for (const char* name : kBufferColumns) at = columns.insert(at, {name, kInt4}) + 1;
-  return columns;
-}
-
 } // namespace
 
 Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
-  Rowset out{sockets_columns(), {}};
+  Rowset out;
+  out.columns = {{"type"},
+                 {"user"},
+                 {"database"},
+                 {"replication"},
+                 {"state"},
+                 {"addr"},
+                 {"port", kInt4},
+                 {"local_addr"},
+                 {"local_port", kInt4},
+                 {"connect_time"},
+                 {"request_time"},
+                 {"wait", kInt4},
+                 {"wait_us", kInt4},
+                 {"close_needed", kInt4},
+                 {"ptr"},
+                 {"link"},
+                 {"remote_pid", kInt4},
+                 {"tls"},
+                 {"application_name"},
+                 {"prepared_statements", kInt4},
+                 {"id", kInt4},
+                 {"child", kInt4},
+                 {"node", kInt4},
+                 {"held_for"},
+                 {"held_seconds", kInt8}};
   out.rows.reserve(sockets.size());
   for (const SocketFacts& s : sockets) {
     out.add(clients ? "C" : "S", s.user, s.database, s.replication, socket_state_text(s.state),
@@ -69,7 +59,9 @@ Rowset show_sockets(const std::vector<SocketFacts>& sockets, bool clients) {
 }
 
 Rowset show_all_sockets(const Census& census, bool only_active) {
-  Rowset out{all_sockets_columns(), {}};
+  Rowset out = show_sockets({}, true);
+  auto at = out.columns.begin() + kPgBouncerColumns;
+  for (const char* name : kBufferColumns) at = out.columns.insert(at, {name, kInt4}) + 1;
   for (const bool clients : {true, false}) {
     for (Row& row : show_sockets(clients ? census.clients : census.servers, clients).rows) {
       std::string& state = *row[kStateColumn];

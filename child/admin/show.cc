@@ -3,18 +3,21 @@
 namespace weir::admin {
 
 std::vector<Column> show_columns(ShowCommand command) {
+  // No result has columns that depend on its rows, so an empty installation shows them all.
+  static const config::Config kConfig{};
+  const shmem::NodeView nodes{};
   switch (command) {
-  case ShowCommand::Nodes: return nodes_columns();
-  case ShowCommand::Processes: return processes_columns();
-  case ShowCommand::Pools: return pools_columns();
-  case ShowCommand::Status: return status_columns();
-  case ShowCommand::BackendStats: return backend_stats_columns();
-  case ShowCommand::HealthCheckStats: return health_check_columns();
-  case ShowCommand::RouteStats: return route_stats_columns();
-  case ShowCommand::Version: return version_columns();
-  case ShowCommand::Watchdog: return watchdog_columns();
-  case ShowCommand::Failover: return failover_columns();
-  case ShowCommand::Cache: return cache_columns();
+  case ShowCommand::Nodes: return show_nodes(nodes, {}, -1, true).columns;
+  case ShowCommand::Processes: return show_processes({}).columns;
+  case ShowCommand::Pools: return show_pools({}).columns;
+  case ShowCommand::Status: return show_status({}).columns;
+  case ShowCommand::BackendStats: return show_backend_stats(nodes, {}, true).columns;
+  case ShowCommand::HealthCheckStats: return show_health_checks(nodes, {}, true).columns;
+  case ShowCommand::RouteStats: return show_route_stats(nodes, {}, {}, true).columns;
+  case ShowCommand::Version: return show_version().columns;
+  case ShowCommand::Watchdog: return show_watchdog(kConfig, {}).columns;
+  case ShowCommand::Failover: return show_failover({}).columns;
+  case ShowCommand::Cache: return show_cache(kConfig, {}).columns;
   }
   return {};
 }

@@ -1,8 +1,6 @@
 // SHOW POOL_CACHE. Pure.
 #pragma once
 
-#include <vector>
-
 #include "common/admin/rowset.h"
 #include "common/config/config.h"
 #include "common/shmem/cache_row.h"
@@ -11,6 +9,5 @@ namespace weir::admin {
 
 // One row. As in Pgpool-II, it has only zeros while the query cache is off.
 Rowset show_cache(const config::Config& config, const shmem::CacheTotals& totals);
-std::vector<Column> cache_columns();
 
 } // namespace weir::admin

@@ -24,7 +24,7 @@ ProcessFacts without_connections(const ProcessFacts& process) {
 } // namespace
 
 Rowset show_client_slots(std::span<const ProcessFacts> processes, std::int64_t client_limit) {
-  Rowset out{processes_columns(), {}};
+  Rowset out = show_processes({});
   std::vector<Row> free_rows;
   for (const ProcessFacts& process : processes) {
     std::map<std::int32_t, std::vector<shmem::BackendRow>> held;

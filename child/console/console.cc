@@ -62,10 +62,10 @@ std::vector<shmem::NodeTotals> node_totals(const ConsoleServices& services) {
   return totals;
 }
 
-shmem::WatchdogWord watchdog_word(const ConsoleServices& services) {
-  shmem::WatchdogWord word;
-  services.runtime.context().mapping->watchdog().watchdog.read(word);
-  return word;
+template <typename T> T read_published(const shmem::Published<T>& source) {
+  T value;
+  source.read(value);
+  return value;
 }
 
 std::int64_t client_limit(const config::Config& config) {
@@ -131,13 +131,16 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
                : admin::show_pools(processes());
   case admin::ShowCommand::Status: {
     const config::Config& config = services.runtime.config();
-    return admin::show_status(administrator ? config : config::without_sensitive_values(config),
-                              nodes, mapping.observations().delays(nodes.count));
+    return admin::show_status(
+        admin::status_items(administrator ? config : config::without_sensitive_values(config),
+                            nodes, mapping.observations().delays(nodes.count)));
   }
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:
-    return admin::show_watchdog(services.runtime.config(), watchdog_word(services));
-  case admin::ShowCommand::Failover: return admin::show_failover(mapping.status());
+    return admin::show_watchdog(services.runtime.config(),
+                                read_published(mapping.watchdog().watchdog));
+  case admin::ShowCommand::Failover:
+    return admin::show_failover(read_published(mapping.status().failover));
   case admin::ShowCommand::Cache:
     return admin::show_cache(services.runtime.config(), mapping.cache_totals());
   }

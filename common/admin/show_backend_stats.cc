@@ -16,26 +16,23 @@ shmem::NodeTotals totals_of(std::span<const shmem::NodeTotals> totals, std::size
 
 } // namespace
 
-std::vector<Column> backend_stats_columns() {
-  return {{"node_id", kInt4},
-          {"hostname"},
-          {"port", kInt4},
-          {"status"},
-          {"role"},
-          {"select_cnt", kInt8},
-          {"insert_cnt", kInt8},
-          {"update_cnt", kInt8},
-          {"delete_cnt", kInt8},
-          {"ddl_cnt", kInt8},
-          {"other_cnt", kInt8},
-          {"panic_cnt", kInt8},
-          {"fatal_cnt", kInt8},
-          {"error_cnt", kInt8}};
-}
-
 Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                           bool streaming) {
-  Rowset out{backend_stats_columns(), {}};
+  Rowset out;
+  out.columns = {{"node_id", kInt4},
+                 {"hostname"},
+                 {"port", kInt4},
+                 {"status"},
+                 {"role"},
+                 {"select_cnt", kInt8},
+                 {"insert_cnt", kInt8},
+                 {"update_cnt", kInt8},
+                 {"delete_cnt", kInt8},
+                 {"ddl_cnt", kInt8},
+                 {"other_cnt", kInt8},
+                 {"panic_cnt", kInt8},
+                 {"fatal_cnt", kInt8},
+                 {"error_cnt", kInt8}};
   for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);
@@ -48,14 +45,11 @@ Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::N
   return out;
 }
 
-std::vector<Column> route_stats_columns() {
-  return {{"node_id", kInt4}, {"hostname"},         {"port", kInt4},     {"role"},
-          {"reason"},         {"decisions", kInt8}, {"dry_runs", kInt8}, {"explanation"}};
-}
-
 Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                         std::span<const ReasonText> reasons, bool streaming) {
-  Rowset out{route_stats_columns(), {}};
+  Rowset out;
+  out.columns = {{"node_id", kInt4}, {"hostname"},         {"port", kInt4},     {"role"},
+                 {"reason"},         {"decisions", kInt8}, {"dry_runs", kInt8}, {"explanation"}};
   for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);

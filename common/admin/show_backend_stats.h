@@ -4,7 +4,6 @@
 
 #include <span>
 #include <string_view>
-#include <vector>
 
 #include "common/admin/rowset.h"
 #include "common/shmem/counters/statement_counts.h"
@@ -14,7 +13,6 @@ namespace weir::admin {
 
 // Pgpool-II's columns. Counts are since pgweir started, over all children; a statement counts where
 // it is sent, also if it fails, and again if it is run again elsewhere.
-std::vector<Column> backend_stats_columns();
 // One row a node id. TOTALS by node id; STREAMING as in show_nodes().
 Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                           bool streaming);
@@ -26,7 +24,6 @@ struct ReasonText {
 };
 
 // node_id, hostname, port, role, reason, decisions, dry_runs, explanation.
-std::vector<Column> route_stats_columns();
 // One row for each node and reason that was ever counted there.
 Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                         std::span<const ReasonText> reasons, bool streaming);

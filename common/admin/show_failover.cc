@@ -38,20 +38,14 @@ std::string failover_data_loss(const shmem::FailoverStatus& status) {
                                           : "possible: " + valid_utf8(status.loss_cause.view());
 }
 
-std::vector<Column> failover_columns() {
-  return {{"automatic_promotion"}, {"detail"}, {"data_loss"}, {"warnings"}};
-}
-
-Rowset show_failover(const shmem::ServerStatus& server) {
-  shmem::FailoverStatus status;
-  server.failover.read(status);
+Rowset show_failover(const shmem::FailoverStatus& status) {
   std::string warnings;
   for (const std::string_view text :
        {status.lost_commits.view(), status.blocked_commits.view(),
         status.synchronous_problem.view(), status.hang_risk.view(), status.losses.view()}) {
     if (!text.empty()) warnings += (warnings.empty() ? "" : "; ") + valid_utf8(text);
   }
-  return {failover_columns(),
+  return {{{"automatic_promotion"}, {"detail"}, {"data_loss"}, {"warnings"}},
           {Row{std::string(failover_mode_name(status.mode)), valid_utf8(failover_detail(status)),
                failover_data_loss(status), warnings}}};
 }

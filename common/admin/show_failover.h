@@ -2,7 +2,6 @@
 #pragma once
 
 #include <string_view>
-#include <vector>
 
 #include "common/admin/rowset.h"
 #include "common/shmem/layout.h"
@@ -15,7 +14,6 @@ std::string_view failover_detail(const shmem::FailoverStatus& status);
 // Whether a failover now would lose acknowledged commits: "none", "possible: CAUSE" or "unknown".
 std::string failover_data_loss(const shmem::FailoverStatus& status);
 
-std::vector<Column> failover_columns();
-Rowset show_failover(const shmem::ServerStatus& server);
+Rowset show_failover(const shmem::FailoverStatus& status);
 
 } // namespace weir::admin

@@ -16,32 +16,29 @@ std::string average_text(std::uint64_t sum, std::uint64_t count) {
 
 } // namespace
 
-std::vector<Column> health_check_columns() {
-  return {{"node_id", kInt4},
-          {"hostname"},
-          {"port", kInt4},
-          {"status"},
-          {"role"},
-          {"last_status_change"},
-          {"total_count", kInt8},
-          {"success_count", kInt8},
-          {"fail_count", kInt8},
-          {"skip_count", kInt8},
-          {"retry_count", kInt8},
-          {"average_retry_count"},
-          {"max_retry_count", kInt8},
-          {"max_duration", kInt8},
-          {"min_duration", kInt8},
-          {"average_duration"},
-          {"last_health_check"},
-          {"last_successful_health_check"},
-          {"last_skip_health_check"},
-          {"last_failed_health_check"}};
-}
-
 Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts,
                           bool streaming) {
-  Rowset out{health_check_columns(), {}};
+  Rowset out;
+  out.columns = {{"node_id", kInt4},
+                 {"hostname"},
+                 {"port", kInt4},
+                 {"status"},
+                 {"role"},
+                 {"last_status_change"},
+                 {"total_count", kInt8},
+                 {"success_count", kInt8},
+                 {"fail_count", kInt8},
+                 {"skip_count", kInt8},
+                 {"retry_count", kInt8},
+                 {"average_retry_count"},
+                 {"max_retry_count", kInt8},
+                 {"max_duration", kInt8},
+                 {"min_duration", kInt8},
+                 {"average_duration"},
+                 {"last_health_check"},
+                 {"last_successful_health_check"},
+                 {"last_skip_health_check"},
+                 {"last_failed_health_check"}};
   for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::CheckCounts checks = id < counts.size() ? counts[id] : shmem::CheckCounts{};

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <span>
-#include <vector>
 
 #include "common/admin/rowset.h"
 #include "common/shmem/counters/check_counts.h"
@@ -12,7 +11,6 @@ namespace weir::admin {
 
 // Pgpool-II's columns. Durations are in ms, those of checks with their repetitions. No check is
 // ever skipped.
-std::vector<Column> health_check_columns();
 // One row a node id. COUNTS by node id; STREAMING as in show_nodes().
 Rowset show_health_checks(const shmem::NodeView& nodes, std::span<const shmem::CheckCounts> counts,
                           bool streaming);

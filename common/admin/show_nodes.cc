@@ -37,29 +37,26 @@ std::string delay_of(const NodeFacts& facts, bool primary, DelayUnit unit) {
 
 } // namespace
 
-std::vector<Column> nodes_columns() {
-  return {{"node_id", kInt4},
-          {"hostname"},
-          {"port", kInt4},
-          {"status"},
-          {"pg_status"},
-          {"lb_weight"},
-          {"role"},
-          {"pg_role"},
-          {"select_cnt", kInt8},
-          {"load_balance_node"},
-          {"replication_delay"},
-          {"replication_state"},
-          {"replication_sync_state"},
-          {"last_status_change"},
-          {"reason"},
-          {"connections", kInt4},
-          {"connection_limit", kInt4}};
-}
-
 Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts,
                   int load_balance_node, bool streaming, DelayUnit unit) {
-  Rowset out{nodes_columns(), {}};
+  Rowset out;
+  out.columns = {{"node_id", kInt4},
+                 {"hostname"},
+                 {"port", kInt4},
+                 {"status"},
+                 {"pg_status"},
+                 {"lb_weight"},
+                 {"role"},
+                 {"pg_role"},
+                 {"select_cnt", kInt8},
+                 {"load_balance_node"},
+                 {"replication_delay"},
+                 {"replication_state"},
+                 {"replication_sync_state"},
+                 {"last_status_change"},
+                 {"reason"},
+                 {"connections", kInt4},
+                 {"connection_limit", kInt4}};
   const int count = std::clamp<int>(nodes.count, 0, shmem::kMaxNodes);
   double total = 0;
   for (int id = 0; id < count; ++id) total += nodes.at(id).weight;

@@ -26,8 +26,7 @@ struct NodeFacts {
 // Pgpool-II's columns, then `reason`: why a node is not usable, or gets no reads; empty if it is;
 // and `connections` of pgweir there, and `connection_limit`, how many it can have. lb_weight and
 // replication_delay are text, for the forms that Pgpool-II's users parse ("0.500000", "1 second").
-std::vector<Column> nodes_columns();
-
+//
 // One row for each node id in use, and for each that is left out between them ("unused"). FACTS by
 // node id; a node without facts has not been asked. LOAD_BALANCE_NODE: of the session that asks, -1
 // none. STREAMING: the clustering mode, which decides between primary/standby and main/replica.

@@ -38,37 +38,34 @@ std::string_view status_of(const ProcessFacts& process, const BackendRow& backen
 
 } // namespace
 
-std::vector<Column> pools_columns() {
-  return {{"pool_pid", kInt4},
-          {"start_time"},
-          {"client_connection_count", kInt8},
-          {"pool_id", kInt4},
-          {"backend_id", kInt4},
-          {"database"},
-          {"username"},
-          {"backend_connection_time"},
-          {"client_connection_time"},
-          {"client_disconnection_time"},
-          {"client_idle_duration", kInt8},
-          {"majorversion", kInt4},
-          {"minorversion", kInt4},
-          {"pool_counter", kInt8},
-          {"pool_backendpid", kInt4},
-          {"pool_connected", kInt4},
-          {"status"},
-          {"load_balance_node", kInt4},
-          {"client_host"},
-          {"client_port"},
-          {"statement"}};
-}
-
 Row free_pool_row(const ProcessFacts& process, std::size_t pool_id, std::size_t node) {
   return to_row(process.pid, time_text(process.started_at), process.served, pool_id, node, "", "",
                 "", "", "", 0, 0, 0, 0, 0, 0, "Wait for connection", 0, "", "", "");
 }
 
 Rowset show_pools(std::span<const ProcessFacts> processes) {
-  Rowset out{pools_columns(), {}};
+  Rowset out;
+  out.columns = {{"pool_pid", kInt4},
+                 {"start_time"},
+                 {"client_connection_count", kInt8},
+                 {"pool_id", kInt4},
+                 {"backend_id", kInt4},
+                 {"database"},
+                 {"username"},
+                 {"backend_connection_time"},
+                 {"client_connection_time"},
+                 {"client_disconnection_time"},
+                 {"client_idle_duration", kInt8},
+                 {"majorversion", kInt4},
+                 {"minorversion", kInt4},
+                 {"pool_counter", kInt8},
+                 {"pool_backendpid", kInt4},
+                 {"pool_connected", kInt4},
+                 {"status"},
+                 {"load_balance_node", kInt4},
+                 {"client_host"},
+                 {"client_port"},
+                 {"statement"}};
   for (const ProcessFacts& process : processes) {
     PoolIds ids;
     for (const BackendRow& backend : process.backends) {

@@ -10,8 +10,7 @@
 namespace weir::admin {
 
 // Pgpool-II's columns and no others.
-std::vector<Column> pools_columns();
-
+//
 // One row for each server connection that is open. Pgpool-II shows its empty slots as well:
 // children x max_pool x nodes rows; pgweir has no such slots. Connections of one child to one
 // database for one user that lie on different nodes share a pool_id; with a second one to the same

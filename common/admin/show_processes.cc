@@ -54,25 +54,22 @@ std::string_view client_status_text(const SessionRow& session) {
   }
 }
 
-std::vector<Column> processes_columns() {
-  return {{"pool_pid", kInt4},
-          {"start_time"},
-          {"client_connection_count", kInt8},
-          {"database"},
-          {"username"},
-          {"backend_connection_time"},
-          {"pool_counter", kInt8},
-          {"status"},
-          {"clients", kInt4},
-          {"waiting", kInt4},
-          {"draining"},
-          {"busy_percent", kInt4},
-          {"asleep", kInt4},
-          {"moved_away", kInt8}};
-}
-
 Rowset show_processes(std::span<const ProcessFacts> processes) {
-  Rowset out{processes_columns(), {}};
+  Rowset out;
+  out.columns = {{"pool_pid", kInt4},
+                 {"start_time"},
+                 {"client_connection_count", kInt8},
+                 {"database"},
+                 {"username"},
+                 {"backend_connection_time"},
+                 {"pool_counter", kInt8},
+                 {"status"},
+                 {"clients", kInt4},
+                 {"waiting", kInt4},
+                 {"draining"},
+                 {"busy_percent", kInt4},
+                 {"asleep", kInt4},
+                 {"moved_away", kInt8}};
   for (const ProcessFacts& process : processes) {
     const SessionRow* newest = newest_logged_in(process);
     std::int64_t oldest = 0;

@@ -30,8 +30,7 @@ struct ProcessFacts {
 std::string_view client_status_text(const shmem::SessionRow& session);
 
 // Pgpool-II's columns, then `clients` and `waiting` (now) and `draining`.
-std::vector<Column> processes_columns();
-
+//
 // One row a child. A child serves many clients: client_connection_count is those served since it
 // started; database and username are those of the client that came last; status is that of its
 // busiest client; backend_connection_time is that of its oldest server connection and pool_counter

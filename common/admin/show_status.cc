@@ -64,12 +64,8 @@ std::vector<StatusItem> status_items(const config::Config& config, const shmem::
   return items;
 }
 
-std::vector<Column> status_columns() {
-  return {{"item"}, {"value"}, {"description"}};
-}
-
 Rowset show_status(const std::vector<StatusItem>& items) {
-  Rowset out{status_columns(), {}};
+  Rowset out{{{"item"}, {"value"}, {"description"}}, {}};
   for (const StatusItem& item : items) out.add(item.item, item.value, item.description);
   return out;
 }

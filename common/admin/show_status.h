@@ -25,11 +25,6 @@ struct StatusItem {
 std::vector<StatusItem> status_items(const config::Config& config, const shmem::NodeView& nodes,
                                      std::span<const shmem::ReplicationDelay> delays = {});
 
-std::vector<Column> status_columns();
 Rowset show_status(const std::vector<StatusItem>& items);
-inline Rowset show_status(const config::Config& config, const shmem::NodeView& nodes,
-                          std::span<const shmem::ReplicationDelay> delays) {
-  return show_status(status_items(config, nodes, delays));
-}
 
 } // namespace weir::admin

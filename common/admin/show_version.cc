@@ -20,12 +20,8 @@ std::string console_version(const config::Config& config) {
                                                       : fmt::format("{}/pgweir", release_version());
 }
 
-std::vector<Column> version_columns() {
-  return {{"pool_version"}};
-}
-
 Rowset show_version() {
-  return {version_columns(), {Row{fmt::format("4.7.0 (pgweir {})", release_version())}}};
+  return {{{"pool_version"}}, {Row{fmt::format("4.7.0 (pgweir {})", release_version())}}};
 }
 
 } // namespace weir::admin

@@ -20,8 +20,6 @@ std::string program_version(const config::Config& config);
 // The server_version that clients of the console are told.
 std::string console_version(const config::Config& config);
 
-std::vector<Column> version_columns();
-
 // The release of Pgpool-II whose SHOW commands are the model, as programs read "N.N" at its start,
 // then pgweir's own.
 Rowset show_version();

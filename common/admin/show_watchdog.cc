@@ -38,15 +38,12 @@ std::string_view membership_text(std::uint8_t revoked) {
   return kMemberships[revoked < std::size(kMemberships) ? revoked : 0];
 }
 
-std::vector<Column> watchdog_columns() {
-  return {{"pgweir_id", kInt4}, {"hostname"}, {"pgpool_port", kInt4},
-          {"wd_port", kInt4},   {"state"},    {"membership"},
-          {"priority", kInt4},  {"is_local"}, {"has_delegate_ip"},
-          {"etcd_member"}};
-}
-
 Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& word) {
-  Rowset out{watchdog_columns(), {}};
+  Rowset out;
+  out.columns = {{"pgweir_id", kInt4}, {"hostname"}, {"pgpool_port", kInt4},
+                 {"wd_port", kInt4},   {"state"},    {"membership"},
+                 {"priority", kInt4},  {"is_local"}, {"has_delegate_ip"},
+                 {"etcd_member"}};
   if (!config.use_watchdog) return out;
   for (std::size_t at = 0; at < config.pgweirs.size() && at < shmem::kMaxNodes; ++at) {
     const config::PgweirConfig& pgweir = config.pgweirs[at];

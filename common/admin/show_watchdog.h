@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <string_view>
-#include <vector>
 
 #include "common/admin/rowset.h"
 #include "common/config/config.h"
@@ -22,7 +21,6 @@ PgweirState pgweir_state(const shmem::WatchdogWord& word, int id);
 // Of shmem::PgweirView.
 std::string_view membership_text(std::uint8_t revoked);
 
-std::vector<Column> watchdog_columns();
 // One row for each that is configured; none without use_watchdog.
 Rowset show_watchdog(const config::Config& config, const shmem::WatchdogWord& word);
 

@@ -44,17 +44,17 @@ protected:
 };
 
 TEST_F(ShowNodes, columns) {
-  EXPECT_EQ(names_of(nodes_columns()),
+  EXPECT_EQ(names_of(show().columns),
             (Names{"node_id", "hostname", "port", "status", "pg_status", "lb_weight", "role",
                    "pg_role", "select_cnt", "load_balance_node", "replication_delay",
                    "replication_state", "replication_sync_state", "last_status_change", "reason",
                    "connections", "connection_limit"}));
-  EXPECT_EQ(names_of(show().columns), names_of(nodes_columns()));
-  EXPECT_EQ(type_of(nodes_columns(), "node_id"), kInt4);
-  EXPECT_EQ(type_of(nodes_columns(), "port"), kInt4);
-  EXPECT_EQ(type_of(nodes_columns(), "select_cnt"), kInt8);
-  EXPECT_EQ(type_of(nodes_columns(), "lb_weight"), kText);
-  EXPECT_EQ(type_of(nodes_columns(), "replication_delay"), kText);
+  EXPECT_EQ(names_of(show().columns), names_of(show_nodes(*view_, {}, -1, true).columns));
+  EXPECT_EQ(type_of(show().columns, "node_id"), kInt4);
+  EXPECT_EQ(type_of(show().columns, "port"), kInt4);
+  EXPECT_EQ(type_of(show().columns, "select_cnt"), kInt8);
+  EXPECT_EQ(type_of(show().columns, "lb_weight"), kText);
+  EXPECT_EQ(type_of(show().columns, "replication_delay"), kText);
 }
 
 TEST_F(ShowNodes, values) {

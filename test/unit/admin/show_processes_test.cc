@@ -66,13 +66,13 @@ Rowset pools_of(const ProcessFacts& facts) {
 }
 
 TEST(ShowProcesses, columns) {
-  EXPECT_EQ(names_of(processes_columns()),
+  EXPECT_EQ(names_of(show_processes({}).columns),
             (Names{"pool_pid", "start_time", "client_connection_count", "database", "username",
                    "backend_connection_time", "pool_counter", "status", "clients", "waiting",
                    "draining", "busy_percent", "asleep", "moved_away"}));
-  EXPECT_EQ(type_of(processes_columns(), "pool_pid"), kInt4);
-  EXPECT_EQ(type_of(processes_columns(), "client_connection_count"), kInt8);
-  EXPECT_EQ(type_of(processes_columns(), "pool_counter"), kInt8);
+  EXPECT_EQ(type_of(show_processes({}).columns, "pool_pid"), kInt4);
+  EXPECT_EQ(type_of(show_processes({}).columns, "client_connection_count"), kInt8);
+  EXPECT_EQ(type_of(show_processes({}).columns, "pool_counter"), kInt8);
 }
 
 TEST(ShowProcesses, values) {
@@ -152,30 +152,30 @@ TEST(ShowProcesses, status_is_that_of_the_busiest_client) {
 }
 
 TEST(ShowPools, columns) {
-  EXPECT_EQ(names_of(pools_columns()), (Names{"pool_pid",
-                                              "start_time",
-                                              "client_connection_count",
-                                              "pool_id",
-                                              "backend_id",
-                                              "database",
-                                              "username",
-                                              "backend_connection_time",
-                                              "client_connection_time",
-                                              "client_disconnection_time",
-                                              "client_idle_duration",
-                                              "majorversion",
-                                              "minorversion",
-                                              "pool_counter",
-                                              "pool_backendpid",
-                                              "pool_connected",
-                                              "status",
-                                              "load_balance_node",
-                                              "client_host",
-                                              "client_port",
-                                              "statement"}));
-  EXPECT_EQ(type_of(pools_columns(), "pool_backendpid"), kInt4);
-  EXPECT_EQ(type_of(pools_columns(), "load_balance_node"), kInt4);
-  EXPECT_EQ(type_of(pools_columns(), "client_port"), kText) << "it may be empty";
+  EXPECT_EQ(names_of(show_pools({}).columns), (Names{"pool_pid",
+                                                     "start_time",
+                                                     "client_connection_count",
+                                                     "pool_id",
+                                                     "backend_id",
+                                                     "database",
+                                                     "username",
+                                                     "backend_connection_time",
+                                                     "client_connection_time",
+                                                     "client_disconnection_time",
+                                                     "client_idle_duration",
+                                                     "majorversion",
+                                                     "minorversion",
+                                                     "pool_counter",
+                                                     "pool_backendpid",
+                                                     "pool_connected",
+                                                     "status",
+                                                     "load_balance_node",
+                                                     "client_host",
+                                                     "client_port",
+                                                     "statement"}));
+  EXPECT_EQ(type_of(show_pools({}).columns, "pool_backendpid"), kInt4);
+  EXPECT_EQ(type_of(show_pools({}).columns, "load_balance_node"), kInt4);
+  EXPECT_EQ(type_of(show_pools({}).columns, "client_port"), kText) << "it may be empty";
 }
 
 TEST(ShowPools, values) {

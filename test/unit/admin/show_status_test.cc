@@ -127,7 +127,7 @@ TEST_F(ShowStatus, rows) {
   EXPECT_EQ(cell(rows, 0, "value"), "1");
   EXPECT_EQ(cell(rows, 1, "value"), "");
   EXPECT_EQ(cell(rows, 1, "description"), "second");
-  EXPECT_EQ(show_status(config_, *nodes_, {}).rows.size(), names().size());
+  EXPECT_EQ(show_status(status_items(config_, *nodes_)).rows.size(), names().size());
 }
 
 TEST(ShowVersion, begins_with_a_release) {
