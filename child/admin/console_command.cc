@@ -21,6 +21,8 @@
 namespace weir::admin {
 namespace {
 
+using CommandKind = ConsoleCommand::Kind;
+
 constexpr std::size_t kLongestShown = 64; // of a client's text in an error of ours
 constexpr std::size_t kLongestName = 63;  // of a database or user, as servers have it
 constexpr char kSetForm[] =
@@ -41,7 +43,7 @@ constexpr Show kShows[] = {
 struct PoolerVerb {
   enum class Database { None, Optional, Required };
   std::string_view verb;
-  std::string_view tag;
+  const char* tag;
   shmem::PoolerAction action;
   Database database;
 };
@@ -60,7 +62,7 @@ constexpr PoolerVerb kPoolerVerbs[] = {
 
 struct NodeVerb {
   std::string_view verb;
-  std::string_view tag;
+  const char* tag;
   shmem::NodeAction action;
   const char* form; // the hint of a syntax error
 };
@@ -79,7 +81,7 @@ constexpr NodeVerb kNodeVerbs[] = {
 // What drivers ask for and set when they connect. An empty answer: it is only set.
 struct SessionParameter {
   std::string_view name;
-  std::string_view value;
+  const char* value;
 };
 constexpr SessionParameter kSessionParameters[] = {
     {"client_encoding", "UTF8"},
@@ -124,25 +126,6 @@ std::string_view without_end(std::string_view text) {
   return trim_spaces(text);
 }
 
-ConsoleCommand named_command(ConsoleCommand::Kind kind, std::string_view name = {}) {
-  ConsoleCommand command;
-  command.kind = kind;
-  command.name = name;
-  return command;
-}
-
-ConsoleCommand node_command(std::string_view tag, shmem::NodeAction action) {
-  ConsoleCommand command = named_command(ConsoleCommand::Kind::Node, tag);
-  command.action = action;
-  return command;
-}
-
-ConsoleCommand pooler_command(std::string_view tag, shmem::PoolerAction action) {
-  ConsoleCommand command = named_command(ConsoleCommand::Kind::Pooler, tag);
-  command.pooler = action;
-  return command;
-}
-
 Result<ConsoleCommand> parse_show(Words words, std::string_view text, bool select) {
   std::string name = words.at('"') ? lower(words.quoted('"').value_or("")) : words.word();
   if (!select && name == "transaction" && words.take_word("isolation") && words.take_word("level"))
@@ -150,17 +133,13 @@ Result<ConsoleCommand> parse_show(Words words, std::string_view text, bool selec
   if (!select && name == "time" && words.take_word("zone")) name = "timezone";
   if (name.empty() || !words.at_end()) return invalid(text);
   const auto* known = std::ranges::find(kShows, name, &Show::name);
-  if (known != std::end(kShows)) {
-    ConsoleCommand command = named_command(ConsoleCommand::Kind::Show, name);
-    command.show = known->show;
-    return command;
-  }
-  if (show_command(name)) return named_command(ConsoleCommand::Kind::ShowPool, name);
+  if (known != std::end(kShows))
+    return ConsoleCommand{.kind = CommandKind::Show, .show = known->show, .name = name};
+  if (show_command(name)) return ConsoleCommand{.kind = CommandKind::ShowPool, .name = name};
   const SessionParameter* parameter = select ? nullptr : session_parameter(name);
   if (parameter == nullptr) return invalid(text);
-  ConsoleCommand command = named_command(ConsoleCommand::Kind::ShowParameter, name);
-  command.value = parameter->value;
-  return command;
+  return ConsoleCommand{
+      .kind = CommandKind::ShowParameter, .name = name, .value = parameter->value};
 }
 
 Status check_name(std::string_view what, std::string_view name) {
@@ -177,8 +156,7 @@ Status check_name(std::string_view what, std::string_view name) {
 
 // Behind SET USER, DATABASE or POOL.
 Result<ConsoleCommand> parse_limits(Words words, std::string_view text, config::Section section) {
-  ConsoleCommand command = named_command(ConsoleCommand::Kind::SetLimits);
-  command.section = section;
+  ConsoleCommand command{.kind = CommandKind::SetLimits, .section = section};
   auto first = words.name();
   if (!first) return invalid(text, kSetForm);
   if (section == config::Section::Databases) command.database = std::move(*first);
@@ -207,7 +185,8 @@ Result<ConsoleCommand> parse_limits(Words words, std::string_view text, config::
 
 // Behind SET name =.
 Result<ConsoleCommand> parse_value(Words words, std::string_view text, std::string name) {
-  ConsoleCommand command = pooler_command("SET", shmem::PoolerAction::Set);
+  ConsoleCommand command{
+      .kind = CommandKind::Pooler, .name = "SET", .pooler = shmem::PoolerAction::Set};
   command.value = words.rest();
   if (words.at('\'') || words.at('"')) {
     auto value = words.quoted(words.rest().front());
@@ -247,7 +226,7 @@ Result<ConsoleCommand> parse_set(Words words, std::string_view text) {
   if (!name || !(parameter.take('=') || parameter.take_word("to") || zone) || parameter.at_end())
     return invalid(text, kSetForm);
   if (session_parameter(*name) == nullptr) return parse_value(parameter, text, std::move(*name));
-  return named_command(ConsoleCommand::Kind::Ignored, *name);
+  return ConsoleCommand{.kind = CommandKind::Ignored, .name = *name};
 }
 
 bool read_number(std::string_view word, std::int32_t& into) {
@@ -274,7 +253,7 @@ bool is_only_timeout(Words words) {
 // Behind one of kPoolerVerbs.
 Result<ConsoleCommand> parse_pooler(Words words, std::string_view text, const PoolerVerb& verb) {
   using enum shmem::PoolerAction;
-  ConsoleCommand command = pooler_command(verb.tag, verb.action);
+  ConsoleCommand command{.kind = CommandKind::Pooler, .name = verb.tag, .pooler = verb.action};
   if (verb.action == Shutdown && words.take_word("wait_for_clients")) {
     command.pooler = WaitForClients;
   } else if (verb.action == Shutdown && words.take_word("wait_for_servers")) {
@@ -299,7 +278,8 @@ Result<ConsoleCommand> parse_pooler(Words words, std::string_view text, const Po
 
 // `words` follow HANDOVER.
 Result<ConsoleCommand> parse_handover(Words words, std::string_view text) {
-  ConsoleCommand command = node_command("HANDOVER", shmem::NodeAction::HandOver);
+  ConsoleCommand command{
+      .kind = CommandKind::Node, .name = "HANDOVER", .action = shmem::NodeAction::HandOver};
   const bool names_member = words.take_word("to");
   if (names_member) words.take_word("member");
   const bool has_member = !names_member || (read_number(words.word(), command.node) &&
@@ -313,8 +293,10 @@ Result<ConsoleCommand> parse_handover(Words words, std::string_view text) {
 // Behind PAUSE FAILOVER or RESUME FAILOVER.
 Result<ConsoleCommand> parse_failover(Words words, std::string_view text, bool pause) {
   if (!words.at_end()) return invalid(text, "PAUSE FAILOVER or RESUME FAILOVER");
-  return pause ? node_command("PAUSE", shmem::NodeAction::PauseFailover)
-               : node_command("RESUME", shmem::NodeAction::ResumeFailover);
+  using enum shmem::NodeAction;
+  return ConsoleCommand{.kind = CommandKind::Node,
+                        .name = pause ? "PAUSE" : "RESUME",
+                        .action = pause ? PauseFailover : ResumeFailover};
 }
 
 Result<std::uint64_t> read_fingerprint(Words& words) {
@@ -334,16 +316,18 @@ Result<ConsoleCommand> parse_statement_limit(Words words, std::string_view text)
   if (value == "none") calls = shmem::StatementOverride::kNone;
   if (value == "default") calls = shmem::StatementOverride::kDefault;
   if (!calls) return fail(make_error(calls.error().sqlstate, calls.error().message, {}, kForm));
-  ConsoleCommand command = pooler_command("LIMIT", shmem::PoolerAction::LimitStatement);
-  command.statement = {*fingerprint, *calls};
-  return command;
+  return ConsoleCommand{.kind = CommandKind::Pooler,
+                        .name = "LIMIT",
+                        .pooler = shmem::PoolerAction::LimitStatement,
+                        .statement = {*fingerprint, *calls}};
 }
 
 // `words` follow CANCEL.
 Result<ConsoleCommand> parse_cancel(Words words, std::string_view text) {
   constexpr char kForm[] =
       "CANCEL CLIENT id, or CANCEL STATEMENT fingerprint; SHOW ACTIVITY lists both.";
-  ConsoleCommand command = pooler_command("CANCEL", shmem::PoolerAction::CancelClient);
+  ConsoleCommand command{
+      .kind = CommandKind::Pooler, .name = "CANCEL", .pooler = shmem::PoolerAction::CancelClient};
   if (std::int32_t id = 0; words.take_word("client")) {
     if (!read_number(words.word(), id)) return invalid(text, kForm);
     command.client_id = id;
@@ -361,7 +345,7 @@ Result<ConsoleCommand> parse_cancel(Words words, std::string_view text) {
 // Behind one of kNodeVerbs.
 Result<ConsoleCommand> parse_node(Words words, std::string_view text, const NodeVerb& verb) {
   using enum shmem::NodeAction;
-  ConsoleCommand command = node_command(verb.tag, verb.action);
+  ConsoleCommand command{.kind = CommandKind::Node, .name = verb.tag, .action = verb.action};
   const bool is_switchover = verb.action == PromoteAndSwitchover;
   bool good = words.take_word(is_switchover ? "to" : "node");
   if (is_switchover) words.take_word("node");
@@ -424,7 +408,7 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
   if (verb == "select") return parse_show(words, text, true);
   if (verb == "set") return parse_set(words, text);
   if (verb == "reset" && words.take_word("statements") && words.at_end())
-    return named_command(ConsoleCommand::Kind::ResetStatements);
+    return ConsoleCommand{.kind = CommandKind::ResetStatements};
   if (verb == "limit") return parse_statement_limit(words, text);
   if (verb == "cancel") return parse_cancel(words, text);
   if (const auto* known = std::ranges::find(kNodeVerbs, verb, &NodeVerb::verb);
@@ -441,7 +425,7 @@ Result<ConsoleCommand> parse_console(std::string_view whole) {
     const char* tag = begin ? "BEGIN" : verb == "rollback" ? "ROLLBACK" : "COMMIT";
     words.take_word("transaction");
     words.take_word("work");
-    if (words.at_end()) return named_command(ConsoleCommand::Kind::Block, tag);
+    if (words.at_end()) return ConsoleCommand{.kind = CommandKind::Block, .name = tag};
   }
   return invalid(text);
 }

@@ -71,12 +71,12 @@ struct ConsoleCommand {
   };
   Kind kind = Kind::Empty;
   ConsoleShow show = ConsoleShow::Help;
-  std::string name; // of the parameter, or the tag
-  std::string value;
+  std::string name{}; // of the parameter, or the tag
+  std::string value{};
   config::Section section = config::Section::Pools; // SetLimits: Databases, Users or Pools
-  std::string database;                             // of Databases and Pools
-  std::string user;                                 // of Users and Pools
-  std::string limits; // "key=value ...", known to be well-formed for that section
+  std::string database{};                           // of Databases and Pools
+  std::string user{};                               // of Users and Pools
+  std::string limits{}; // "key=value ...", known to be well-formed for that section
 
   shmem::NodeAction action = shmem::NodeAction::Attach; // Node
   std::int32_t node = -1;
@@ -84,10 +84,10 @@ struct ConsoleCommand {
 
   // Pooler: `name` is the tag, `database` is empty for all, and SET has `parameter` and `value`.
   shmem::PoolerAction pooler = shmem::PoolerAction::None;
-  std::string parameter;
-  std::int64_t client_id = 0;         // of KILL_CLIENT and CANCEL CLIENT
-  shmem::StatementOverride statement; // of LIMIT STATEMENT and CANCEL STATEMENT
-  std::string logged_text; // of a command that needs an administrator; the caller sets it
+  std::string parameter{};
+  std::int64_t client_id = 0;           // of KILL_CLIENT and CANCEL CLIENT
+  shmem::StatementOverride statement{}; // of LIMIT STATEMENT and CANCEL STATEMENT
+  std::string logged_text{}; // of a command that needs an administrator; the caller sets it
 
   bool needs_admin() const {
     return kind == Kind::SetLimits || kind == Kind::Node || kind == Kind::Pooler ||
