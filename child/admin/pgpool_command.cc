@@ -1,7 +1,10 @@
 #include "child/admin/pgpool_command.h"
 
+#include <fmt/format.h>
+
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "child/admin/console_words.h"
 #include "common/base/ascii.h"
@@ -13,9 +16,8 @@ namespace {
 constexpr std::size_t kLongestQuoted = 64; // of a client's text in an error of ours
 
 tl::unexpected<Error> syntax_error(std::string_view verb, std::string_view at, const char* form) {
-  std::string message = "syntax error in PGPOOL ";
-  message += verb;
-  if (!at.empty()) ((message += " at or near \"") += at.substr(0, kLongestQuoted)) += '"';
+  std::string message = fmt::format("syntax error in PGPOOL {}", verb);
+  if (!at.empty()) message += fmt::format(" at or near \"{}\"", at.substr(0, kLongestQuoted));
   return fail(make_error(sqlstate::kSyntaxError, std::move(message), {}, form));
 }
 
@@ -27,17 +29,14 @@ std::optional<std::string> take_name(Words& words) {
 
 Result<PgpoolCommand> parse_one_name(Words& words, PgpoolCommand::Kind kind, std::string_view verb,
                                      const char* form) {
-  PgpoolCommand command;
-  command.kind = kind;
   const std::string_view at = words.rest();
   auto name = take_name(words);
   if (!name) return syntax_error(verb, at, form);
   if (!words.at_end()) return syntax_error(verb, words.rest(), form);
-  command.name = std::move(*name);
   const bool quoted = at.front() == '"';
-  if (kind == PgpoolCommand::Kind::Reset && command.name == "all" && !quoted)
-    command.kind = PgpoolCommand::Kind::ResetAll;
-  return command;
+  if (kind == PgpoolCommand::Kind::Reset && *name == "all" && !quoted)
+    kind = PgpoolCommand::Kind::ResetAll;
+  return PgpoolCommand{kind, std::move(*name), {}};
 }
 
 Result<PgpoolCommand> parse_cache_delete(Words& words) {
@@ -51,34 +50,29 @@ Result<PgpoolCommand> parse_cache_delete(Words& words) {
 
 Result<PgpoolCommand> parse_pgpool_set(Words& words) {
   constexpr const char* kForm = "PGPOOL SET name TO value";
-  PgpoolCommand command;
-  command.kind = PgpoolCommand::Kind::Set;
   const std::string_view at = words.rest();
   auto name = take_name(words);
   if (!name) return syntax_error("SET", at, kForm);
   if (*name == "cache" && lower(words.rest()).starts_with("delete"))
     return parse_cache_delete(words);
-  command.name = std::move(*name);
   const std::string_view sign = words.rest();
   if (!words.take('=') && lower(words.bare()) != "to") return syntax_error("SET", sign, kForm);
-  bool first = true;
+  std::vector<std::string> values;
   do {
     const std::string_view value_at = words.rest();
     auto value = words.quoted('\'');
     if (!value) {
       const std::string_view word = words.bare();
       if (word.empty()) return syntax_error("SET", value_at, kForm);
-      if (first && words.at_end() && lower(word) == "default") {
-        command.kind = PgpoolCommand::Kind::SetDefault;
-        return command;
-      }
+      if (values.empty() && words.at_end() && lower(word) == "default")
+        return PgpoolCommand{PgpoolCommand::Kind::SetDefault, std::move(*name), {}};
       value = std::string(word);
     }
-    if (!std::exchange(first, false)) command.value += ',';
-    command.value += *value;
+    values.push_back(std::move(*value));
   } while (words.take(','));
   if (!words.at_end()) return syntax_error("SET", words.rest(), kForm);
-  return command;
+  return PgpoolCommand{PgpoolCommand::Kind::Set, std::move(*name),
+                       fmt::format("{}", fmt::join(values, ","))};
 }
 
 } // namespace
