@@ -50,7 +50,7 @@ Row database_row(const ConsoleView& view, const std::string& name, const Sums& s
   const config::SectionSettings nothing;
   const config::SectionSettings* line = config::database_settings(*view.config, name);
   const config::SectionSettings& said = line != nullptr ? *line : nothing;
-  const config::RuntimeOverrides overrides = view.overrides_for(name, "");
+  const config::RuntimeOverrides overrides = select_overrides(view.overrides, name, "");
   const config::EffectivePool pool = config::effective_pool(*view.config, name, "", overrides);
   const config::EffectiveClient client =
       config::effective_client(*view.config, name, "", overrides);
@@ -174,7 +174,7 @@ Rowset show_users(const ConsoleView& view) {
     const auto line = view.config->settings.users.find(name);
     const config::SectionSettings& said =
         line != view.config->settings.users.end() ? line->second : nothing;
-    const config::RuntimeOverrides overrides = view.overrides_for("", name);
+    const config::RuntimeOverrides overrides = select_overrides(view.overrides, "", name);
     const config::EffectivePool pool = config::effective_pool(*view.config, "", name, overrides);
     const config::EffectiveClient client =
         config::effective_client(*view.config, "", name, overrides);

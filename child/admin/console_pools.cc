@@ -7,8 +7,23 @@
 namespace weir::admin {
 namespace {
 
+config::EffectivePool limits_of(const ConsoleView& view, std::string_view database,
+                                std::string_view user) {
+  return config::effective_pool(*view.config, database, user,
+                                select_overrides(view.overrides, database, user));
+}
+
 bool is_blocked(const config::EffectivePool& pool) {
   return pool.pool_size == 0 || pool.max_db_connections == 0 || pool.max_user_connections == 0;
+}
+
+// Server connections of USER in DATABASE: as the ledger counts them, over all nodes.
+std::int32_t leased(const ConsoleView& view, std::string_view database, std::string_view user) {
+  std::int32_t sum = 0;
+  for (const ledger::PoolRow& row : view.leases) {
+    if (row.database == database && row.user == user) sum += row.leased;
+  }
+  return sum;
 }
 
 // "0:3 1:2": connections by node.
@@ -49,14 +64,6 @@ std::optional<std::string> host_order(const config::Config& config, std::string_
   return *line->load_balance_hosts == config::HostOrder::Disable ? "disable" : "round-robin";
 }
 
-std::int32_t leased(const ConsoleView& view, std::string_view database, std::string_view user) {
-  std::int32_t sum = 0;
-  for (const ledger::PoolRow& row : view.leases) {
-    if (row.database == database && row.user == user) sum += row.leased;
-  }
-  return sum;
-}
-
 Rowset show_routes(const ConsoleView& view) {
   Rowset out;
   out.columns = {{"database"}, {"user"}, {"route"}, {"standby_fallback"}};
@@ -74,8 +81,7 @@ Rowset show_console_pools(const ConsoleView& view) {
   Rowset out{console_pools_columns(), {}};
   for (const PoolFacts& pool : view.census.pools) {
     const bool console = is_console(pool.database);
-    const config::EffectivePool limits = config::effective_pool(
-        *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
+    const config::EffectivePool limits = limits_of(view, pool.database, pool.user);
     using enum PoolCount;
     out.add(pool.database, pool.user, pool.of(ClActive), pool.of(ClWaiting),
             pool.of(ClActiveCancelReq), pool.of(ClWaitingCancelReq), pool.of(SvActive),
@@ -104,8 +110,7 @@ Rowset show_leases(const ConsoleView& view) {
                  {"max_user_connections", kInt4},
                  {"blocked", kInt4}};
   for (const ledger::PoolRow& pool : view.leases) {
-    const config::EffectivePool limits = config::effective_pool(
-        *view.config, pool.database, pool.user, view.overrides_for(pool.database, pool.user));
+    const config::EffectivePool limits = limits_of(view, pool.database, pool.user);
     out.add(pool.database, pool.user,
             number_or_null(pool.node == shmem::kDirectNode ? -1 : pool.node), pool.leased,
             pool.waiting, shown_limit(limits.pool_size), shown_limit(limits.reserve_pool_size),

@@ -61,8 +61,6 @@ inline std::int32_t shown_limit(std::int32_t limit) {
 }
 // The load_balance_hosts of the database's own line.
 std::optional<std::string> host_order(const config::Config& config, std::string_view database);
-// Server connections of USER in DATABASE: as the ledger counts them, over all nodes.
-std::int32_t leased(const ConsoleView& view, std::string_view database, std::string_view user);
 
 inline constexpr std::int64_t kMicroseconds = 1'000'000;
 

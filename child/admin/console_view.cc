@@ -15,9 +15,4 @@ config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& o
   return said;
 }
 
-config::RuntimeOverrides ConsoleView::overrides_for(std::string_view database,
-                                                    std::string_view user) const {
-  return select_overrides(overrides, database, user);
-}
-
 } // namespace weir::admin

@@ -38,9 +38,6 @@ struct ConsoleView {
   const shmem::PoolerState* pooler = nullptr;       // null: no command has set anything
   // By the name with which they logged in. The users of the password file are listed too.
   std::map<std::string, std::int32_t> clients_by_user;
-
-  // Limits set at run time that bear on USER in DATABASE.
-  config::RuntimeOverrides overrides_for(std::string_view database, std::string_view user) const;
 };
 
 // The limits that OVERRIDES have for USER in DATABASE.
