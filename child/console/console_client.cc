@@ -75,6 +75,12 @@ std::size_t ConsoleClient::take(Bytes bytes) {
   return header.total();
 }
 
+void ConsoleClient::send(auto encode, const auto&... arguments) {
+  std::string out;
+  encode(out, arguments...);
+  session_.write(out);
+}
+
 template <typename Message, typename... More>
 bool ConsoleClient::take_extended(const std::optional<Message>& message,
                                   void (ConsoleClient::*handle)(const Message&, More...),
@@ -101,7 +107,7 @@ bool ConsoleClient::take_message(char tag, Bytes body) {
   case 'S':
     skip_ = false;
     portals_.clear();
-    ready();
+    send(wire::encode_ready_for_query, 'I');
     return true;
   case 'P': return skip_ || take_extended(wire::parse_parse(body), &ConsoleClient::parse);
   case 'B': return skip_ || take_extended(wire::parse_bind(body), &ConsoleClient::bind, body);
@@ -121,22 +127,14 @@ bool ConsoleClient::take_message(char tag, Bytes body) {
   }
 }
 
-void ConsoleClient::ready() {
-  std::string out;
-  wire::encode_ready_for_query(out, 'I');
-  session_.write(out);
-}
-
 // The error, and with a simple Query its end.
 void ConsoleClient::refuse(Error error) {
-  std::string out;
-  wire::encode_error(out,
-                     services_.runtime.pgbouncer_errors() ? as_pgbouncer(std::move(error)) : error);
-  session_.write(out);
+  send(wire::encode_error,
+       services_.runtime.pgbouncer_errors() ? as_pgbouncer(std::move(error)) : error);
   if (extended_) {
     skip_ = true;
   } else {
-    ready();
+    send(wire::encode_ready_for_query, 'I');
   }
 }
 
@@ -191,9 +189,7 @@ void ConsoleClient::parse(const wire::ParseMessage& message) {
                                          message.name.substr(0, kNameShown))));
   if (statements_.size() >= kMaxConsoleNames) return refuse(too_many("prepared statements"));
   statements_.insert_or_assign(std::string(message.name), std::move(*command));
-  std::string out;
-  wire::encode_parse_complete(out);
-  session_.write(out);
+  send(wire::encode_parse_complete);
 }
 
 void ConsoleClient::bind(const wire::BindMessage& message, Bytes body) {
@@ -206,20 +202,17 @@ void ConsoleClient::bind(const wire::BindMessage& message, Bytes body) {
                     message.value_count)));
   Portal portal{statement->second, LocalPortal(result_formats(body))};
   const std::size_t columns = runner_.columns(portal.command).size();
-  const bool known = std::all_of(portal.result.formats().begin(), portal.result.formats().end(),
-                                 [](std::int16_t format) { return format == 0 || format == 1; });
-  if (!known)
+  const std::vector<std::int16_t>& formats = portal.result.formats();
+  if (std::ranges::any_of(formats, [](std::int16_t format) { return format != 0 && format != 1; }))
     return refuse(make_error(sqlstate::kInvalidParameterValue, "unsupported format code"));
-  if (portal.result.formats().size() > 1 && portal.result.formats().size() != columns)
+  if (formats.size() > 1 && formats.size() != columns)
     return refuse(
         make_error(sqlstate::kProtocolViolation,
                    fmt::format("bind message has {} result formats but query has {} columns",
-                               portal.result.formats().size(), columns)));
+                               formats.size(), columns)));
   if (portals_.size() >= kMaxConsoleNames) return refuse(too_many("portals"));
   portals_.insert_or_assign(std::string(message.portal), std::move(portal));
-  std::string out;
-  wire::encode_bind_complete(out);
-  session_.write(out);
+  send(wire::encode_bind_complete);
 }
 
 void ConsoleClient::describe(const wire::DescribeMessage& message) {
@@ -228,11 +221,9 @@ void ConsoleClient::describe(const wire::DescribeMessage& message) {
   const auto portal = of_statement ? portals_.end() : portals_.find(message.name);
   if (statement == statements_.end() && portal == portals_.end())
     return refuse(unknown_console_name(of_statement, message.name));
-  std::string out;
-  encode_description(out,
-                     runner_.columns(of_statement ? statement->second : portal->second.command),
-                     of_statement ? nullptr : &portal->second.result);
-  session_.write(out);
+  send(encode_description,
+       runner_.columns(of_statement ? statement->second : portal->second.command),
+       of_statement ? nullptr : &portal->second.result);
 }
 
 void ConsoleClient::execute(const wire::ExecuteMessage& message) {
@@ -264,9 +255,7 @@ void ConsoleClient::close(const wire::CloseMessage& message) {
   } else {
     portals_.erase(std::string(message.name));
   }
-  std::string out;
-  wire::encode_close_complete(out);
-  session_.write(out);
+  send(wire::encode_close_complete);
 }
 
 } // namespace weir::child

@@ -57,7 +57,8 @@ private:
   void send_rows(std::string out, Portal& portal, std::size_t limit);
   void run_portal(Portal& portal, std::size_t limit);
   void refuse(Error error);
-  void ready();
+  // Writes the message that `encode` appends to a string.
+  void send(auto encode, const auto&... arguments);
 
   const ConsoleServices& services_;
   ClientConnection& session_;
