@@ -99,17 +99,13 @@ void Survey::finish_round() {
   timer_.disarm();
   runtime_.context().mapping->report_desk(runtime_.context().slot).wish_no_more();
   admin::merge_pools(census_.pools);
-  const auto by_age = [](const admin::SocketFacts& a, const admin::SocketFacts& b) {
-    return a.connected_at < b.connected_at;
-  };
-  // PgBouncer never repeats an id. The native one is the client's process id in BackendKeyData.
   for (auto* sockets : {&census_.clients, &census_.servers}) {
-    if (!runtime_.modes().pgbouncer.serial_ids) break;
+    std::ranges::stable_sort(*sockets, {}, &admin::SocketFacts::connected_at);
+    // PgBouncer never repeats an id. The native one is the client's process id in BackendKeyData.
+    if (!runtime_.modes().pgbouncer.serial_ids) continue;
     for (admin::SocketFacts& one : *sockets)
       one.id = static_cast<std::int32_t>(one.serial & INT32_MAX);
   }
-  std::stable_sort(census_.clients.begin(), census_.clients.end(), by_age);
-  std::stable_sort(census_.servers.begin(), census_.servers.end(), by_age);
   // One that is told may ask again, or withdraw another.
   for (std::size_t i = 0; i < round_.size(); ++i) {
     if (round_[i].who == nullptr) continue;
