@@ -169,9 +169,7 @@ void blame_unknown_code(const StatementSummary& culprit, ObjectNames names, Advi
 
 Advice primary_advice(const StatementReport& report, const StatementSummary& statement,
                       ObjectNames names) {
-  Advice advice;
-  advice.statement = &statement;
-  advice.reason = statement.reason.name;
+  Advice advice{.statement = &statement, .reason = statement.reason.name};
   const auto* known = std::ranges::find(kReasonAdvice, advice.reason, &ReasonAdvice::reason);
   if (known == std::end(kReasonAdvice)) {
     advice.topic = Topic::Unmovable;
@@ -236,10 +234,7 @@ Advice pin_advice(const StatementSummary& statement, ObjectNames names) {
   const shmem::Obstacle& cause = statement.pin_cause;
   const auto pin = static_cast<Pin>(cause.reason);
   const ObstacleWords words(cause, names);
-  Advice advice;
-  advice.statement = &statement;
-  advice.topic = Topic::Pin;
-  advice.reason = kPins[cause.reason].name;
+  Advice advice{.statement = &statement, .topic = Topic::Pin, .reason = kPins[cause.reason].name};
   std::tie(advice.cause, advice.fix) = pin_cause_and_fix(pin, words, !cause.object.view().empty());
   const bool is_about_code = pin == Pin::UnclearNames || pin == Pin::Unseen || pin == Pin::Code;
   if (is_about_code && cause.kind == ObstacleKind::SetsParameter)
@@ -250,10 +245,8 @@ Advice pin_advice(const StatementSummary& statement, ObjectNames names) {
 
 Advice folding_advice(const StatementSummary& statement, ObjectNames names) {
   const ObstacleWords words(statement.obstacle, names);
-  Advice advice;
-  advice.statement = &statement;
-  advice.topic = Topic::Unmovable;
-  advice.reason = "ImmutableReadsSetting";
+  Advice advice{
+      .statement = &statement, .topic = Topic::Unmovable, .reason = "ImmutableReadsSetting"};
   advice.cause = fmt::format(
       "It uses {}. That function reads a setting but is IMMUTABLE, so a cached plan would keep an "
       "old value. In transaction pooling, pgweir discards the connection's plans before each call.",

@@ -23,8 +23,8 @@ struct Advice {
   bool is_tunable = false;    // a parameter of pgweir may be the whole fix
   double primary_percent = 0; // its share of all statements' time on the primary
   std::string_view reason;    // a routing reason, or a reason of SHOW PINS
-  std::string cause;          // both are sentences
-  std::string fix;
+  std::string cause{};        // both are sentences
+  std::string fix{};
 };
 
 // Whether `cause` and `fix` may name the tables and functions that a statement uses.
