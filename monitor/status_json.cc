@@ -10,26 +10,11 @@ namespace {
 
 namespace json = boost::json;
 
-json::array primary_read_rows(const Snapshot& now) {
-  json::array rows;
-  for (const PrimaryReads& one : primary_reads(now))
-    rows.push_back(json::array{one.reason, one.count, one.explanation});
-  return rows;
-}
-
-json::array inactive_slot_rows(const Snapshot& now) {
-  json::array rows;
-  for (const NodeState& node : now.nodes) {
-    for (const auto& [name, bytes] : node.inactive_slots)
-      rows.push_back(json::array{node.id, name, bytes});
-  }
-  return rows;
-}
-
 } // namespace
 
 std::string status_json(const Snapshot& now) {
   json::array nodes;
+  json::array slots;
   for (const NodeState& node : now.nodes) {
     json::array traffic(node.traffic.begin(), node.traffic.end());
     const bool measured = node.lag.measured_at != 0;
@@ -43,6 +28,8 @@ std::string status_json(const Snapshot& now) {
                                  {"lag_bytes", measured ? node.lag.bytes : -1},
                                  {"lag_us", measured ? node.lag.microseconds : -1},
                                  {"traffic", std::move(traffic)}});
+    for (const auto& [name, bytes] : node.inactive_slots)
+      slots.push_back(json::array{node.id, name, bytes});
   }
   json::array pools;
   for (const auto& [key, pool] : now.pools)
@@ -60,6 +47,9 @@ std::string status_json(const Snapshot& now) {
   json::array members;
   for (const MemberState& one : now.members)
     members.push_back(json::array{one.id, one.host, one.state});
+  json::array reasons;
+  for (const PrimaryReads& one : primary_reads(now))
+    reasons.push_back(json::array{one.reason, one.count, one.explanation});
   json::array events;
   for (const auto& [time, text] : now.events) events.push_back(json::array{time, text});
   return json::serialize(
@@ -69,14 +59,14 @@ std::string status_json(const Snapshot& now) {
                    {"failover_obstacle", valid_utf8(now.failover.obstacle.view())},
                    {"holds_vip", now.holds_vip},
                    {"nodes", std::move(nodes)},
-                   {"inactive_slots", inactive_slot_rows(now)},
+                   {"inactive_slots", std::move(slots)},
                    {"slot_warning_bytes", now.slot_warning_bytes},
                    {"pools", std::move(pools)},
                    {"budgets", std::move(budgets)},
                    {"tenants", std::move(tenants)},
                    {"coordination", now.coordination},
                    {"members", std::move(members)},
-                   {"reasons", primary_read_rows(now)},
+                   {"reasons", std::move(reasons)},
                    {"events", std::move(events)}});
 }
 
