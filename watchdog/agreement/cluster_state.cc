@@ -1,7 +1,6 @@
 #include "watchdog/agreement/cluster_state.h"
 
 #include <algorithm>
-#include <charconv>
 #include <string_view>
 #include <utility>
 
@@ -18,85 +17,45 @@ std::optional<int> number_behind(std::string_view key, std::string_view prefix) 
   return id && std::to_string(*id) == key ? id : std::nullopt;
 }
 
-class Reader {
-public:
-  Reader(const Keys& keys, const ClusterState& old)
-      : keys_(keys), old_(old), members_(keys.prefix + "members/"), left_(keys.prefix + "left/") {}
+// A key that nobody can read is taken all the same: it is under a lease, and goes.
+void take_leader(const KeyValue& one, ClusterState& state) {
+  const std::optional<LeaderRecord> record = leader_in(one.value);
+  if (!record) state.damaged.push_back(one.key);
+  state.leader =
+      Leader{record ? record->member : -1, one.created, one.lease, record && record->clean};
+}
 
-  ClusterState read(const RangeAnswer& answer) {
-    state_.revision = answer.revision;
-    for (const KeyValue& one : answer.found) take(one);
-    return std::move(state_);
+void take_pause(const KeyValue& one, ClusterState& state) {
+  state.pause_modified = one.modified;
+  state.pause_stamp = parse_number<std::int64_t>(one.value).value_or(0);
+  if (state.pause_stamp > 0 && std::to_string(state.pause_stamp) == one.value) return;
+  state.pause_stamp = 0;
+  state.damaged.push_back(one.key);
+}
+
+void take_agreed(const KeyValue& one, const ClusterState& old, ClusterState& state) {
+  state.agreed_modified = one.modified;
+  if (old.agreed_modified == one.modified) {
+    state.agreed = old.agreed;
+    state.agreed_is_damaged = old.agreed_is_damaged;
+  } else if (auto agreed = agreed_in(one.value)) {
+    state.agreed = std::move(*agreed);
+  } else {
+    state.agreed_is_damaged = true;
   }
+  if (state.agreed_is_damaged) state.damaged.push_back(one.key);
+}
 
-private:
-  void take(const KeyValue& one) {
-    if (one.key == keys_.leader()) {
-      take_leader(one);
-    } else if (one.key == keys_.agreed()) {
-      take_agreed(one);
-    } else if (one.key == keys_.released()) {
-      state_.released = one.modified;
-    } else if (one.key == keys_.pause()) {
-      take_pause(one);
-    } else if (one.key == keys_.synchronous()) {
-      state_.synchronous.assign(one.value);
-      state_.synchronous_modified = one.modified;
-    } else if (const auto id = number_behind(one.key, members_)) {
-      take_member(*id, one);
-    } else if (const auto gone = number_behind(one.key, left_)) {
-      state_.left.insert(*gone);
-    }
+void take_member(int id, const KeyValue& one, const Member* before, ClusterState& state) {
+  if (before != nullptr && before->modified == one.modified) {
+    state.members.emplace(id, *before);
+  } else if (auto record = member_in(one.value)) {
+    state.members.emplace(id, Member{std::move(*record), one.value, one.lease, one.modified});
+  } else { // it is there, and sees nothing
+    state.members.emplace(id, Member{MemberRecord{}, one.value, one.lease, one.modified});
+    state.damaged.push_back(one.key);
   }
-
-  // A key that nobody can read is taken all the same: it is under a lease, and goes.
-  void take_leader(const KeyValue& one) {
-    const std::optional<LeaderRecord> record = leader_in(one.value);
-    if (!record) state_.damaged.push_back(one.key);
-    state_.leader =
-        Leader{record ? record->member : -1, one.created, one.lease, record && record->clean};
-  }
-
-  void take_pause(const KeyValue& one) {
-    state_.pause_modified = one.modified;
-    std::from_chars(one.value.data(), one.value.data() + one.value.size(), state_.pause_stamp);
-    if (state_.pause_stamp > 0 && std::to_string(state_.pause_stamp) == one.value) return;
-    state_.pause_stamp = 0;
-    state_.damaged.push_back(one.key);
-  }
-
-  void take_agreed(const KeyValue& one) {
-    state_.agreed_modified = one.modified;
-    if (old_.agreed_modified == one.modified) {
-      state_.agreed = old_.agreed;
-      state_.agreed_is_damaged = old_.agreed_is_damaged;
-    } else if (auto agreed = agreed_in(one.value)) {
-      state_.agreed = std::move(*agreed);
-    } else {
-      state_.agreed_is_damaged = true;
-    }
-    if (state_.agreed_is_damaged) state_.damaged.push_back(one.key);
-  }
-
-  void take_member(int id, const KeyValue& one) {
-    if (id >= keys_.members) return;
-    const Member* before = old_.member(id);
-    if (before != nullptr && before->modified == one.modified) {
-      state_.members.emplace(id, *before);
-    } else if (auto record = member_in(one.value)) {
-      state_.members.emplace(id, Member{std::move(*record), one.value, one.lease, one.modified});
-    } else { // it is there, and sees nothing
-      state_.members.emplace(id, Member{MemberRecord{}, one.value, one.lease, one.modified});
-      state_.damaged.push_back(one.key);
-    }
-  }
-
-  const Keys& keys_;
-  const ClusterState& old_;
-  const std::string members_;
-  const std::string left_;
-  ClusterState state_;
-};
+}
 
 } // namespace
 
@@ -116,7 +75,27 @@ shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self)
 }
 
 ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old) {
-  return Reader(keys, old).read(answer);
+  ClusterState state;
+  state.revision = answer.revision;
+  for (const KeyValue& one : answer.found) {
+    if (one.key == keys.leader()) {
+      take_leader(one, state);
+    } else if (one.key == keys.agreed()) {
+      take_agreed(one, old, state);
+    } else if (one.key == keys.released()) {
+      state.released = one.modified;
+    } else if (one.key == keys.pause()) {
+      take_pause(one, state);
+    } else if (one.key == keys.synchronous()) {
+      state.synchronous.assign(one.value);
+      state.synchronous_modified = one.modified;
+    } else if (const auto id = number_behind(one.key, keys.prefix + "members/")) {
+      if (*id < keys.members) take_member(*id, one, old.member(*id), state);
+    } else if (const auto gone = number_behind(one.key, keys.prefix + "left/")) {
+      state.left.insert(*gone);
+    }
+  }
+  return state;
 }
 
 std::optional<std::vector<Decision>> decisions_after(const Agreed& agreed, const Agreed& known) {
