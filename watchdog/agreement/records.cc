@@ -14,18 +14,6 @@ constexpr std::size_t kMaxWord = 256;                   // of a name or a reason
 constexpr std::int64_t kMaxReports = 1000000;
 constexpr std::size_t kMoreWords = 3;
 
-} // namespace
-
-std::string short_text(std::string_view text) {
-  std::string made(text.substr(0, kMaxWord));
-  for (char& c : made) {
-    if (c < ' ' || c > '~') c = '?';
-  }
-  return made;
-}
-
-namespace {
-
 // Takes fields out of an object. One that is missing leaves the value as it is; one of the wrong
 // kind or range spoils the whole.
 class RecordFields {
@@ -176,18 +164,6 @@ void write_format_2(const MemberRecord& member, json::object& out) {
   if (member.overrules_synchronous) out["overrules"] = true;
 }
 
-void write_format_3(const MemberRecord& member, json::object& out) {
-  if (member.vip_is_set) out["vip_set"] = true;
-  if (member.successor >= 0) out["successor"] = member.successor;
-  if (member.disk != shmem::DiskSpace::Enough) out["disk"] = enum_name(member.disk);
-}
-
-void read_format_3(RecordFields& fields, MemberRecord& member) {
-  fields.flag("vip_set", member.vip_is_set);
-  fields.number("successor", member.successor, -1, kMaxMembers - 1);
-  fields.word("disk", member.disk);
-}
-
 void read_format_2(RecordFields& fields, MemberRecord& member) {
   fields.number("format", member.format, 1, std::numeric_limits<int>::max());
   fields.flag("pair", member.pair);
@@ -229,6 +205,14 @@ void read_format_2(RecordFields& fields, MemberRecord& member) {
 }
 
 } // namespace
+
+std::string short_text(std::string_view text) {
+  std::string made(text.substr(0, kMaxWord));
+  for (char& c : made) {
+    if (c < ' ' || c > '~') c = '?';
+  }
+  return made;
+}
 
 std::string to_text(const Agreed& agreed) {
   json::array nodes;
@@ -318,7 +302,9 @@ std::string to_text(const MemberRecord& member) {
                                 {"who", short_text(member.wish.who)}};
   }
   write_format_2(member, made);
-  write_format_3(member, made);
+  if (member.vip_is_set) made["vip_set"] = true;
+  if (member.successor >= 0) made["successor"] = member.successor;
+  if (member.disk != shmem::DiskSpace::Enough) made["disk"] = enum_name(member.disk);
   if (!member.obstacle.empty()) made["obstacle"] = short_text(member.obstacle);
   return json::serialize(made);
 }
@@ -352,7 +338,9 @@ std::optional<MemberRecord> member_in(std::string_view text) {
     if (!wish.good()) fields.spoil();
   }
   read_format_2(fields, member);
-  read_format_3(fields, member);
+  fields.flag("vip_set", member.vip_is_set);
+  fields.number("successor", member.successor, -1, kMaxMembers - 1);
+  fields.word("disk", member.disk);
   fields.text("obstacle", member.obstacle);
   if (!fields.good()) return std::nullopt;
   return member;
