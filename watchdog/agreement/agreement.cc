@@ -73,14 +73,11 @@ Votes count_votes(const ClusterState& state, int node, const AgreementRules& rul
   return votes;
 }
 
-int votes_needed(int voters, const AgreementRules& rules) {
-  return rules.quorum && rules.consensus ? majority(voters) : 1;
-}
-
 // Both ways take a majority, so that one who changes its mind, comes or goes does not turn the
 // whole to and fro.
 std::optional<What> judge_node(const Votes& votes, bool is_down, const AgreementRules& rules) {
-  const bool enough = votes.down >= votes_needed(votes.voters, rules);
+  const int needed = rules.quorum && rules.consensus ? majority(votes.voters) : 1;
+  const bool enough = votes.down >= needed;
   if (!is_down && enough) return What::Down;
   if (is_down && !enough && votes.up >= majority(votes.voters)) return What::Up;
   return std::nullopt;

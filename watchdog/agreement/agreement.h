@@ -37,8 +37,6 @@ struct Votes {
 };
 
 Votes count_votes(const ClusterState& state, int node, const AgreementRules& rules);
-// Votes that it takes to take a node out of use.
-int votes_needed(int voters, const AgreementRules& rules);
 // Down, Up: it shall be that from now on. Nothing: it stays as it is.
 std::optional<What> judge_node(const Votes& votes, bool is_down, const AgreementRules& rules);
 
