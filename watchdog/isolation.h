@@ -6,14 +6,12 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/base/enum_text.h"
 #include "common/shmem/watchdog_board.h"
 
 namespace weir::watchdog {
 
 // isolation_mode
 enum class IsolationMode : std::uint8_t { ReadOnly, Refuse, Serve };
-BOOST_DESCRIBE_ENUM(IsolationMode, ReadOnly, Refuse, Serve)
 
 using shmem::Passage;
 
@@ -23,7 +21,6 @@ enum class StoreMember : std::uint8_t {
   Gone,   // its machine says that nobody listens there: it decides nothing
   There   // it listens
 };
-BOOST_DESCRIBE_ENUM(StoreMember, Silent, Gone, There)
 
 // What a pgweir sees without the store.
 struct Outlook {

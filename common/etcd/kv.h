@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/base/enum_text.h"
 
 namespace weir::etcd {
 
@@ -33,8 +32,6 @@ enum class KvStatus : std::uint8_t {
   // nothing was done: the store does not take the request (its disk is full, it does not know it)
   Refused
 };
-BOOST_DESCRIBE_ENUM(KvStatus, Ok, CompareFailed, LeaseGone, Compacted, Unknown, Unauthorised,
-                    OtherCluster, Refused)
 
 // Keys from `from` up to, but without, `to`; an empty `to`: the one key `from`.
 struct KeyRange {

@@ -73,7 +73,6 @@ enum class Resignation : std::uint8_t {
   HeldElsewhere, // another member has kept the VIP without a quorum
   Begun          // the first reason may have passed since
 };
-BOOST_DESCRIBE_ENUM(Resignation, None, Stop, Handover, Blind, Unfit, HeldElsewhere, Begun)
 
 enum class LeadershipAct : std::uint8_t {
   None,
