@@ -29,11 +29,7 @@ std::string why(const HttpAnswer& answer, const EtcdError& error) {
 EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings)
     : loop_(loop), settings_(std::move(settings)), folder_(settings_.folder), http_(loop),
       lead_transfer_(http_), process_(loop) {
-  tick_.set(loop_, [this] {
-    if (phase_ == Phase::Running) return check();
-    phase_ = Phase::Looking;
-    look();
-  });
+  tick_.set(loop_, [this] { phase_ == Phase::Running ? check() : look(); });
 }
 
 Endpoint EtcdMember::peer(int machine) const {
@@ -63,7 +59,6 @@ Status EtcdMember::start() {
   WEIR_TRY(folder_.prepare());
   if (secure()) WEIR_TRY(make_certificates());
   looking_since_ = monotonic_now();
-  phase_ = Phase::Looking;
   tick_.arm(Milliseconds{0});
   return {};
 }
@@ -314,14 +309,13 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
 // Queries the version at each start, because the package can be upgraded while pgweir runs.
 // Calls ended() once, when etcd has ended or could not be started; that can be before this returns.
 void EtcdMember::run(const MemberLaunch& launch) {
+  lines_.clear();
   process_.run({version_command(launch.program)}, [this, launch](const command::Outcome& probe) {
-    if (probe.end != command::Outcome::End::Exited) return ended(probe, {});
+    if (probe.end != command::Outcome::End::Exited) return ended(probe);
     // A program that cannot print its version is started anyway, so that its complaint is logged.
-    lines_.clear();
-    process_.run(
-        {.line = member_command(launch, parse_etcd_version(probe.output)),
-         .on_line = [this](std::string_view line) { keep_member_line(lines_, line); }},
-        [this](const command::Outcome& outcome) { ended(outcome, std::exchange(lines_, {})); });
+    process_.run({.line = member_command(launch, parse_etcd_version(probe.output)),
+                  .on_line = [this](std::string_view line) { keep_member_line(lines_, line); }},
+                 [this](const command::Outcome& outcome) { ended(outcome); });
   });
 }
 
@@ -353,12 +347,12 @@ void EtcdMember::checked(const HttpAnswer& answer) {
   tick_.arm(has_worked_ ? kCheck : kLookAgain);
 }
 
-void EtcdMember::ended(const command::Outcome& outcome, const std::vector<std::string>& lines) {
+void EtcdMember::ended(const command::Outcome& outcome) {
   works_ = false;
   ++round_;
   tick_.disarm();
   if (phase_ == Phase::Stopping) {
-    phase_ = Phase::Off;
+    phase_ = Phase::Idle;
     state_ = "stopped";
     if (const auto then = std::exchange(stopped_, nullptr)) then();
     return;
@@ -366,7 +360,7 @@ void EtcdMember::ended(const command::Outcome& outcome, const std::vector<std::s
   looking_since_ = monotonic_now();
   if (phase_ == Phase::MovingAside) return begin_anew();
   const MemberEnd end = judge_member_end(
-      outcome.end == command::Outcome::End::Exited ? outcome.code : -1, lines, has_worked_);
+      outcome.end == command::Outcome::End::Exited ? outcome.code : -1, lines_, has_worked_);
   if (end.cause == MemberEnd::Cause::Removed || end.cause == MemberEnd::Cause::Damaged) {
     say(end.text + "; moving its data to data.old and rejoining the cluster");
     return begin_anew();
@@ -389,7 +383,7 @@ void EtcdMember::begin_anew() {
 
 void EtcdMember::pause(const std::string& why, MemberEnd::Cause cause) {
   if (!why.empty()) say(why);
-  phase_ = Phase::Pausing;
+  phase_ = Phase::Idle;
   backoff_ = restart_pause(backoff_, cause);
   tick_.arm(backoff_);
 }
@@ -399,7 +393,7 @@ void EtcdMember::stop(std::function<void()> done) {
   tick_.disarm();
   const bool may_lead = std::exchange(works_, false);
   if (!process_.running()) {
-    phase_ = Phase::Off;
+    phase_ = Phase::Idle;
     return loop_.defer(std::move(done));
   }
   phase_ = Phase::Stopping;

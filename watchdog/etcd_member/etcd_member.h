@@ -67,7 +67,7 @@ public:
   void leave_lead_to_another();
 
 private:
-  enum class Phase : std::uint8_t { Off, Looking, Running, Pausing, MovingAside, Stopping };
+  enum class Phase : std::uint8_t { Idle, Running, MovingAside, Stopping }; // of the process
 
   std::string peer_url(int machine) const;
   Endpoint peer(int machine) const;
@@ -89,7 +89,7 @@ private:
   void drop_if_silent(std::uint64_t id, const std::string& url);
   void launch(const MemberName& name, std::vector<ListedMember> cluster, bool existing);
   void run(const MemberLaunch& launch);
-  void ended(const command::Outcome& outcome, const std::vector<std::string>& lines);
+  void ended(const command::Outcome& outcome);
   void check();
   void checked(const HttpAnswer& answer);
   void move_aside();
@@ -109,7 +109,7 @@ private:
   command::Command process_;
   std::vector<std::string> lines_; // the output that judge_member_end() needs
   Timer tick_;
-  Phase phase_ = Phase::Off;
+  Phase phase_ = Phase::Idle;
   std::string state_ = "not started";
   bool works_ = false;
   bool has_worked_ = false; // since it was started
