@@ -7,6 +7,7 @@
 #include <charconv>
 
 #include "common/command/placeholders.h"
+#include "common/etcd/http_client.h"
 
 namespace weir::watchdog {
 namespace {
@@ -115,11 +116,8 @@ std::optional<EtcdVersion> parse_etcd_version(std::string_view output) {
 
 std::string member_command(const MemberLaunch& launch, std::optional<EtcdVersion> version) {
   const auto older_than = [&](EtcdVersion other) { return version && *version < other; };
-  const std::string_view scheme = launch.tls_folder.empty() ? "http" : "https";
-  const bool six = launch.listen_address.find(':') != std::string::npos;
-  const std::string address =
-      six ? fmt::format("[{}]", launch.listen_address) : launch.listen_address;
-  const auto listen = [&](int port) { return fmt::format("{}://{}:{}", scheme, address, port); };
+  const bool tls = !launch.tls_folder.empty();
+  const auto listen = [&](int port) { return Endpoint{launch.listen_address, port, tls}.url(); };
   std::string line = exec_line(launch.program);
   const auto add = [&line](std::string_view name, std::string_view value) {
     line += fmt::format(" --{} {}", name, command::quoted(value));
@@ -145,7 +143,7 @@ std::string member_command(const MemberLaunch& launch, std::optional<EtcdVersion
     add("initial-cluster-token", launch.token);
     add("initial-cluster-state", launch.existing ? "existing" : "new");
   }
-  if (!launch.tls_folder.empty()) {
+  if (tls) {
     for (const std::string_view kind : {"", "peer-"}) {
       add(fmt::format("{}cert-file", kind), launch.tls_folder + "/machine.pem");
       add(fmt::format("{}key-file", kind), launch.tls_folder + "/machine.key");
