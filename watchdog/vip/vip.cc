@@ -103,10 +103,7 @@ void Vip::begin() {
   unread_ = 0;
   said_.clear();
   evidence_ = Evidence::None;
-  command::Order order;
-  order.line = commands_.holder;
-  order.input = theirs.get();
-  order.on_line = [this](std::string_view line) {
+  const auto on_line = [this](std::string_view line) {
     if (line.empty()) return;
     if (line == kVipIsUp) {
       if (evidence_ == Evidence::None) evidence_ = Evidence::CommandSucceeded;
@@ -115,7 +112,8 @@ void Vip::begin() {
     if (!line.starts_with("Command failed")) said_ = line;
     if (commands_.leased && state_ == State::Holding) complain(said_);
   };
-  holder_.run(std::move(order), [this](const command::Outcome& outcome) { ended(outcome); });
+  holder_.run({.line = commands_.holder, .on_line = on_line, .input = theirs.get()},
+              [this](const command::Outcome& outcome) { ended(outcome); });
   if (state_ != State::Holding) return; // it was not even started
   renew();
   look();
@@ -177,10 +175,8 @@ void Vip::announce() {
     log::warning("the virtual IP could not be announced: {}", sent.error().message);
   if ((sent && settings_.arping_cmd.empty()) || commands_.announce.empty() || announcer_.running())
     return;
-  command::Order order;
-  order.line = commands_.announce;
-  order.limit = kAnnouncing;
-  announcer_.run(std::move(order), [this, sent](const command::Outcome& outcome) {
+  const command::Order order{.line = commands_.announce, .limit = kAnnouncing};
+  announcer_.run(order, [this, sent](const command::Outcome& outcome) {
     const std::string last = outcome.output.substr(0, outcome.output.find('\n'));
     if (outcome.ok() || last.empty() || state_ != State::Holding) return;
     if (sent) return log::warning("arping_cmd failed: {}", last);
