@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "common/base/log.h"
+#include "common/base/number.h"
 #include "watchdog/agreement/lease_clock.h"
 
 namespace weir::watchdog {
@@ -85,8 +85,7 @@ void PrimaryLock::beat() {
 void PrimaryLock::answered(const Result<SqlRows>& rows, Monotonic sent) {
   LockHeartbeat heartbeat{node_, 0, false, sent};
   if (rows && rows->size() == 1 && rows->front().size() == 3) {
-    const std::string pid = rows->front()[0].value_or("");
-    std::from_chars(pid.data(), pid.data() + pid.size(), heartbeat.session);
+    heartbeat.session = parse_number<int>(rows->front()[0].value_or("")).value_or(0);
     heartbeat.held = rows->front()[2] == "t";
   }
   failures_ = rows ? 0 : std::min(failures_ + 1, kFailuresWorthAWarning);
