@@ -218,20 +218,20 @@ std::optional<EtcdError> read_error(int http_status, const json::value& value) {
   return EtcdError{status_of_http(http_status), text};
 }
 
-EtcdResult<json::value> parse_good(int status, std::string_view text) {
-  auto value = parse(text);
-  if (value) {
-    if (auto error = read_error(status, *value)) return tl::unexpected(*std::move(error));
-  }
-  if (status == 200) return value;
-  return tl::unexpected(
-      EtcdError{status_of_http(status), fmt::format("HTTP status {}: {}", status, tame(text))});
-}
-
-EtcdResult<EtcdAnswer> read_object(const json::value* value) {
-  if (value == nullptr || !value->is_object()) return malformed("expected an object");
+// In a stream, the answer is the field "result" of each line.
+EtcdResult<EtcdAnswer> read_response(int status, std::string_view text, bool streamed) {
+  const auto value = parse(text);
+  if (auto error = value ? read_error(status, *value) : std::nullopt)
+    return tl::unexpected(*std::move(error));
+  if (status != 200)
+    return tl::unexpected(
+        EtcdError{status_of_http(status), fmt::format("HTTP status {}: {}", status, tame(text))});
+  if (!value) return tl::unexpected(value.error());
+  const json::value* result =
+      streamed && value->is_object() ? value->get_object().if_contains("result") : &*value;
+  if (result == nullptr || !result->is_object()) return malformed("expected an object");
   const char* problem = nullptr;
-  EtcdAnswer answer = read_fields({value, problem}, problem);
+  EtcdAnswer answer = read_fields({result, problem}, problem);
   if (problem != nullptr) return malformed(problem);
   return answer;
 }
@@ -239,16 +239,11 @@ EtcdResult<EtcdAnswer> read_object(const json::value* value) {
 } // namespace
 
 EtcdResult<EtcdAnswer> read_answer(int status, std::string_view body) {
-  const auto value = parse_good(status, body);
-  if (!value) return tl::unexpected(value.error());
-  return read_object(&*value);
+  return read_response(status, body, false);
 }
 
 EtcdResult<EtcdAnswer> read_streamed(int status, std::string_view line) {
-  const auto value = parse_good(status, line);
-  if (!value) return tl::unexpected(value.error());
-  const json::object* object = value->if_object();
-  return read_object(object == nullptr ? nullptr : object->if_contains("result"));
+  return read_response(status, line, true);
 }
 
 EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body) {
