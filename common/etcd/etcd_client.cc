@@ -194,23 +194,22 @@ void EtcdClient::ask_twice(std::string path, std::string body, Milliseconds with
       streamed,        monotonic_now() + within,
       current_,        0,
       false,           [this, id](const EtcdResult<EtcdAnswer>& answer) { raced(id, answer); }};
-  auto race = std::make_unique<Race>();
-  race->take = std::move(take);
-  race->second = first;
-  race->second.endpoint = (current_ + 1) % settings_.endpoints.size();
-  race->start.set(loop_, [this, it = race.get()] {
-    ++it->open;
-    send(std::move(it->second));
+  Race& race = races_[id];
+  race.take = std::move(take);
+  race.second = first;
+  race.second.endpoint = (current_ + 1) % settings_.endpoints.size();
+  race.start.set(loop_, [this, &race] {
+    ++race.open;
+    send(std::move(race.second));
   });
-  if (settings_.endpoints.size() > 1) race->start.arm(within / kPatience);
-  races_.emplace(id, std::move(race));
+  if (settings_.endpoints.size() > 1) race.start.arm(within / kPatience);
   send(std::move(first));
 }
 
 void EtcdClient::raced(std::uint64_t id, const EtcdResult<EtcdAnswer>& answer) {
   const auto found = races_.find(id);
   if (found == races_.end()) return; // the other was first
-  Race& race = *found->second;
+  Race& race = found->second;
   --race.open;
   const bool useful = answer || answer.error().status != KvStatus::Unknown;
   if (!useful && race.start.armed()) return race.start.arm(Milliseconds{0});

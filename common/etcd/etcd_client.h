@@ -99,7 +99,7 @@ private:
   std::uint64_t cluster_ = 0; // of the first answer
   Timer return_;              // to the preferred endpoint
   std::vector<std::weak_ptr<Stream>> streams_;
-  std::map<std::uint64_t, std::unique_ptr<Race>> races_;
+  std::map<std::uint64_t, Race> races_;
   std::uint64_t last_race_ = 0;
 };
 
