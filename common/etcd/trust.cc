@@ -181,13 +181,6 @@ Memory reader(const std::string& text) {
 
 } // namespace
 
-void Authority::FreeKey::operator()(evp_pkey_st* key) const {
-  EVP_PKEY_free(key);
-}
-void FreeTlsContext::operator()(ssl_ctx_st* context) const {
-  SSL_CTX_free(context);
-}
-
 Result<Authority> Authority::derive(std::string_view authkey) {
   if (authkey.empty()) return invalid_setting("wd_authkey is not set");
   Secret secret{};
@@ -195,7 +188,7 @@ Result<Authority> Authority::derive(std::string_view authkey) {
   Key key = make_key(secret);
   OPENSSL_cleanse(secret.data(), secret.size());
   if (key == nullptr) return broken("creating a key from wd_authkey");
-  return Authority(key.release());
+  return Authority(std::move(key));
 }
 
 Result<Credentials> Authority::sign(const std::vector<std::string>& names) const {
@@ -228,7 +221,7 @@ Result<Credentials> Authority::sign(const std::vector<std::string>& names) const
 }
 
 Result<TlsContext> client_context(const Credentials& credentials) {
-  TlsContext context(SSL_CTX_new(TLS_client_method()));
+  TlsContext context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
   if (!context || SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION) != 1)
     return broken("TLS");
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);

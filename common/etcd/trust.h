@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/base/result.h"
@@ -35,17 +36,11 @@ public:
   Result<Credentials> sign(const std::vector<std::string>& names) const;
 
 private:
-  struct FreeKey {
-    void operator()(evp_pkey_st* key) const;
-  };
-  explicit Authority(evp_pkey_st* key) : key_(key) {}
-  std::unique_ptr<evp_pkey_st, FreeKey> key_;
+  explicit Authority(std::shared_ptr<evp_pkey_st> key) : key_(std::move(key)) {}
+  std::shared_ptr<evp_pkey_st> key_;
 };
 
-struct FreeTlsContext {
-  void operator()(ssl_ctx_st* context) const;
-};
-using TlsContext = std::unique_ptr<ssl_ctx_st, FreeTlsContext>;
+using TlsContext = std::shared_ptr<ssl_ctx_st>;
 // For connections to servers of that authority. Without a certificate of one's own none is shown.
 Result<TlsContext> client_context(const Credentials& credentials);
 
