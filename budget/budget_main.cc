@@ -31,7 +31,7 @@ public:
 
   int run() {
     log::configure(config::log_settings(*config_));
-    Status started = adopt(context_.security);
+    Status started = adopt({config_, context_.security});
     if (started && config::shares_budget(*config_)) started = join();
     if (!started) return log::error("budget: {}", started.error().one_line()), 1;
     const Wake& wake = context_.wakes->at(process::RoleContext::kBudgetWake);
@@ -48,10 +48,14 @@ public:
   }
 
 private:
-  Status adopt(const std::shared_ptr<const security::Settings>& settings) {
-    auto tls = security::LibpqTls::create(*settings);
+  Status adopt(const security::Reloaded& next) {
+    auto tls = security::LibpqTls::create(*next.security);
     if (!tls) return fail(tls.error());
-    credentials_ = {settings, *std::move(tls), security::TokenSource::of(context_)};
+    credentials_ = {next.security, *std::move(tls), security::TokenSource::of(context_)};
+    config_ = next.config;
+    guaranteed_ = 0;
+    for (const auto& [name, line] : config_->settings.tenants)
+      guaranteed_ += line.guarantee.value_or(0);
     return {};
   }
 
@@ -69,9 +73,8 @@ private:
 
   void reload() {
     const auto reloaded = security::reload(*context_.reloads, *config_, *credentials_.settings);
-    const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
+    const Status adopted = reloaded ? adopt(*reloaded) : fail(reloaded.error());
     if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
-    config_ = reloaded->config;
     log::configure(config::log_settings(*config_));
     overcommitted_.clear();
     tick();
@@ -105,7 +108,6 @@ private:
         plan_pools(*config_, *pools, shared_ ? shared_->grant() : own_.grant,
                    !shared_ || shared_->has_leader(), turn);
     apply(plans, planned);
-    if (shared_) announce();
     publish(*pools, plans);
   }
 
@@ -174,8 +176,7 @@ private:
           shared_ ? shared_->usable(node) : ledger::NodeGrant{kNoLimit, INT64_MAX};
     for (ledger::PoolPlan& plan : plans)
       plan = planned ? plan : ledger::PoolPlan{plan.index, plan.key};
-    applied_ = context_.ledger->plan(plans, grants);
-    if (!applied_) return tick_soon(Milliseconds(2));
+    if (!context_.ledger->plan(plans, grants)) return tick_soon(Milliseconds(2));
     if (shared_) shared_->applied();
     Slots usable;
     for (const ledger::NodeGrant& grant : grants)
@@ -184,11 +185,12 @@ private:
     if (planned && (changed || context_.ledger->has_recalls())) context_.wake_children();
     last_usable_ = std::move(usable);
     last_plans_ = std::move(plans);
+    if (shared_) announce();
   }
 
   // A lower claim is announced only once the ledger enforces it.
   void announce() {
-    for (const int node : applied_ ? nodes_ : std::vector<int>()) {
+    for (const int node : nodes_) {
       const shmem::Observation seen = observation(node);
       const ServerLogin monitor = login(node, security::ServiceRole::Monitor);
       const bool primary = node == view_.primary;
@@ -238,11 +240,6 @@ private:
 
   // Once for each node and configuration.
   void check_guarantees(const shmem::NodeBudget& node) {
-    if (std::exchange(summed_, config_) != config_) {
-      guaranteed_ = 0;
-      for (const auto& [name, line] : config_->settings.tenants)
-        guaranteed_ += line.guarantee.value_or(0);
-    }
     if (node.budget >= 0 && guaranteed_ > node.budget && overcommitted_.insert(node.node).second)
       log::warning(
           "budget: the guarantees add up to {}, but node {} has a budget of {}; they are scaled down",
@@ -260,10 +257,8 @@ private:
   RoleLimits roles_{loop_};
   std::vector<ledger::PoolPlan> last_plans_;
   Slots last_usable_;
-  bool applied_ = false;
   bool resumed_ = false;
-  std::shared_ptr<const config::Config> summed_;
-  std::int64_t guaranteed_ = 0; // by `summed_`
+  std::int64_t guaranteed_ = 0; // to all tenants of `config_`
   std::set<int> overcommitted_;
   std::map<int, Starvation> starvation_; // by node
   Monotonic ticked_at_{};
