@@ -22,7 +22,6 @@
 #include "watchdog/agreement/command_relay.h"
 #include "watchdog/agreement/lease_clock.h"
 #include "watchdog/agreement/log_text.h"
-#include "watchdog/agreement/shared_drains.h"
 #include "watchdog/cluster_checks.h"
 #include "watchdog/etcd_member/disk_reserve.h"
 #include "watchdog/node_sights.h"

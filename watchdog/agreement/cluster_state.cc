@@ -57,6 +57,11 @@ void take_member(int id, const KeyValue& one, const Member* before, ClusterState
   }
 }
 
+NodeDrain drain_of(const Member& member, int node) {
+  const auto found = std::ranges::find(member.record.drains, node, &NodeDrain::node);
+  return found != member.record.drains.end() ? *found : NodeDrain{};
+}
+
 } // namespace
 
 bool has_legacy_member(const ClusterState& state) {
@@ -72,6 +77,37 @@ shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self)
     shared.least_version = std::min(shared.least_version, member.record.synchronous_version);
   }
   return shared;
+}
+
+std::vector<NodeDrain> own_drains(const shmem::NodeView& view) {
+  std::vector<NodeDrain> drains;
+  for (int node = 0; node < view.count; ++node) {
+    const shmem::Drain& drain = view.at(node).drain;
+    if (drain.stamp != 0) drains.push_back({node, drain.stamp, drain.idle});
+  }
+  return drains;
+}
+
+std::array<shmem::PeerDrain, shmem::kMaxNodes> peer_drains(const shmem::NodeView& view,
+                                                           const ClusterState& cluster, int self) {
+  std::array<shmem::PeerDrain, shmem::kMaxNodes> drains{};
+  for (int node = 0; node < view.count; ++node) {
+    shmem::PeerDrain& drain = drains.at(static_cast<std::size_t>(node));
+    drain.stamp = view.at(node).drain.stamp;
+    for (const auto& [id, member] : cluster.members) {
+      if (id != self) drain.stamp = std::max(drain.stamp, drain_of(member, node).stamp);
+    }
+    for (const auto& [id, member] : cluster.members) {
+      if (id == self) continue;
+      const NodeDrain other = drain_of(member, node);
+      if (other.stamp != drain.stamp) {
+        drain.unaware = id;
+      } else if (shmem::Drain{other.stamp, other.idle}.waits()) {
+        drain.busy = id;
+      }
+    }
+  }
+  return drains;
 }
 
 ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old) {

@@ -1,6 +1,7 @@
 // All that the store says about the pgweirs at one revision. Pure.
 #pragma once
 
+#include <array>
 #include <map>
 #include <optional>
 #include <set>
@@ -53,6 +54,16 @@ struct ClusterState {
 bool has_legacy_member(const ClusterState& state);
 
 shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self);
+
+// DRAIN NODE across members. Each member's record lists its stamp for every node that was ever
+// drained, and whether its clients have finished there. The highest stamp wins (shmem::Drain), so a
+// member that was away catches up when it returns.
+//
+// For this member's record.
+std::vector<NodeDrain> own_drains(const shmem::NodeView& view);
+// For its parent.
+std::array<shmem::PeerDrain, shmem::kMaxNodes> peer_drains(const shmem::NodeView& view,
+                                                           const ClusterState& cluster, int self);
 
 // ANSWER: of all keys under the prefix. OLD: what was read before; values that have not changed are
 // not parsed again.

@@ -144,7 +144,7 @@ struct PeerReply {
   bool operator==(const PeerReply&) const = default;
 };
 
-// See shared_drains.h.
+// See own_drains() in cluster_state.h.
 struct NodeDrain {
   int node = 0;
   std::int64_t stamp = 0;
