@@ -4,9 +4,9 @@
 
 #include "common/admin/causes.h"
 #include "common/admin/pins.h"
+#include "common/admin/route_reasons.h"
 #include "common/base/version.h"
 #include "monitor/problems.h"
-#include "monitor/route_reasons.h"
 
 namespace weir::monitor {
 namespace {
@@ -208,9 +208,10 @@ void write_routing(const std::vector<NodeState>& nodes, MetricsWriter& out) {
   }
   out.family("route_decisions_total", "Routing decisions, by the reason codes of SHOW ROUTE.");
   for (const NodeState& node : nodes) {
-    for (std::size_t i = 0; i < std::size(kRouteReasons); ++i) {
+    for (std::size_t i = 0; i < std::size(admin::kRouteReasons); ++i) {
       if (node.totals.decisions[i] > 0)
-        out.add(node.totals.decisions[i], node_labels(node, "reason", kRouteReasons[i].name));
+        out.add(node.totals.decisions[i],
+                node_labels(node, "reason", admin::kRouteReasons[i].name));
     }
   }
 }

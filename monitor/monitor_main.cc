@@ -10,7 +10,6 @@
 #include "monitor/history.h"
 #include "monitor/http_server.h"
 #include "monitor/metrics.h"
-#include "monitor/route_reasons.h"
 #include "monitor/statements_api.h"
 #include "monitor/status_api.h"
 #include "monitor/status_json.h"
@@ -75,8 +74,7 @@ private:
   const admin::StatementReport& statement_report() {
     if (!statement_report_) {
       statement_report_ = admin::read_statement_report(
-          *context_.mapping, kRouteReasons,
-          static_cast<std::size_t>(context_.config->track_statements_max));
+          *context_.mapping, static_cast<std::size_t>(context_.config->track_statements_max));
     }
     return *statement_report_;
   }

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "monitor/route_reasons.h"
+#include "common/admin/route_reasons.h"
 
 namespace weir::monitor {
 namespace {
@@ -19,8 +19,8 @@ bool is_write_reason(std::string_view name) {
 
 std::vector<PrimaryReads> primary_reads(const Snapshot& now) {
   std::vector<PrimaryReads> rows;
-  for (std::size_t i = 0; i < std::size(kRouteReasons); ++i) {
-    PrimaryReads row{kRouteReasons[i].name, kRouteReasons[i].text};
+  for (std::size_t i = 0; i < std::size(admin::kRouteReasons); ++i) {
+    PrimaryReads row{admin::kRouteReasons[i].name, admin::kRouteReasons[i].text};
     for (const NodeState& node : now.nodes) row.count += node.totals.as_primary[i];
     if (row.count > 0 && !is_write_reason(row.reason)) rows.push_back(row);
   }

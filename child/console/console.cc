@@ -8,6 +8,7 @@
 #include "child/admin/show_slots.h"
 #include "child/protocol/batch.h"
 #include "common/admin/process_facts.h"
+#include "common/admin/route_reasons.h"
 #include "common/base/byte_reader.h"
 #include "common/base/byte_writer.h"
 #include "common/base/sqlstate.h"
@@ -120,7 +121,7 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
         services,
         admin::show_health_checks(nodes, mapping.observations().checks(nodes.count), streaming));
   case admin::ShowCommand::RouteStats:
-    return admin::show_route_stats(nodes, node_totals(services), route_reasons(), streaming);
+    return admin::show_route_stats(nodes, node_totals(services), admin::kRouteReasons, streaming);
   case admin::ShowCommand::Processes:
     return form == admin::ShowForm::Exact
                ? admin::show_client_slots(processes(), client_limit(services.runtime.config()))
@@ -235,15 +236,6 @@ void encode_rows(std::string& out, const admin::Rowset& rows, std::size_t first,
 }
 
 } // namespace
-
-std::vector<admin::ReasonText> route_reasons() {
-  std::vector<admin::ReasonText> texts;
-  for (std::size_t i = 0; i < lb::kReasonCount; ++i) {
-    const auto reason = static_cast<lb::Reason>(i);
-    texts.push_back({lb::reason_name(reason), lb::reason_text(reason)});
-  }
-  return texts;
-}
 
 Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view database,
                                std::string_view name, int load_balance_node, bool administrator) {

@@ -9,7 +9,6 @@
 
 #include "child/console/console_services.h"
 #include "common/admin/rowset.h"
-#include "common/admin/show_backend_stats.h"
 #include "common/base/bytes.h"
 #include "common/base/error.h"
 #include "common/base/result.h"
@@ -65,8 +64,6 @@ Result<admin::Rowset> run_show(const ConsoleServices& services, std::string_view
 // Its columns, for Describe.
 Result<std::vector<admin::Column>> describe_show(const config::Config& config,
                                                  std::string_view database, std::string_view name);
-// The routing reasons by number.
-std::vector<admin::ReasonText> route_reasons();
 
 // The result format codes at the end of the body of a Bind that was checked already.
 std::vector<std::int16_t> result_formats(Bytes body);

@@ -183,7 +183,7 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
   }
   if (shows_statements(command_.show) || command_.show == admin::ConsoleShow::StatementLimits) {
     view.statements = admin::read_statement_report(
-        mapping, route_reasons(), static_cast<std::size_t>(view.config->track_statements_max));
+        mapping, static_cast<std::size_t>(view.config->track_statements_max));
   }
   // PgBouncer's LISTS and MEM count the rows of SHOW USERS.
   const bool counts_users =

@@ -3,8 +3,8 @@
 #pragma once
 
 #include <span>
-#include <string_view>
 
+#include "common/admin/route_reasons.h"
 #include "common/admin/rowset.h"
 #include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/views/node_view.h"
@@ -16,12 +16,6 @@ namespace weir::admin {
 // One row a node id. TOTALS by node id; STREAMING as in show_nodes().
 Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
                           bool streaming);
-
-// A reason as lb names it; its place in the list is its number.
-struct ReasonText {
-  std::string_view name;
-  std::string_view text;
-};
 
 // node_id, hostname, port, role, reason, decisions, dry_runs, explanation.
 // One row for each node and reason that was ever counted there.

@@ -61,16 +61,15 @@ shmem::Obstacle with_valid_names(shmem::Obstacle obstacle) {
   return obstacle;
 }
 
-void add_causes(const MergedStatement& group, std::span<const ReasonText> reasons,
-                StatementSummary& summary) {
+void add_causes(const MergedStatement& group, StatementSummary& summary) {
   std::map<std::uint8_t, std::uint64_t> times;
   for (const shmem::StatementRow* row : group.rows) {
     for (const shmem::ReasonTime& one : row->reasons()) {
-      if (one.time > 0 && one.reason < reasons.size()) times[one.reason] += one.time;
+      if (one.time > 0 && one.reason < std::size(kRouteReasons)) times[one.reason] += one.time;
     }
   }
   const auto main = std::ranges::max_element(times, {}, [](auto& one) { return one.second; });
-  if (main != times.end()) summary.reason = reasons[main->first];
+  if (main != times.end()) summary.reason = kRouteReasons[main->first];
   for (const shmem::StatementRow* row : group.rows) {
     const shmem::Obstacle obstacle = row->obstacle();
     const shmem::Obstacle pin_cause = row->pin_cause();
@@ -113,8 +112,7 @@ double StatementSummary::standby_percent() const {
   return per_served_call(totals, 100 * static_cast<double>(totals[StatementSum::StandbyCalls]));
 }
 
-StatementReport read_statement_report(shmem::Mapping& mapping, std::span<const ReasonText> reasons,
-                                      std::size_t limit) {
+StatementReport read_statement_report(shmem::Mapping& mapping, std::size_t limit) {
   const std::int64_t reset_at = mapping.status().statements_reset_at;
   StatementReport report;
   report.since = reset_at != 0 ? reset_at / 1'000'000 : mapping.status().started_at.load();
@@ -127,7 +125,7 @@ StatementReport read_statement_report(shmem::Mapping& mapping, std::span<const R
     }
     StatementSummary summary;
     summary.totals = totals_of(group);
-    add_causes(group, reasons, summary);
+    add_causes(group, summary);
     if (add_name(group, summary)) report.statements.push_back(std::move(summary));
   }
   // The totals have grown since the groups were sorted.

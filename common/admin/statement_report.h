@@ -2,13 +2,12 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "common/admin/route_reasons.h"
 #include "common/admin/rowset.h"
-#include "common/admin/show_backend_stats.h"
 #include "common/shmem/counters/statement_table.h"
 
 namespace weir::shmem {
@@ -43,10 +42,8 @@ struct StatementReport {
   std::vector<StatementSummary> statements;
 };
 
-// At most `limit` statements. `reasons` lists the routing reasons by number. Takes up to about a
-// millisecond for each full table.
-StatementReport read_statement_report(shmem::Mapping& mapping, std::span<const ReasonText> reasons,
-                                      std::size_t limit);
+// At most `limit` statements. Takes up to about a millisecond for each full table.
+StatementReport read_statement_report(shmem::Mapping& mapping, std::size_t limit);
 // RESET STATEMENTS. Each child empties its table before it next writes to it.
 void reset_statements(shmem::Mapping& mapping);
 
