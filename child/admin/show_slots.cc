@@ -10,18 +10,6 @@
 #include "common/admin/show_pools.h"
 
 namespace weir::admin {
-namespace {
-
-// The row of the process as if it had no clients and no server connections.
-ProcessFacts without_connections(const ProcessFacts& process) {
-  ProcessFacts facts;
-  facts.pid = process.pid;
-  facts.started_at = process.started_at;
-  facts.served = process.served;
-  return facts;
-}
-
-} // namespace
 
 Rowset show_client_slots(std::span<const ProcessFacts> processes, std::int64_t client_limit) {
   Rowset out = show_processes({});
@@ -31,7 +19,9 @@ Rowset show_client_slots(std::span<const ProcessFacts> processes, std::int64_t c
     for (const shmem::BackendRow& backend : process.backends) {
       if (backend.client_connected) held[backend.session].push_back(backend);
     }
-    ProcessFacts slot = without_connections(process);
+    // The row of the process as if it had no clients and no server connections.
+    ProcessFacts slot{
+        .pid = process.pid, .started_at = process.started_at, .served = process.served};
     free_rows.push_back(std::move(show_processes({&slot, 1}).rows.front()));
     cell_of(out, free_rows.back(), "pool_counter") = "";
     for (const shmem::SessionRow& session : process.sessions) {

@@ -21,8 +21,8 @@ struct ProcessFacts {
   std::uint32_t asleep = 0;     // of its clients: idle, and kept as snapshots
   std::uint64_t moved_away = 0; // clients that it has given to others
   bool draining = false;        // takes no more clients and ends with its last
-  std::vector<shmem::SessionRow> sessions;
-  std::vector<shmem::BackendRow> backends;
+  std::vector<shmem::SessionRow> sessions{};
+  std::vector<shmem::BackendRow> backends{};
 };
 
 // What a client does, in Pgpool-II's words: Wait for connection, Connecting, Idle, Idle in
