@@ -61,9 +61,8 @@ Status decode_census(Bytes bytes, Census& into) {
 }
 
 void merge_pools(std::vector<PoolFacts>& pools) {
-  std::stable_sort(pools.begin(), pools.end(), [](const PoolFacts& a, const PoolFacts& b) {
-    return std::tie(a.database, a.user) < std::tie(b.database, b.user);
-  });
+  std::ranges::stable_sort(pools, {},
+                           [](const PoolFacts& one) { return std::tie(one.database, one.user); });
   std::vector<PoolFacts> merged;
   for (PoolFacts& pool : pools) {
     if (merged.empty() || merged.back().database != pool.database ||

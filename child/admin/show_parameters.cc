@@ -35,9 +35,8 @@ std::string_view base_of(std::string_view name) {
 }
 
 bool is_numbered(std::string_view name) {
-  const auto numbered = config::numbered_parameters();
-  return std::any_of(numbered.begin(), numbered.end(),
-                     [&](const auto& parameter) { return parameter.name == name; });
+  return std::ranges::any_of(config::numbered_parameters(),
+                             [&](const auto& parameter) { return parameter.name == name; });
 }
 
 std::string_view group_of(const Description& item) {

@@ -36,9 +36,7 @@ const SessionRow* newest_logged_in(const ProcessFacts& process) {
 }
 
 std::string_view process_status(const ProcessFacts& process) {
-  const auto busiest = std::max_element(
-      process.sessions.begin(), process.sessions.end(),
-      [](const SessionRow& a, const SessionRow& b) { return busyness(a) < busyness(b); });
+  const auto busiest = std::ranges::max_element(process.sessions, {}, busyness);
   return busiest == process.sessions.end() ? kNoClient : client_status_text(*busiest);
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 
 namespace weir::admin {
 
@@ -15,9 +16,8 @@ void add_traffic(std::vector<DatabaseTraffic>& into, const shmem::DatabaseTable&
       since > 0 && now_ms > since ? static_cast<double>(now_ms - since) / 1000 : 0;
   for (std::uint32_t i = 0; i < table.used(); ++i) {
     const shmem::DatabaseCounts& row = table.row(i);
-    auto place = std::lower_bound(
-        into.begin(), into.end(), row.database(),
-        [](const DatabaseTraffic& t, std::string_view name) { return t.database < name; });
+    auto place =
+        std::ranges::lower_bound(into, row.database(), std::less(), &DatabaseTraffic::database);
     if (place == into.end() || place->database != row.database())
       place = into.insert(place, DatabaseTraffic{std::string(row.database()), {}, {}, {}, {}});
     row.add_to(place->totals);
