@@ -78,18 +78,16 @@ public:
       log::info("watchdog: wd_heartbeat_deadtime is {} s: a member that "
                 "does not respond is considered lost after {} s",
                 config_->wd_heartbeat_deadtime, lease_times(*config_).deadtime().count() / 1000);
-    on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kWatchdogWake).fd(),
-                        [this] {
-                          context_.wakes->at(process::RoleContext::kWatchdogWake).drain();
-                          turn();
-                        });
+    const Wake& wake = context_.wakes->at(process::RoleContext::kWatchdogWake);
+    on_wake_.watch_read(loop_, wake.fd(), [this, &wake] {
+      wake.drain();
+      turn();
+    });
     on_chld_.watch(loop_, SIGCHLD, [] {
       while (::waitpid(0, nullptr, WNOHANG) > 0) {
       }
     });
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
-    surroundings_ =
-        std::make_unique<Surroundings>(loop_, surroundings_settings(*config_), [this] { turn(); });
     tick_.set(loop_, [this] { turn(); });
     start_.set(loop_, [this] { start(); });
     tidy_.set(loop_, [this] {
@@ -105,7 +103,7 @@ public:
     });
     apart_.arm(kApart);
     if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
-    surroundings_->start();
+    surroundings_.start();
     start();
     turn();
     loop_.run();
@@ -274,7 +272,7 @@ private:
 
   // Why this machine cannot serve clients, or empty.
   std::string_view unfitness() const {
-    if (!surroundings_->reached()) return "its network checks fail";
+    if (!surroundings_.reached()) return "its network checks fail";
     if (children_are_frozen()) return "its child processes do not respond";
     // A leader finds out by trying, so a restart of its network does not cost it the lead.
     const bool is_unable = vip_->keeper().is_unable() || (lacks_vip_means_ && !pgweir_->leads());
@@ -472,7 +470,7 @@ private:
   bool stands_aside_ = false;
   bool stopping_ = false;
   std::optional<Monotonic> begins_anew_;
-  std::unique_ptr<Surroundings> surroundings_;
+  Surroundings surroundings_{loop_, surroundings_settings(*config_), [this] { turn(); }};
   SignalEvent on_hup_;
   FdEvent on_wake_;
   SignalEvent on_chld_;
