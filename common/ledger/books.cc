@@ -49,57 +49,54 @@ std::uint64_t packed(PoolKey key) {
          std::uint64_t{key.user} << 16U | key.node;
 }
 
-template <typename Row> std::uint32_t pool_of(const Row& row) {
-  return row.pool.load(kRelaxed) % static_cast<std::uint32_t>(Ledger::kMaxPools);
-}
-
 bool is_counted(LeaseState state) {
   return state != LeaseState::Free && state != LeaseState::Adopted;
 }
 
 } // namespace
 
-PoolKey pool_key(std::uint64_t packed) {
+PoolKey Header::key_of(std::uint32_t pool) const {
+  const std::uint64_t key = pools[pool].key.load(kRelaxed);
   // Cut to the tables: a process whose memory went wrong must not take others along.
   const auto part = [&](unsigned shift, int size) {
-    return static_cast<std::uint16_t>((packed >> shift & 0xffffU) % static_cast<unsigned>(size));
+    return static_cast<std::uint16_t>((key >> shift & 0xffffU) % static_cast<unsigned>(size));
   };
   return {part(32, Ledger::kMaxDatabases), part(16, Ledger::kMaxUsers), part(0, shmem::kMaxNodes)};
 }
 
-std::size_t Region::bytes(const LedgerPlan& plan) {
+std::size_t Header::bytes(const LedgerPlan& plan) {
   return leases_offset(plan.children) + (leases_size(plan.leases_per_child) + kWaitsSize) *
                                             static_cast<std::size_t>(plan.children);
 }
 
-ChildHead& Region::head(Header& header, int slot) {
-  WEIR_CHECK(slot >= 0 && slot < header.children);
-  auto* heads = reinterpret_cast<std::byte*>(&header) + whole_pages(sizeof(Header));
+ChildHead& Header::head(int slot) {
+  WEIR_CHECK(slot >= 0 && slot < children);
+  auto* heads = reinterpret_cast<std::byte*>(this) + whole_pages(sizeof(Header));
   return *std::launder(
       reinterpret_cast<ChildHead*>(heads + sizeof(ChildHead) * static_cast<std::size_t>(slot)));
 }
 
-std::span<LeaseRow> Region::leases(Header& header, int slot) {
-  return {std::launder(reinterpret_cast<LeaseRow*>(rows_of(header, slot))),
-          static_cast<std::size_t>(header.leases_per_child)};
+std::span<LeaseRow> Header::leases(int slot) {
+  return {std::launder(reinterpret_cast<LeaseRow*>(rows_of(*this, slot))),
+          static_cast<std::size_t>(leases_per_child)};
 }
 
-std::span<WaitRow> Region::waits(Header& header, int slot) {
-  auto* rows = rows_of(header, slot) + leases_size(header.leases_per_child);
+std::span<WaitRow> Header::waits(int slot) {
+  auto* rows = rows_of(*this, slot) + leases_size(leases_per_child);
   return {std::launder(reinterpret_cast<WaitRow*>(rows)),
           static_cast<std::size_t>(Ledger::kWaitsPerChild)};
 }
 
-std::span<LeaseRow> Region::used_leases(Header& header, int slot) {
-  const auto rows = leases(header, slot);
-  return rows.first(std::min<std::size_t>(
-      rows.size(), head(header, slot).leases_used.load(std::memory_order_acquire)));
+std::span<LeaseRow> Header::used_leases(int slot) {
+  const auto rows = leases(slot);
+  return rows.first(
+      std::min<std::size_t>(rows.size(), head(slot).leases_used.load(std::memory_order_acquire)));
 }
 
-std::span<WaitRow> Region::used_waits(Header& header, int slot) {
-  const auto rows = waits(header, slot);
-  return rows.first(std::min<std::size_t>(
-      rows.size(), head(header, slot).waits_used.load(std::memory_order_acquire)));
+std::span<WaitRow> Header::used_waits(int slot) {
+  const auto rows = waits(slot);
+  return rows.first(
+      std::min<std::size_t>(rows.size(), head(slot).waits_used.load(std::memory_order_acquire)));
 }
 
 Books::Books(Header& header, StepHook hook)
@@ -113,7 +110,7 @@ Books::Books(Header& header, StepHook hook)
     recount();
     header_.unsettled.store(1, kRelaxed);
     for (int slot = 0; slot < header_.children; ++slot)
-      Region::head(header_, slot).unsettled.store(1, kRelaxed);
+      header_.head(slot).unsettled.store(1, kRelaxed);
     // it may have died while it changed one
     header_.overrides_epoch.fetch_add(1, std::memory_order_release);
   }
@@ -129,24 +126,24 @@ void Books::settle() {
   if (header_.unsettled.exchange(0, std::memory_order_acq_rel) == 0) return;
   step(Step::Settling);
   for (int slot = 0; slot < header_.children; ++slot) {
-    if (Region::head(header_, slot).unsettled.exchange(0, std::memory_order_acq_rel) != 0)
+    if (header_.head(slot).unsettled.exchange(0, std::memory_order_acq_rel) != 0)
       settle_child(slot);
   }
 }
 
 void Books::settle_child(int slot) {
-  for (LeaseRow& row : Region::used_leases(header_, slot)) {
+  for (LeaseRow& row : header_.used_leases(slot)) {
     if (row.state.load(std::memory_order_acquire) != LeaseState::Returned) continue;
     free_lease(slot, row);
     ++freed_;
   }
-  for (WaitRow& row : Region::used_waits(header_, slot)) {
+  for (WaitRow& row : header_.used_waits(slot)) {
     if (row.state.load(std::memory_order_acquire) == WaitState::Gone) free_wait(slot, row);
   }
 }
 
 void Books::add_to_sums(std::uint32_t pool, int change) {
-  const PoolKey key = key_of(pool);
+  const PoolKey key = header_.key_of(pool);
   header_.pools[pool].leased.fetch_add(change, kRelaxed);
   header_.databases.rows[key.database].leased[key.node].fetch_add(change, kRelaxed);
   header_.users.rows[key.user].leased[key.node].fetch_add(change, kRelaxed);
@@ -154,7 +151,7 @@ void Books::add_to_sums(std::uint32_t pool, int change) {
 }
 
 Counts Books::counts(std::uint32_t pool) const {
-  const PoolKey key = key_of(pool);
+  const PoolKey key = header_.key_of(pool);
   return {header_.pools[pool].leased.load(kRelaxed),
           header_.databases.rows[key.database].leased[key.node].load(kRelaxed),
           header_.users.rows[key.user].leased[key.node].load(kRelaxed),
@@ -163,7 +160,7 @@ Counts Books::counts(std::uint32_t pool) const {
 
 Limits Books::planned(std::uint32_t pool, Limits limits) const {
   if (!limits.planned) return limits;
-  const NodeGrant& grant = header_.grants[key_of(pool).node];
+  const NodeGrant& grant = header_.grants[header_.key_of(pool).node];
   // The caller's time may be from before it was stopped.
   const bool valid = header_.held_since_ms.load(kRelaxed) < grant.until_ms;
   limits.node = std::min(limits.node, valid ? grant.slots : 0);
@@ -183,8 +180,8 @@ LeaseId Books::copy_lease(int slot, const LeaseRow& given, std::int64_t now_ms) 
 
 LeaseId Books::fill_lease(int slot, std::uint32_t pool, std::int64_t now_ms,
                           std::int64_t pool_gained_ms, std::int32_t backend_pid) {
-  ChildHead& head = Region::head(header_, slot);
-  const auto rows = Region::leases(header_, slot);
+  ChildHead& head = header_.head(slot);
+  const auto rows = header_.leases(slot);
   const auto free = std::find_if(rows.begin(), rows.end(), [](const LeaseRow& row) {
     return row.state.load(kRelaxed) == LeaseState::Free;
   });
@@ -217,12 +214,12 @@ void Books::free_lease(int slot, LeaseRow& row) {
 void Books::uncount(int slot, const LeaseRow& row) {
   WEIR_INVARIANT(header_.pools[pool_of(row)].leased.load(kRelaxed) > 0);
   add_to_sums(pool_of(row), -1);
-  Region::head(header_, slot).leased.fetch_sub(1, kRelaxed);
+  header_.head(slot).leased.fetch_sub(1, kRelaxed);
 }
 
 WaitId Books::add_wait(int slot, std::uint32_t pool, std::int64_t since_ms) {
-  ChildHead& head = Region::head(header_, slot);
-  const auto rows = Region::waits(header_, slot);
+  ChildHead& head = header_.head(slot);
+  const auto rows = header_.waits(slot);
   const auto free = std::find_if(rows.begin(), rows.end(), [](const WaitRow& row) {
     return row.state.load(kRelaxed) == WaitState::Free;
   });
@@ -246,7 +243,7 @@ void Books::free_wait(int slot, WaitRow& row) {
   row.state.store(WaitState::Free, std::memory_order_release);
   WEIR_INVARIANT(header_.pools[pool_of(row)].waits.load(kRelaxed) > 0);
   header_.pools[pool_of(row)].waits.fetch_sub(1, kRelaxed);
-  Region::head(header_, slot).waits.fetch_sub(1, kRelaxed);
+  header_.head(slot).waits.fetch_sub(1, kRelaxed);
 }
 
 void Books::waiters(int slot, WaitId self, int node, std::vector<Waiter>& into,
@@ -254,15 +251,15 @@ void Books::waiters(int slot, WaitId self, int node, std::vector<Waiter>& into,
   into.clear();
   rows.clear();
   for (int child = 0; child < header_.children; ++child) {
-    if (Region::head(header_, child).waits.load(kRelaxed) == 0) continue;
-    const auto used = Region::used_waits(header_, child);
+    if (header_.head(child).waits.load(kRelaxed) == 0) continue;
+    const auto used = header_.used_waits(child);
     for (std::size_t i = 0; i < used.size(); ++i) {
       WaitRow& row = used[i];
       if (row.state.load(std::memory_order_acquire) != WaitState::Waiting ||
           (child == slot && static_cast<WaitId>(i) == self))
         continue;
       const std::uint32_t pool = pool_of(row);
-      const PoolKey key = key_of(pool);
+      const PoolKey key = header_.key_of(pool);
       if (node >= 0 && key.node != node) continue;
       into.push_back(
           {child,
@@ -355,7 +352,7 @@ void Books::forget_unused() {
     if (entry.key.load(kRelaxed) == 0 || entry.leased.load(kRelaxed) != 0 ||
         entry.waits.load(kRelaxed) != 0)
       continue;
-    const PoolKey key = key_of(i);
+    const PoolKey key = header_.key_of(i);
     entry.key.store(0, kRelaxed);
     header_.databases.rows[key.database].pools.fetch_sub(1, kRelaxed);
     header_.users.rows[key.user].pools.fetch_sub(1, kRelaxed);
@@ -390,19 +387,19 @@ void Books::recount() {
     header_.pools[i].leased.store(0, kRelaxed);
     header_.pools[i].waits.store(0, kRelaxed);
     if (header_.pools[i].key.load(kRelaxed) == 0) continue;
-    header_.databases.rows[key_of(i).database].pools.fetch_add(1, kRelaxed);
-    header_.users.rows[key_of(i).user].pools.fetch_add(1, kRelaxed);
+    header_.databases.rows[header_.key_of(i).database].pools.fetch_add(1, kRelaxed);
+    header_.users.rows[header_.key_of(i).user].pools.fetch_add(1, kRelaxed);
   }
   for (int slot = 0; slot < header_.children; ++slot) {
-    ChildHead& head = Region::head(header_, slot);
+    ChildHead& head = header_.head(slot);
     head.leased.store(0, kRelaxed);
     head.waits.store(0, kRelaxed);
-    for (const LeaseRow& row : Region::used_leases(header_, slot)) {
+    for (const LeaseRow& row : header_.used_leases(slot)) {
       if (!is_counted(row.state.load(kRelaxed))) continue;
       add_to_sums(pool_of(row), 1);
       head.leased.fetch_add(1, kRelaxed);
     }
-    for (const WaitRow& row : Region::used_waits(header_, slot)) {
+    for (const WaitRow& row : header_.used_waits(slot)) {
       if (row.state.load(kRelaxed) == WaitState::Free) continue;
       header_.pools[pool_of(row)].waits.fetch_add(1, kRelaxed);
       head.waits.fetch_add(1, kRelaxed);
@@ -415,7 +412,7 @@ std::string Books::differences() {
     std::vector<std::int64_t> values;
     for (const auto& sum : header_.leased) values.push_back(sum.load(kRelaxed));
     for (std::uint32_t i = 0; i < header_.pools_used.load(kRelaxed); ++i) {
-      const PoolKey key = key_of(i);
+      const PoolKey key = header_.key_of(i);
       const Counts sums = counts(i);
       for (const std::int32_t sum :
            {sums.pool, sums.database, sums.user, header_.pools[i].waits.load(kRelaxed),
@@ -425,8 +422,8 @@ std::string Books::differences() {
       }
     }
     for (int slot = 0; slot < header_.children; ++slot) {
-      values.push_back(Region::head(header_, slot).leased.load(kRelaxed));
-      values.push_back(Region::head(header_, slot).waits.load(kRelaxed));
+      values.push_back(header_.head(slot).leased.load(kRelaxed));
+      values.push_back(header_.head(slot).waits.load(kRelaxed));
     }
     return values;
   };

@@ -126,19 +126,22 @@ struct Header {
   std::uint32_t used_pools() const {
     return std::min<std::uint32_t>(pools_used.load(std::memory_order_relaxed), Ledger::kMaxPools);
   }
-};
+  PoolKey key_of(std::uint32_t pool) const;
 
-struct Region {
+  // The size of the whole region.
   static std::size_t bytes(const LedgerPlan& plan);
-  static ChildHead& head(Header& header, int slot);
-  static std::span<LeaseRow> leases(Header& header, int slot);
-  static std::span<WaitRow> waits(Header& header, int slot);
+  // Each child's part of the region, which follows this header.
+  ChildHead& head(int slot);
+  std::span<LeaseRow> leases(int slot);
+  std::span<WaitRow> waits(int slot);
   // Rows ever used; what a process that went wrong has counted is cut to the table's length.
-  static std::span<LeaseRow> used_leases(Header& header, int slot);
-  static std::span<WaitRow> used_waits(Header& header, int slot);
+  std::span<LeaseRow> used_leases(int slot);
+  std::span<WaitRow> used_waits(int slot);
 };
 
-PoolKey pool_key(std::uint64_t packed);
+template <typename Row> std::uint32_t pool_of(const Row& row) {
+  return row.pool.load(std::memory_order_relaxed) % static_cast<std::uint32_t>(Ledger::kMaxPools);
+}
 
 // The mutex, for a scope, and the books while it is held. The first thing that is done is to repair
 // (after an owner's death) and to settle what was returned.
@@ -153,16 +156,9 @@ public:
 
   // Nothing: there is no room for the names, although unused ones were forgotten.
   std::optional<std::uint32_t> pool(const PoolName& name);
-  PoolKey key_of(std::uint32_t pool) const {
-    return pool_key(header_.pools[pool].key.load(std::memory_order_relaxed));
-  }
   Counts counts(std::uint32_t pool) const;
   // `limits` with those of the plan, if they ask for it.
   Limits planned(std::uint32_t pool, Limits limits) const;
-  std::string_view database_name(PoolKey key) const {
-    return header_.databases.rows[key.database].name.view();
-  }
-  std::string_view user_name(PoolKey key) const { return header_.users.rows[key.user].name.view(); }
 
   // A row of SLOT comes to life, in use; -1: there is none.
   LeaseId add_lease(int slot, std::uint32_t pool, std::int64_t now_ms);

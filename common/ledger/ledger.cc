@@ -16,26 +16,25 @@ using detail::Books;
 using detail::Header;
 using detail::LeaseRow;
 using detail::LeaseState;
-using detail::Region;
 using detail::WaitRow;
 using detail::WaitState;
 
 LeaseRow& lease_row(Header& header, int slot, LeaseId lease) {
   WEIR_CHECK(lease >= 0 && lease < header.leases_per_child);
-  return Region::leases(header, slot)[static_cast<std::size_t>(lease)];
+  return header.leases(slot)[static_cast<std::size_t>(lease)];
 }
 
 // The waiting row of SLOT for POOL if WAIT is one; else null.
 WaitRow* wait_row(Header& header, int slot, WaitId wait, std::uint32_t pool) {
   if (wait < 0 || wait >= Ledger::kWaitsPerChild) return nullptr;
-  WaitRow& row = Region::waits(header, slot)[static_cast<std::size_t>(wait)];
+  WaitRow& row = header.waits(slot)[static_cast<std::size_t>(wait)];
   return row.state.load(kRelaxed) == WaitState::Waiting && row.pool.load(kRelaxed) == pool
              ? &row
              : nullptr;
 }
 
 void unsettled(Header& header, int slot) {
-  Region::head(header, slot).unsettled.store(1, std::memory_order_release);
+  header.head(slot).unsettled.store(1, std::memory_order_release);
   header.unsettled.store(1, std::memory_order_release);
 }
 
@@ -63,7 +62,7 @@ void Wakes::add(int child) {
 }
 
 std::size_t Ledger::bytes(const LedgerPlan& plan) {
-  return Region::bytes(plan);
+  return Header::bytes(plan);
 }
 
 Ledger Ledger::create(std::span<std::byte> memory, const LedgerPlan& plan) {
@@ -97,7 +96,7 @@ AcquireResult Ledger::acquire(int slot, const AcquireRequest& request, std::int6
   WaitRow* row = wait_row(*header_, slot, request.wait, *pool);
   const WaitId self = row != nullptr ? request.wait : -1;
   const Waiter me{slot,
-                  books.key_of(*pool),
+                  header_->key_of(*pool),
                   request.since_ms,
                   0,
                   books.planned(*pool, request.limits),
@@ -148,17 +147,17 @@ void Ledger::collect_held(Limit limit, PoolKey pool, const WaitRow& mine, std::i
   held_.clear();
   held_rows_.clear();
   for (int child = 0; child < header_->children; ++child) {
-    if (Region::head(*header_, child).leased.load(kRelaxed) == 0) continue;
-    const auto rows = Region::used_leases(*header_, child);
+    if (header_->head(child).leased.load(kRelaxed) == 0) continue;
+    const auto rows = header_->used_leases(child);
     for (std::size_t i = 0; i < rows.size(); ++i) {
       if (rows[i].state.load(std::memory_order_acquire) != LeaseState::Held) continue;
-      const detail::PoolEntry& entry = header_->pools[rows[i].pool.load(kRelaxed) % kMaxPools];
-      const PoolKey key = detail::pool_key(entry.key.load(kRelaxed));
+      const std::uint32_t index = pool_of(rows[i]);
+      const PoolKey key = header_->key_of(index);
       if (!share(limit, key, pool)) continue;
       held_.push_back({child, key, rows[i].idle.load(kRelaxed) != 0,
                        rows[i].evict_ms.load(kRelaxed) != 0, rows[i].since_ms.load(kRelaxed),
                        rows[i].gained_ms.load(kRelaxed), rows[i].pool_gained_ms.load(kRelaxed),
-                       entry.share.load(kRelaxed)});
+                       header_->pools[index].share.load(kRelaxed)});
       held_rows_.push_back(static_cast<LeaseId>(i));
     }
   }
@@ -193,22 +192,21 @@ void Ledger::call_in(const Waiter& me, Limit limit, WaitRow& row, std::int64_t n
     return;
   }
   row.called_ms.store(now_ms, kRelaxed);
-  row.called_serial =
-      Region::head(*header_, row.called_child).calls.fetch_add(1, std::memory_order_release);
+  row.called_serial = header_->head(row.called_child).calls.fetch_add(1, std::memory_order_release);
   result.wakes.add(row.called_child);
 }
 
 void Ledger::stop_waiting(int slot, WaitId wait) {
   if (wait < 0 || wait >= kWaitsPerChild) return;
   WaitState waiting = WaitState::Waiting;
-  auto& state = Region::waits(*header_, slot)[static_cast<std::size_t>(wait)].state;
+  auto& state = header_->waits(slot)[static_cast<std::size_t>(wait)].state;
   if (state.compare_exchange_strong(waiting, WaitState::Gone, std::memory_order_release))
     unsettled(*header_, slot);
 }
 
 void Ledger::set_waiting_since(int slot, WaitId wait, std::int64_t since_ms, const Demand& demand) {
   if (wait < 0 || wait >= kWaitsPerChild) return;
-  WaitRow& row = Region::waits(*header_, slot)[static_cast<std::size_t>(wait)];
+  WaitRow& row = header_->waits(slot)[static_cast<std::size_t>(wait)];
   row.since_ms.store(since_ms, kRelaxed);
   row.held.store(demand.held, kRelaxed);
   row.clients.store(demand.clients, kRelaxed);
@@ -219,7 +217,7 @@ std::int64_t Ledger::wanted_since(int slot, LeaseId lease) {
   const Books books(*header_, hook_);
   if (!books.held()) return 0;
   const std::uint32_t pool = lease_row(*header_, slot, lease).pool.load(kRelaxed);
-  books.waiters(-1, -1, books.key_of(pool).node, waiters_, wait_rows_);
+  books.waiters(-1, -1, header_->key_of(pool).node, waiters_, wait_rows_);
   std::int64_t oldest = 0;
   for (const WaitRow* row : wait_rows_) {
     const std::uint32_t other = row->pool.load(kRelaxed);
@@ -282,7 +280,7 @@ Wakes Ledger::give_back(int slot, LeaseId lease, std::int64_t now_ms) {
 }
 
 std::uint32_t Ledger::calls(int slot) const {
-  return Region::head(*header_, slot).calls.load(std::memory_order_acquire);
+  return header_->head(slot).calls.load(std::memory_order_acquire);
 }
 
 bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) {
@@ -290,8 +288,8 @@ bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) 
   Books books(*header_, hook_);
   if (!books.held()) return false;
   for (int child = 0; child < header_->children; ++child) {
-    if (Region::head(*header_, child).waits.load(kRelaxed) == 0) continue;
-    for (const WaitRow& row : Region::used_waits(*header_, child)) {
+    if (header_->head(child).waits.load(kRelaxed) == 0) continue;
+    for (const WaitRow& row : header_->used_waits(child)) {
       const std::int64_t when = row.called_ms.load(kRelaxed);
       if (row.state.load(kRelaxed) != WaitState::Waiting || row.called_child != slot || when == 0 ||
           now_ms - when > kCallPatienceMs)
@@ -311,7 +309,7 @@ bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) 
 
 void Ledger::evictions(int slot, std::vector<Eviction>& into) {
   into.clear();
-  const auto rows = Region::used_leases(*header_, slot);
+  const auto rows = header_->used_leases(slot);
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const std::int64_t since = rows[i].evict_ms.load(kRelaxed);
     if (since != 0 && rows[i].state.load(kRelaxed) == LeaseState::Held)
@@ -329,8 +327,7 @@ bool Ledger::has_recalls() const {
 
 bool Ledger::take_recall(int slot, LeaseId lease) {
   if (!has_recalls() || lease < 0) return false;
-  auto& recall =
-      header_->pools[lease_row(*header_, slot, lease).pool.load(kRelaxed) % kMaxPools].recall;
+  auto& recall = header_->pools[pool_of(lease_row(*header_, slot, lease))].recall;
   return recall.load(kRelaxed) > 0 && recall.fetch_sub(1, kRelaxed) > 0;
 }
 
@@ -370,7 +367,7 @@ AcquireResult Ledger::adopt(int slot, int giver, LeaseId lease, const PoolName& 
     return result;
   LeaseRow& given = lease_row(*header_, giver, lease);
   if (given.state.load(std::memory_order_acquire) != LeaseState::Handed) return result;
-  const std::uint32_t pool = given.pool.load(kRelaxed) % kMaxPools;
+  const std::uint32_t pool = pool_of(given);
   if (books.pool(wanted) != pool) return result;
   // Both count for a moment: should I die here, one too many is better than one too few.
   const LeaseId mine = books.copy_lease(slot, given, now_ms);

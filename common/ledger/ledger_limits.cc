@@ -17,7 +17,6 @@ using detail::LeaseRow;
 using detail::LeaseState;
 using detail::Name;
 using detail::OverrideEntry;
-using detail::Region;
 using detail::WaitRow;
 using detail::WaitState;
 
@@ -26,13 +25,18 @@ bool is_for(const OverrideEntry& entry, OverrideKind kind, const Name& database,
          entry.user.chars == user.chars;
 }
 
-// A pool in use, with the limits that its caller gives it outside of the mutex.
-struct Counted {
-  std::uint64_t key = 0;
-  std::string database;
-  std::string user;
-  Limits limits;
-};
+// The mutex must be held. The counts that come from the children's rows stay 0.
+PoolUse listed_pool(const detail::Header& header, std::uint32_t index) {
+  const detail::PoolEntry& entry = header.pools[index];
+  const PoolKey key = header.key_of(index);
+  return {.index = index,
+          .key = entry.key.load(kRelaxed),
+          .database = std::string(header.databases.rows[key.database].name.view()),
+          .user = std::string(header.users.rows[key.user].name.view()),
+          .node = key.node,
+          .held = entry.leased.load(kRelaxed),
+          .cap = entry.cap.load(kRelaxed)};
+}
 
 } // namespace
 
@@ -90,24 +94,19 @@ Outcome Ledger::set_override(const Override& wanted, std::optional<std::uint64_t
 
 Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64_t now_ms) {
   SurplusResult result;
-  std::vector<Counted> pools;
+  std::vector<PoolUse> pools;
   {
     Books books(*header_, hook_);
     if (!books.held()) return {Outcome::Busy, {}};
-    const std::uint32_t used = header_->used_pools();
-    pools.resize(used);
-    for (std::uint32_t i = 0; i < used; ++i) {
-      if (header_->pools[i].leased.load(kRelaxed) == 0) continue;
-      const PoolKey key = books.key_of(i);
-      pools[i] = {header_->pools[i].key.load(kRelaxed),
-                  std::string(books.database_name(key)),
-                  std::string(books.user_name(key)),
-                  {}};
+    pools.resize(header_->used_pools());
+    for (std::uint32_t i = 0; i < pools.size(); ++i) {
+      if (header_->pools[i].leased.load(kRelaxed) != 0) pools[i] = listed_pool(*header_, i);
     }
   }
-  for (Counted& pool : pools) {
-    if (pool.key != 0)
-      pool.limits = limits_of({pool.database, pool.user, detail::pool_key(pool.key).node});
+  // The caller gives each pool in use its limits outside of the mutex.
+  std::vector<Limits> pool_limits(pools.size());
+  for (const PoolUse& pool : pools) {
+    if (pool.key != 0) pool_limits[pool.index] = limits_of({pool.database, pool.user, pool.node});
   }
   Books books(*header_, hook_);
   if (!books.held()) return {Outcome::Busy, {}};
@@ -115,18 +114,18 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
   std::vector<Limits> limits;
   std::vector<LeaseRow*> rows;
   for (int child = 0; child < header_->children; ++child) {
-    if (Region::head(*header_, child).leased.load(kRelaxed) == 0) continue;
-    for (LeaseRow& row : Region::used_leases(*header_, child)) {
+    if (header_->head(child).leased.load(kRelaxed) == 0) continue;
+    for (LeaseRow& row : header_->used_leases(child)) {
       const LeaseState state = row.state.load(std::memory_order_acquire);
       if (state == LeaseState::Handed) result.again = true;
       if (state != LeaseState::Held) continue;
-      const std::uint32_t pool = row.pool.load(kRelaxed) % kMaxPools;
+      const std::uint32_t pool = pool_of(row);
       // One that came meanwhile is judged the next time.
       const bool known =
           pool < pools.size() && pools[pool].key == header_->pools[pool].key.load(kRelaxed);
-      held.push_back({child, books.key_of(pool), row.idle.load(kRelaxed) != 0, false,
+      held.push_back({child, header_->key_of(pool), row.idle.load(kRelaxed) != 0, false,
                       row.since_ms.load(kRelaxed), 0, 0});
-      limits.push_back(known ? pools[pool].limits : Limits{});
+      limits.push_back(known ? pool_limits[pool] : Limits{});
       rows.push_back(&row);
     }
   }
@@ -141,7 +140,7 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
     if (!goes[i] ||
         std::find(result.wake.begin(), result.wake.end(), held[i].child) != result.wake.end())
       continue;
-    Region::head(*header_, held[i].child).calls.fetch_add(1, std::memory_order_release);
+    header_->head(held[i].child).calls.fetch_add(1, std::memory_order_release);
     result.wake.push_back(held[i].child);
   }
   return result;
@@ -150,8 +149,8 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
 Outcome Ledger::reclaim(int slot, std::int64_t now_ms, Wakes& wakes) {
   Books books(*header_, hook_);
   if (!books.held()) return Outcome::Busy;
-  detail::ChildHead& head = Region::head(*header_, slot);
-  for (LeaseRow& row : Region::used_leases(*header_, slot)) {
+  detail::ChildHead& head = header_->head(slot);
+  for (LeaseRow& row : header_->used_leases(slot)) {
     const LeaseState state = row.state.load(std::memory_order_acquire);
     if (state == LeaseState::Returned) books.free_lease(slot, row);
     if (state == LeaseState::Adopted) row.state.store(LeaseState::Free, std::memory_order_release);
@@ -161,7 +160,7 @@ Outcome Ledger::reclaim(int slot, std::int64_t now_ms, Wakes& wakes) {
     row.state.store(LeaseState::Orphan, std::memory_order_release);
     head.orphans.fetch_add(1, kRelaxed);
   }
-  for (WaitRow& row : Region::used_waits(*header_, slot)) {
+  for (WaitRow& row : header_->used_waits(slot)) {
     if (row.state.load(std::memory_order_acquire) != WaitState::Free) books.free_wait(slot, row);
   }
   head.listeners = 0;
@@ -170,25 +169,23 @@ Outcome Ledger::reclaim(int slot, std::int64_t now_ms, Wakes& wakes) {
 }
 
 void Ledger::add_listeners(int slot, std::int32_t count) {
-  Region::head(*header_, slot).listeners += count;
+  header_->head(slot).listeners += count;
 }
 
 std::int32_t Ledger::listeners() const {
   std::int32_t sum = 0;
-  for (int slot = 0; slot < header_->children; ++slot)
-    sum += Region::head(*header_, slot).listeners;
+  for (int slot = 0; slot < header_->children; ++slot) sum += header_->head(slot).listeners;
   return sum;
 }
 
 std::vector<Orphan> Ledger::orphans() {
   std::vector<Orphan> all;
   for (int slot = 0; slot < header_->children; ++slot) {
-    if (Region::head(*header_, slot).orphans.load(kRelaxed) == 0) continue;
-    const auto rows = Region::used_leases(*header_, slot);
+    if (header_->head(slot).orphans.load(kRelaxed) == 0) continue;
+    const auto rows = header_->used_leases(slot);
     for (std::size_t i = 0; i < rows.size(); ++i) {
       if (rows[i].state.load(std::memory_order_acquire) != LeaseState::Orphan) continue;
-      const PoolKey key = detail::pool_key(
-          header_->pools[rows[i].pool.load(kRelaxed) % kMaxPools].key.load(kRelaxed));
+      const PoolKey key = header_->key_of(pool_of(rows[i]));
       all.push_back({slot, static_cast<LeaseId>(i), key.node, rows[i].backend_pid.load(kRelaxed),
                      rows[i].since_ms.load(kRelaxed)});
     }
@@ -198,10 +195,10 @@ std::vector<Orphan> Ledger::orphans() {
 
 Wakes Ledger::free_orphan(int slot, LeaseId lease, std::int64_t now_ms) {
   WEIR_CHECK(lease >= 0 && lease < header_->leases_per_child);
-  if (Region::leases(*header_, slot)[static_cast<std::size_t>(lease)].state.load(kRelaxed) !=
+  if (header_->leases(slot)[static_cast<std::size_t>(lease)].state.load(kRelaxed) !=
       LeaseState::Orphan)
     return {};
-  Region::head(*header_, slot).orphans.fetch_sub(1, kRelaxed);
+  header_->head(slot).orphans.fetch_sub(1, kRelaxed);
   return give_back(slot, lease, now_ms);
 }
 
@@ -216,13 +213,11 @@ std::vector<PoolRow> Ledger::pools() {
   std::vector<PoolRow> all;
   Books books(*header_, hook_);
   if (!books.held()) return all;
-  const std::uint32_t used = header_->used_pools();
-  for (std::uint32_t i = 0; i < used; ++i) {
-    const auto& entry = header_->pools[i];
-    if (entry.key.load(kRelaxed) == 0) continue;
-    const PoolKey key = books.key_of(i);
-    all.push_back({std::string(books.database_name(key)), std::string(books.user_name(key)),
-                   key.node, entry.leased.load(kRelaxed), entry.waits.load(kRelaxed)});
+  for (std::uint32_t i = 0; i < header_->used_pools(); ++i) {
+    if (header_->pools[i].key.load(kRelaxed) == 0) continue;
+    PoolUse pool = listed_pool(*header_, i);
+    all.push_back({std::move(pool.database), std::move(pool.user), pool.node, pool.held,
+                   header_->pools[i].waits.load(kRelaxed)});
   }
   return all;
 }
@@ -237,11 +232,12 @@ std::optional<std::int32_t> Ledger::capacity(const PoolName& name, const Limits&
     std::int32_t used = 0;
     std::bitset<kMaxPools> rivals;
     for (int child = 0; child < header_->children; ++child) {
-      for (const LeaseRow& row : Region::used_leases(*header_, child)) {
+      for (const LeaseRow& row : header_->used_leases(child)) {
         const std::uint32_t other = row.pool.load(kRelaxed);
         const bool is_in_use = row.state.load(std::memory_order_acquire) == LeaseState::Held &&
                                row.idle.load(kRelaxed) == 0;
-        if (!is_in_use || other == *pool || !share(limit, books.key_of(other), books.key_of(*pool)))
+        if (!is_in_use || other == *pool ||
+            !share(limit, header_->key_of(other), header_->key_of(*pool)))
           continue;
         ++used;
         rivals.set(other);
@@ -259,19 +255,9 @@ std::optional<std::vector<PoolUse>> Ledger::usage(std::int64_t now_ms) {
   Books books(*header_, hook_);
   if (!books.held()) return std::nullopt;
   std::vector<PoolUse> all(header_->used_pools());
-  for (std::uint32_t i = 0; i < all.size(); ++i) {
-    const auto& entry = header_->pools[i];
-    const PoolKey key = books.key_of(i);
-    all[i] = {.index = i,
-              .key = entry.key.load(kRelaxed),
-              .database = std::string(books.database_name(key)),
-              .user = std::string(books.user_name(key)),
-              .node = key.node,
-              .held = entry.leased.load(kRelaxed),
-              .cap = entry.cap.load(kRelaxed)};
-  }
+  for (std::uint32_t i = 0; i < all.size(); ++i) all[i] = listed_pool(*header_, i);
   for (int child = 0; child < header_->children; ++child) {
-    for (const LeaseRow& row : Region::used_leases(*header_, child)) {
+    for (const LeaseRow& row : header_->used_leases(child)) {
       const LeaseState state = row.state.load(std::memory_order_acquire);
       const std::uint32_t pool = row.pool.load(kRelaxed);
       if ((state != LeaseState::Held && state != LeaseState::Handed) || pool >= all.size())
