@@ -183,7 +183,7 @@ struct Party {
   std::int32_t clients = 0;   // that are served or wait
   std::int64_t gained_ms = 0; // the youngest of its leases
   // which it would give: the longest idle, else the one longest in use
-  std::optional<std::size_t> lease;
+  std::optional<std::size_t> lease{};
   std::int32_t share = 0; // of a pool
 
   std::int32_t beyond_share() const { return held - share; }
@@ -306,9 +306,7 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
       continue;
     // One of another pool is about to get it: it does not go from child to child instead.
     Victim theirs;
-    Party they;
-    they.held = other.counts.pool;
-    they.share = other.counts.share;
+    const Party they{.held = other.counts.pool, .share = other.counts.share};
     from_other_pool(they, other.pool_gained_ms, my_pool, now_ms, theirs);
     if (!theirs.lease) continue;
     later(victim, now_ms + kChildSliceMs);

@@ -76,23 +76,16 @@ Ledger Ledger::create(std::span<std::byte> memory, const LedgerPlan& plan) {
 }
 
 AcquireResult Ledger::acquire(int slot, const AcquireRequest& request, std::int64_t now_ms) {
-  AcquireResult result;
-  result.wait = request.wait;
   Books books(*header_, hook_);
-  if (!books.held()) {
-    result.outcome = Outcome::Busy;
-    return result;
-  }
+  if (!books.held()) return {.outcome = Outcome::Busy, .wait = request.wait};
+  AcquireResult result{.wait = request.wait};
   if (header_->overrides_epoch.load(kRelaxed) != request.overrides_epoch) {
     result.outcome = Outcome::Stale;
     books.wake_next(now_ms, result.wakes);
     return result;
   }
   const auto pool = books.pool(request.pool);
-  if (!pool) {
-    result.outcome = Outcome::Full;
-    return result;
-  }
+  if (!pool) return {.outcome = Outcome::Full, .wait = request.wait};
   WaitRow* row = wait_row(*header_, slot, request.wait, *pool);
   const WaitId self = row != nullptr ? request.wait : -1;
   const Waiter me{slot,
@@ -302,8 +295,7 @@ bool Ledger::call_ins(int slot, std::int64_t now_ms, std::vector<CallIn>& into) 
                       row.since_ms.load(kRelaxed), when, row.called_serial});
     }
   }
-  std::sort(into.begin(), into.end(),
-            [](const CallIn& a, const CallIn& b) { return a.since_ms < b.since_ms; });
+  std::ranges::sort(into, {}, &CallIn::since_ms);
   return true;
 }
 
@@ -356,13 +348,9 @@ bool Ledger::take_back(int slot, LeaseId lease, std::int64_t now_ms) {
 
 AcquireResult Ledger::adopt(int slot, int giver, LeaseId lease, const PoolName& wanted, WaitId wait,
                             std::int64_t now_ms) {
-  AcquireResult result;
-  result.wait = wait;
   Books books(*header_, hook_);
-  if (!books.held()) {
-    result.outcome = Outcome::Busy;
-    return result;
-  }
+  if (!books.held()) return {.outcome = Outcome::Busy, .wait = wait};
+  AcquireResult result{.outcome = Outcome::Refused, .wait = wait};
   if (giver < 0 || giver >= header_->children || lease < 0 || lease >= header_->leases_per_child)
     return result;
   LeaseRow& given = lease_row(*header_, giver, lease);
@@ -372,16 +360,15 @@ AcquireResult Ledger::adopt(int slot, int giver, LeaseId lease, const PoolName& 
   // Both count for a moment: should I die here, one too many is better than one too few.
   const LeaseId mine = books.copy_lease(slot, given, now_ms);
   books.step(detail::Step::Adopting);
-  result.outcome = mine >= 0 ? Outcome::Done : Outcome::Full;
-  if (mine < 0) return result;
+  if (mine < 0) return {.outcome = Outcome::Full, .wait = wait};
   LeaseState handed = LeaseState::Handed;
   if (!given.state.compare_exchange_strong(handed, LeaseState::Adopted,
                                            std::memory_order_acq_rel)) {
     books.free_lease(slot, lease_row(*header_, slot, mine)); // the giver has just taken it back
-    result.outcome = Outcome::Refused;
     return result;
   }
   books.uncount(giver, given);
+  result.outcome = Outcome::Done;
   result.lease = mine;
   if (WaitRow* row = wait_row(*header_, slot, wait, pool)) {
     books.free_wait(slot, *row);

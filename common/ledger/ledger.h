@@ -98,7 +98,7 @@ struct AcquireResult {
   WaitId wait = -1; // Refused or Busy or Stale: to be given with the next try, or to stop_waiting()
   // Refused: at this moment somebody will have to give one up; 0: not known
   std::int64_t ask_again_ms = 0;
-  Wakes wakes;
+  Wakes wakes{};
 };
 
 // A lease of mine that is to go to somebody else, who has less: choose_victim(). Give up any lease

@@ -134,12 +134,10 @@ Ledger::SurplusResult Ledger::mark_surplus(const LimitsOf& limits_of, std::int64
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!goes[i]) {
       rows[i]->evict_ms.store(0, kRelaxed);
-    } else if (rows[i]->evict_ms.load(kRelaxed) == 0) {
-      rows[i]->evict_ms.store(now_ms, kRelaxed);
-    }
-    if (!goes[i] ||
-        std::find(result.wake.begin(), result.wake.end(), held[i].child) != result.wake.end())
       continue;
+    }
+    if (rows[i]->evict_ms.load(kRelaxed) == 0) rows[i]->evict_ms.store(now_ms, kRelaxed);
+    if (std::ranges::count(result.wake, held[i].child) > 0) continue;
     header_->head(held[i].child).calls.fetch_add(1, std::memory_order_release);
     result.wake.push_back(held[i].child);
   }
