@@ -21,7 +21,6 @@
 #include "child/state/session_state.h"
 #include "common/auth/backend_auth.h"
 #include "common/base/clock.h"
-#include "common/base/enum_text.h"
 #include "common/base/error.h"
 #include "common/base/io/stream.h"
 #include "common/base/round_trip.h"
@@ -85,7 +84,6 @@ enum class BackendState : std::uint8_t {
   Resetting,
   Closing
 };
-BOOST_DESCRIBE_ENUM(BackendState, Connecting, Authenticating, Idle, Busy, Resetting, Closing)
 
 // Tracks how long a connection occupies a slot on its server.
 class BackendObserver {

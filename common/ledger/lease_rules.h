@@ -29,7 +29,6 @@
 #include <span>
 #include <vector>
 
-#include "common/base/enum_text.h"
 #include "common/config/effective.h"
 
 namespace weir::ledger {
@@ -68,7 +67,6 @@ inline constexpr std::int64_t kClaimAfterMs = 1000;
 
 // Turn: it would be allowed, but others have waited longer for the same slots.
 enum class Limit : std::uint8_t { None, Pool, Database, User, Node, Turn, Tenant };
-BOOST_DESCRIBE_ENUM(Limit, None, Pool, Database, User, Node, Turn, Tenant)
 
 // kNoLimit or how many; 0 lets nobody in.
 struct Limits {

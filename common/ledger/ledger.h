@@ -69,7 +69,6 @@ enum class Outcome : std::uint8_t {
   Stale,   // limits were set at run time since the caller read them: read_overrides() and again
   Full     // no row or no room for another name: an error for this client
 };
-BOOST_DESCRIBE_ENUM(Outcome, Done, Refused, Busy, Stale, Full)
 
 // Children that the caller wakes: one is asked for a lease, or something became free for it.
 struct Wakes {
@@ -172,7 +171,6 @@ struct NodeGrant {
 };
 
 enum class OverrideKind : std::uint8_t { None, Pool, User, Database };
-BOOST_DESCRIBE_ENUM(OverrideKind, None, Pool, User, Database)
 
 struct Override {
   OverrideKind kind = OverrideKind::None;
