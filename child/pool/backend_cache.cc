@@ -6,7 +6,6 @@
 #include "child/backend/server_log.h"
 #include "child/pool/baseline_query.h"
 #include "child/pool/hand_over.h"
-#include "child/pool/leases.h"
 #include "child/pool/pool_shares.h"
 #include "common/base/invariant.h"
 #include "common/base/log.h"
@@ -74,8 +73,8 @@ private:
 
 BackendCache::BackendCache(const PoolServices& services)
     : services_(services), statements_(secure_random_u32()),
-      leases_(std::make_unique<Leases>(services, [this] { serve_later(); })),
-      shares_(std::make_unique<PoolShares>(services, *leases_)),
+      leases_(services, [this] { serve_later(); }),
+      shares_(std::make_unique<PoolShares>(services, leases_)),
       hand_over_(std::make_unique<HandOver>(services, *this)),
       connector_(services, std::bind_front(&BackendCache::on_connector_done, this),
                  [this] { serve_later(); }),
@@ -103,12 +102,6 @@ BackendGroup& BackendCache::group(const BackendKey& key, int node) {
   return *slot;
 }
 
-int BackendCache::limit() const {
-  const auto max_pool = services_.runtime.config().max_pool;
-  // 0: the node's own ceiling, which answers 53300
-  return max_pool > 0 ? static_cast<int>(max_pool) : 1 << 30;
-}
-
 std::unique_ptr<Backend>
 BackendCache::take_out(Group& group, std::vector<std::unique_ptr<Backend>>::iterator which) {
   std::unique_ptr<Backend> backend = std::move(*which);
@@ -132,7 +125,7 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
     // answer.
     const BackendKey& has = (*it)->key(); // its target is the group's
     if (has.fixed != key.fixed || has.replication != key.replication ||
-        has.on_nodes != key.on_nodes || !(*it)->quiet() || leases_->is_evicted(**it))
+        has.on_nodes != key.on_nodes || !(*it)->quiet() || leases_.is_evicted(**it))
       continue;
     if (((*it)->custom_settings & request.unset) != 0) continue;
     const bool leads_elsewhere = request.server != 0 && (*it)->server_id != request.server;
@@ -173,13 +166,13 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
       if (said) continue;
     }
     std::unique_ptr<Backend> backend = take_out(group, best);
-    if (!WEIR_INVARIANT(backend->user() == idle_watch_.get() && leases_->is_holder(*backend))) {
+    if (!WEIR_INVARIANT(backend->user() == idle_watch_.get() && leases_.is_holder(*backend))) {
       close(std::move(backend), CloseCause::InternalError);
       continue;
     }
     backend->set_user(nullptr);
     backend->set_state(BackendState::Busy, request.lent);
-    leases_->note_in_use(*backend);
+    leases_.note_in_use(*backend);
     if (request.lent && backend->predates_outside_ddl()) {
       backend->needs_reset = true;
       reset(std::move(backend));
@@ -250,28 +243,28 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
 }
 
 BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiting) {
+  using enum Leases::Answer;
   ledger::LeaseId lease = -1;
   const bool is_first = group.held ? waiting.request.holds_another : group.waiters.empty();
-  const Opening opening =
-      is_first ? may_open(group, waiting.request, waiting.since, lease) : Opening::Wait;
-  if (opening != Opening::Open && !waiting.request.may_wait) return {nullptr, true};
+  const auto answer = is_first ? may_open(group, waiting.request, waiting.since, lease) : Wait;
+  if (answer != Granted && !waiting.request.may_wait) return {nullptr, true};
   ++waiting_;
-  if (opening == Opening::Open) {
+  if (answer == Granted) {
     open(group, std::move(waiting), lease);
   } else {
-    if (opening == Opening::NoRoom) refuse_at_once(waiting);
+    if (answer == NoRoom) refuse_at_once(waiting);
     waiting.hold.leave_statement();
     group.enqueue(std::move(waiting));
     arm_deadlines(group);
   }
   services_.rows.set_waiting(waiting_);
-  return {nullptr, false, std::nullopt, opening == Opening::Wait};
+  return {nullptr, false, std::nullopt, answer == Wait};
 }
 
 // Closes the least recently used idle connection. False if there is none.
 bool BackendCache::make_room(Group& group, CloseCause cause) {
   if (group.idle.empty()) return false;
-  if (leases_->is_evicted(*group.idle.front())) cause = CloseCause::LimitLowered;
+  if (leases_.is_evicted(*group.idle.front())) cause = CloseCause::LimitLowered;
   close(take_out(group, group.idle.begin()), cause);
   return true;
 }
@@ -392,17 +385,17 @@ bool BackendCache::is_fit_to_cache(const Backend& backend) const {
          WEIR_INVARIANT(backend.status == 'I') && WEIR_INVARIANT(!backend.hold) &&
          WEIR_INVARIANT(!backend.needs_reset && !backend.tainted()) &&
          WEIR_INVARIANT(std::cmp_greater(group.total, group.idle.size())) &&
-         WEIR_INVARIANT(leases_->is_holder(backend));
+         WEIR_INVARIANT(leases_.is_holder(backend));
 }
 
 void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
   if (!is_fit_to_cache(*backend)) return discard(std::move(backend), CloseCause::InternalError);
   // The pool can have changed during its login, reset, check or hand-over.
   if (const auto cause = obstacle_in_pool(*backend)) return discard(std::move(backend), *cause);
-  if (const Leases::Fate fate = leases_->fate_of(group, *backend); fate.goes)
+  if (const Leases::Fate fate = leases_.fate_of(group, *backend); fate.goes)
     return part_with(std::move(backend), fate.call);
   backend->released_at = group.share.answered_at = services_.runtime.loop().now();
-  leases_->note_idle(*backend);
+  leases_.note_idle(*backend);
   backend->set_user(idle_watch_.get());
   backend->resume_reading();
   Backend& stored = *backend;
@@ -442,7 +435,7 @@ void BackendCache::each_closing(
 }
 
 void BackendCache::notice_limits() {
-  if (leases_->notice_limits()) close_evicted();
+  if (leases_.notice_limits()) close_evicted();
 }
 
 } // namespace weir::child

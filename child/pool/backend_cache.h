@@ -7,13 +7,12 @@
 #include <map>
 
 #include "child/pool/connector.h"
+#include "child/pool/leases.h"
 #include "child/protocol/statement_registry.h"
 
 namespace weir::child {
 
 class HandOver;
-class InternalQuery;
-class Leases;
 class PoolShares;
 
 class BackendCache {
@@ -21,7 +20,7 @@ public:
   explicit BackendCache(const PoolServices& services);
   ~BackendCache();
 
-  Leases& leases() { return *leases_; }
+  Leases& leases() { return leases_; }
   HandOver& hand_over() { return *hand_over_; }
   StateImages& images() { return images_; }
   StatementRegistry& statements() { return statements_; }
@@ -107,7 +106,6 @@ private:
   class IdleWatch;
 
   Group& group(const BackendKey& key, int node);
-  int limit() const;
   static Waiting waiting_for(const AcquireRequest& request, BackendWaiter& waiter, Monotonic now);
   std::unique_ptr<Backend> take_idle(Group& group, const BackendKey& key,
                                      const AcquireRequest& request);
@@ -131,9 +129,8 @@ private:
   void close_idle(Group& group, CloseCause cause);
 
   // (backend_waiting.cc)
-  enum class Opening { Open, Wait, NoRoom };
-  Opening may_open(Group& group, const AcquireRequest& request, Monotonic since,
-                   ledger::LeaseId& lease);
+  Leases::Answer may_open(Group& group, const AcquireRequest& request, Monotonic since,
+                          ledger::LeaseId& lease);
   Acquired open_or_enqueue(Group& group, Waiting waiting);
   void open(Group& group, Waiting waiting, ledger::LeaseId lease);
   void on_connector_done(Connector::Job job, Connector::Outcome outcome,
@@ -182,7 +179,7 @@ private:
   const PoolServices& services_;
   StateImages images_;
   StatementRegistry statements_;
-  std::unique_ptr<Leases> leases_;
+  Leases leases_;
   std::unique_ptr<PoolShares> shares_;
   std::unique_ptr<HandOver> hand_over_;
   std::map<PoolKey, std::unique_ptr<Group>> groups_;

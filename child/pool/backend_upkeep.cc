@@ -7,7 +7,6 @@
 
 #include "child/pool/backend_cache.h"
 #include "child/pool/hand_over.h"
-#include "child/pool/leases.h"
 #include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -47,7 +46,7 @@ void BackendCache::audit() const {
     connections += static_cast<std::size_t>(group->total);
   }
   WEIR_INVARIANT(requests == waiting_);
-  WEIR_INVARIANT(connections == leases_->bound());
+  WEIR_INVARIANT(connections == leases_.bound());
 }
 
 void BackendCache::sweep(Monotonic now) {
@@ -60,8 +59,8 @@ void BackendCache::sweep(Monotonic now) {
     return life > 0 && now - backend->released_at >= std::chrono::seconds(life);
   };
   for (auto& [key, group] : groups_) {
-    leases_->waiters_changed(*group); // reads of a standby may have ceased
-    std::size_t may_go = leases_->may_retire(
+    leases_.waiters_changed(*group); // reads of a standby may have ceased
+    std::size_t may_go = leases_.may_retire(
         *group,
         static_cast<std::size_t>(std::count_if(group->idle.begin(), group->idle.end(), idle_long)));
     for (auto it = group->idle.begin(); it != group->idle.end();) {
@@ -123,7 +122,7 @@ void BackendCache::control_changed() {
       close_idle(*group, reconnects ? CloseCause::Reconfigured : CloseCause::Paused);
     if (group->paused) requeue_logins(*group);
     if (reconnects || was_held != group->held) connector_.end_pause(key);
-    leases_->waiters_changed(*group);
+    leases_.waiters_changed(*group);
   }
   serve_later();
 }
@@ -259,10 +258,10 @@ void BackendCache::keep_minimum(Monotonic now) {
     if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
         group->held || !group->route->server || !services_.cluster.node_accepts(key.node))
       continue;
-    const std::int32_t minimum = leases_->minimum(*group);
+    const std::int32_t minimum = leases_.minimum(*group);
     ledger::LeaseId lease = -1;
     for (int i = 0; i < kLoginsPerSweep && minimum > 0 && connector_.may_login(key) &&
-                    leases_->ask_minimum(*group, minimum, lease);
+                    leases_.ask_minimum(*group, minimum, lease);
          ++i)
       open_spare(*group, group->secret, lease);
   }
@@ -313,40 +312,38 @@ void BackendCache::ask_refusing(Monotonic now) {
     }
     ledger::LeaseId lease = -1;
     if (connector_.has_job(*group) ||
-        leases_->ask(*group, now, false, lease) != Leases::Answer::Granted)
+        leases_.ask(*group, now, false, lease) != Leases::Answer::Granted)
       continue;
     open_spare(*group, group->refusal->secret(), lease);
   }
 }
 
 void BackendCache::obey_ledger() {
-  Leases& leases = *leases_;
-  leases.look();
+  leases_.look();
   // Copies: what is given changes the lists.
-  for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases.calls())) {
-    Group* group = leases.group_of(call.lease);
+  for (const ledger::CallIn& call : std::vector<ledger::CallIn>(leases_.calls())) {
+    Group* group = leases_.group_of(call.lease);
     if (group == nullptr || group->idle.empty()) continue;
     auto which = std::ranges::find(group->idle, call.lease, &Backend::lease);
     if (which == group->idle.end()) which = group->idle.begin();
-    leases.fulfil(call);
+    leases_.fulfil(call);
     part_with(take_out(*group, which), call);
   }
   close_evicted();
   for (auto& [key, group] : groups_) {
-    if (!leases.has_recalls()) break;
-    while (!group->idle.empty() && leases.take_recall(*group->idle.front()))
+    if (!leases_.has_recalls()) break;
+    while (!group->idle.empty() && leases_.take_recall(*group->idle.front()))
       make_room(*group, CloseCause::LimitLowered);
   }
   serve_all();
 }
 
 void BackendCache::close_evicted() {
-  Leases& leases = *leases_;
-  for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases.evictions())) {
-    Group* group = leases.group_of(eviction.lease);
+  for (const ledger::Eviction& eviction : std::vector<ledger::Eviction>(leases_.evictions())) {
+    Group* group = leases_.group_of(eviction.lease);
     if (group == nullptr) continue;
     const auto it = std::ranges::find(group->idle, eviction.lease, &Backend::lease);
-    if (it == group->idle.end() || !leases.is_evicted(**it)) continue;
+    if (it == group->idle.end() || !leases_.is_evicted(**it)) continue;
     std::iter_swap(group->idle.begin(), it);
     make_room(*group, CloseCause::LimitLowered);
   }

@@ -5,7 +5,6 @@
 
 #include "child/backend/server_log.h"
 #include "child/pool/backend_cache.h"
-#include "child/pool/leases.h"
 #include "child/pool/pool_shares.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -29,7 +28,7 @@ void BackendCache::withdraw(BackendWaiter& waiter) {
     if (entry == group->waiters.end()) continue;
     group->waiters.erase(entry);
     --waiting_;
-    leases_->waiters_changed(*group);
+    leases_.waiters_changed(*group);
   }
   services_.rows.set_waiting(waiting_);
 }
@@ -137,10 +136,9 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
     const bool diverted = group.waiters[i].request.has_alternative &&
                           services_.runtime.loop().now() < group.saturated_until;
     if (may_ask && !group.waiters[i].no_room && !diverted) {
-      const Opening opening =
-          may_open(group, group.waiters[i].request, group.waiters[i].since, lease);
-      may_ask = opening == Opening::Open;
-      if (opening == Opening::NoRoom) refuse_at_once(group.waiters[i]);
+      const auto answer = may_open(group, group.waiters[i].request, group.waiters[i].since, lease);
+      may_ask = answer == Leases::Answer::Granted;
+      if (answer == Leases::Answer::NoRoom) refuse_at_once(group.waiters[i]);
     }
     if (lease < 0) {
       if (!was_admitted) group.waiters[i].hold.leave_statement();
@@ -150,7 +148,7 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
     open(group, take_next(), lease);
     if (!group.deferred.empty()) serve_later(); // the next deferred call can have a login too
   }
-  leases_->waiters_changed(group);
+  leases_.waiters_changed(group);
   if (group.has_requests()) arm_deadlines(group);
 }
 
@@ -214,7 +212,7 @@ void BackendCache::check_deadlines() {
   for (auto& [key, group] : groups_) {
     expire(*group, group->waiters);
     for (auto& [statement, queue] : group->deferred) expire(*group, queue);
-    leases_->waiters_changed(*group);
+    leases_.waiters_changed(*group);
     if (!group->has_requests()) continue;
     serve_waiters(*group); // which arms the timer again
   }
@@ -223,39 +221,39 @@ void BackendCache::check_deadlines() {
 }
 
 // Whether a connection may be opened now, with the LEASE for it.
-BackendCache::Opening BackendCache::may_open(Group& group, const AcquireRequest& request,
-                                             Monotonic since, ledger::LeaseId& lease) {
+Leases::Answer BackendCache::may_open(Group& group, const AcquireRequest& request, Monotonic since,
+                                      ledger::LeaseId& lease) {
+  const Monotonic now = services_.runtime.loop().now();
   // A read of a standby goes elsewhere instead of waiting (rule 12), but its pool is in the line:
   // otherwise whoever came first would keep all that a limit allows there.
-  const bool in_line = request.may_wait || services_.runtime.loop().now() >= group.ask_at;
-  if (in_line) group.ask_at = services_.runtime.loop().now() + kLedgerRetry;
-  const bool reuses = services_.runtime.loop().now() < group.reuse_only_until;
+  const bool in_line = request.may_wait || now >= group.ask_at;
+  if (in_line) group.ask_at = now + kLedgerRetry;
+  const bool reuses = now < group.reuse_only_until;
   // This child's own connections may all be in long transactions while a sibling's are idle.
-  const bool turns_to_siblings = services_.runtime.loop().now() - since >= kSaturatedPause &&
-                                 leases_->can_hand_over(group.key.node);
+  const bool turns_to_siblings =
+      now - since >= kSaturatedPause && leases_.can_hand_over(group.key.node);
   const bool reuses_own = reuses && group.total > connector_.jobs_of(group) && !turns_to_siblings;
   const bool has_setting =
       !group.idle.empty() && (group.idle.front()->custom_settings & request.unset) != 0;
   const CloseCause misfit = has_setting ? CloseCause::CustomSetting : CloseCause::OtherStartup;
-  if (reuses_own || (group.total >= limit() && !make_room(group, misfit))) {
+  // 0: the node's own ceiling, which answers 53300
+  const auto max_pool = services_.runtime.config().max_pool;
+  if (reuses_own || (max_pool > 0 && group.total >= max_pool && !make_room(group, misfit))) {
     group.refused_by = ledger::Limit::None;
-    return Opening::Wait;
+    return Leases::Answer::Wait;
   }
   // A request to the ledger then yields a sibling's connection.
-  if (!reuses && !connector_.may_login(group.key)) return Opening::Wait;
-  switch (leases_->ask(group, since, in_line, lease)) {
-  case Leases::Answer::Granted: return Opening::Open;
-  case Leases::Answer::NoRoom: return Opening::NoRoom;
-  case Leases::Answer::Wait: break;
-  }
+  if (!reuses && !connector_.may_login(group.key)) return Leases::Answer::Wait;
+  const Leases::Answer answer = leases_.ask(group, since, in_line, lease);
+  if (answer != Leases::Answer::Wait) return answer;
   if (group.ask_again_ms != 0) {
-    const Milliseconds later(std::max<std::int64_t>(
-        group.ask_again_ms - monotonic_milliseconds(services_.runtime.loop().now()), 1));
-    group.ask_at = std::min(group.ask_at, services_.runtime.loop().now() + later);
+    const Milliseconds later(
+        std::max<std::int64_t>(group.ask_again_ms - monotonic_milliseconds(now), 1));
+    group.ask_at = std::min(group.ask_at, now + later);
   }
   // What lies idle here does not fit: its place is free when the server has ended it.
   if (group.ending == 0) make_room(group, misfit);
-  return Opening::Wait;
+  return answer;
 }
 
 void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
@@ -272,7 +270,7 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
   backend->generation = group.generation;
   backend->login_change = services_.logins.changes();
   backend->lease = lease;
-  leases_->bind(*backend);
+  leases_.bind(*backend);
   services_.backend_rows.register_backend(*backend);
   connector_.open({std::move(backend), std::move(waiting)});
 }
@@ -300,7 +298,7 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   learn_login(*job.backend);
   if (job.waiting.waiter != nullptr) {
     notice_limits(); // one may have been lowered during the login
-    if (leases_->is_evicted(*job.backend))
+    if (leases_.is_evicted(*job.backend))
       return reject(std::move(job), CloseCause::LimitLowered, true);
     job.backend->set_state(BackendState::Busy);
     ++job.backend->uses;
@@ -446,7 +444,7 @@ void BackendCache::attempt_failed(Group& group, Waiting waiting, const LoginFail
       if (same) refused.push_back(other.waiter);
       return same;
     });
-    leases_->waiters_changed(group);
+    leases_.waiters_changed(group);
   }
   set_waiting(waiting_ - refused.size());
   for (BackendWaiter* waiter : refused) waiter->on_backend_failed(node, told);
@@ -463,7 +461,7 @@ void BackendCache::tell_waiters(const PoolKey& pool, const LoginFailure& failure
       continue;
     for (const Waiting& waiting : group->waiters) waiters.push_back(waiting.waiter);
     group->waiters.clear();
-    leases_->waiters_changed(*group);
+    leases_.waiters_changed(*group);
   }
   set_waiting(waiting_ - waiters.size());
   for (BackendWaiter* waiter : waiters) waiter->on_backend_failed(node, told);
