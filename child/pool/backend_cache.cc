@@ -317,9 +317,7 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
   if (backend->needs_reset || services_.runtime.config().server_reset_query_always)
     return release(std::move(backend));
   if (const auto cause = obstacle_to_reuse(*backend)) return discard(std::move(backend), *cause);
-  backend->set_state(BackendState::Idle, true);
-  Group& owner = *backend->home;
-  store(owner, std::move(backend));
+  store(std::move(backend), /*quietly=*/true);
 }
 
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
@@ -374,9 +372,7 @@ void BackendCache::reset_done(Backend* backend, bool clean) {
   std::unique_ptr<Backend> owned = std::move(*it);
   resetting_.erase(it);
   if (!clean) return discard(std::move(owned), CloseCause::ResetFailed);
-  owned->set_state(BackendState::Idle);
-  Group& owner = *owned->home;
-  store(owner, std::move(owned));
+  store(std::move(owned));
 }
 
 bool BackendCache::is_fit_to_cache(const Backend& backend) const {
@@ -388,7 +384,9 @@ bool BackendCache::is_fit_to_cache(const Backend& backend) const {
          WEIR_INVARIANT(leases_.is_holder(backend));
 }
 
-void BackendCache::store(Group& group, std::unique_ptr<Backend> backend) {
+void BackendCache::store(std::unique_ptr<Backend> backend, bool quietly) {
+  Group& group = *backend->home;
+  backend->set_state(BackendState::Idle, quietly);
   if (!is_fit_to_cache(*backend)) return discard(std::move(backend), CloseCause::InternalError);
   // The pool can have changed during its login, reset, check or hand-over.
   if (const auto cause = obstacle_in_pool(*backend)) return discard(std::move(backend), *cause);

@@ -84,7 +84,7 @@ public:
   // Limits that were set at run time since hold for what is idle from now on.
   void notice_limits();
 
-  BackendGroup& group_for(const Backend& backend);
+  BackendGroup& group(const BackendKey& key, int node);
   // A connection that a sibling has handed over, Busy; with prepared statements that this process
   // does not know.
   void take_in(std::unique_ptr<Backend> backend, bool has_statements);
@@ -105,7 +105,6 @@ private:
   using Waiting = BackendGroup::Waiting;
   class IdleWatch;
 
-  Group& group(const BackendKey& key, int node);
   static Waiting waiting_for(const AcquireRequest& request, BackendWaiter& waiter, Monotonic now);
   std::unique_ptr<Backend> take_idle(Group& group, const BackendKey& key,
                                      const AcquireRequest& request);
@@ -118,7 +117,8 @@ private:
   // The part of that which can change while the pool has the connection.
   std::optional<CloseCause> obstacle_in_pool(const Backend& backend) const;
   bool is_fit_to_cache(const Backend& backend) const;
-  void store(Group& group, std::unique_ptr<Backend> backend);
+  // Makes the connection idle in its pool. For `quietly`, see Backend::set_state().
+  void store(std::unique_ptr<Backend> backend, bool quietly = false);
   void reset(std::unique_ptr<Backend> backend);
   void run_reset(std::unique_ptr<Backend> backend, const std::vector<std::string>& list);
   void reset_done(Backend* backend, bool clean);

@@ -371,20 +371,13 @@ void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
   services_.runtime.loop().destroy_later(std::move(backend));
 }
 
-BackendGroup& BackendCache::group_for(const Backend& backend) {
-  return group(backend.key(), backend.node());
-}
-
 void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements) {
-  Group& owner = group_for(*backend);
+  Group& owner = group(backend->key(), backend->node());
   backend->home = &owner;
   ++owner.total;
   if (backend->applied == 0 && !services_.logins.entry(owner.key.target).ready())
     learn_login(*backend);
-  if (!has_statements) {
-    backend->set_state(BackendState::Idle);
-    return store(owner, std::move(backend));
-  }
+  if (!has_statements) return store(std::move(backend));
   run_reset(std::move(backend), {"DEALLOCATE ALL"});
 }
 

@@ -308,11 +308,7 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
 
 // Gives the connection to its waiter, or caches it if there is none.
 void BackendCache::deliver(Connector::Job job) {
-  Group& group = *job.backend->home;
-  if (job.waiting.waiter == nullptr) {
-    job.backend->set_state(BackendState::Idle);
-    return store(group, std::move(job.backend));
-  }
+  if (job.waiting.waiter == nullptr) return store(std::move(job.backend));
   hand_to(job.waiting, std::move(job.backend));
 }
 

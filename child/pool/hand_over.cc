@@ -140,7 +140,7 @@ bool HandOver::adopt(Arrived& arrived) {
   for (const auto& [name, value] : parcel.parameters) {
     if (!backend->parameters.note(name, value)) return true;
   }
-  BackendGroup& group = cache_.group_for(*backend);
+  BackendGroup& group = cache_.group(backend->key(), parcel.node);
   // One of both has not seen the reload or the RECONNECT yet.
   if (parcel.route != group.route->fingerprint || parcel.connected_ms < group.reconnect_at / 1000)
     return true;
