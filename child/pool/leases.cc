@@ -184,27 +184,21 @@ std::size_t Leases::may_retire(const BackendGroup& group, std::size_t count) con
 }
 
 void Leases::bind(Backend& backend) {
-  const auto index = static_cast<std::size_t>(backend.lease);
-  if (backends_.size() <= index) backends_.resize(index + 1);
-  WEIR_INVARIANT(backends_[index] == nullptr);
-  backends_[index] = &backend;
+  WEIR_INVARIANT(owner_of(backend.lease).backend == nullptr);
+  owners_[static_cast<std::size_t>(backend.lease)].backend = &backend;
   backend.observer = this;
   if (backend.alive()) plain_nodes_.set(static_cast<std::size_t>(backend.node())); // handed over
 }
 
 bool Leases::is_holder(const Backend& backend) const {
-  return group_of(backend.lease) == backend.home &&
-         backends_[static_cast<std::size_t>(backend.lease)] == &backend &&
+  const Owner owner = owner_of(backend.lease);
+  return owner.group == backend.home && owner.backend == &backend &&
          ledger_.is_held(slot_, backend.lease);
 }
 
 std::size_t Leases::bound() const {
-  return backends_.size() - static_cast<std::size_t>(std::ranges::count(backends_, nullptr));
-}
-
-void Leases::unbind(ledger::LeaseId lease) {
-  if (lease >= 0 && static_cast<std::size_t>(lease) < backends_.size())
-    backends_[static_cast<std::size_t>(lease)] = nullptr;
+  return static_cast<std::size_t>(
+      std::ranges::count_if(owners_, [](const Owner& owner) { return owner.backend != nullptr; }));
 }
 
 // What is over a limit that was lowered some time ago ends, whoever uses it.
@@ -213,11 +207,9 @@ void Leases::enforce_evictions() {
   if (!evictions_.empty()) surplus_due_ = true; // enough may have gone by themselves
   const std::vector<ledger::Eviction> due(evictions_);
   for (const ledger::Eviction& one : due) {
-    const auto index = static_cast<std::size_t>(one.lease);
-    if (now_ms() - one.since_ms < kEvictionGraceMs || index >= backends_.size() ||
-        backends_[index] == nullptr)
-      continue;
-    Backend& backend = *backends_[index];
+    Backend* const holder = owner_of(one.lease).backend;
+    if (now_ms() - one.since_ms < kEvictionGraceMs || holder == nullptr) continue;
+    Backend& backend = *holder;
     if (backend.state() != BackendState::Busy) continue;
     log::warning(
         "closing an active connection to node {}: a connection limit was lowered below the number of open connections",
@@ -234,10 +226,10 @@ void Leases::enforce_evictions() {
 }
 
 void Leases::gained(BackendGroup& group, ledger::LeaseId lease) {
-  if (groups_.size() <= static_cast<std::size_t>(lease))
-    groups_.resize(static_cast<std::size_t>(lease) + 1);
+  const auto index = static_cast<std::size_t>(lease);
+  if (owners_.size() <= index) owners_.resize(index + 1);
   WEIR_INVARIANT(group_of(lease) == nullptr);
-  groups_[static_cast<std::size_t>(lease)] = &group;
+  owners_[index].group = &group;
   group.gained_ms = now_ms();
 }
 
@@ -284,21 +276,18 @@ void Leases::on_pid(const Backend& backend) {
 }
 
 void Leases::on_closed(Backend& backend) {
-  if (backend.lease < 0) return;
-  const ledger::LeaseId lease = std::exchange(backend.lease, -1);
-  unbind(lease);
-  BackendGroup* group = group_of(lease);
-  give_back(lease);
-  if (group != nullptr && !group->waiters.empty()) on_lease_free_();
+  if (backend.lease >= 0) give_back(std::exchange(backend.lease, -1));
 }
 
 void Leases::give_back(ledger::LeaseId lease) {
-  groups_[static_cast<std::size_t>(lease)] = nullptr;
+  const BackendGroup* group = group_of(lease);
+  owners_[static_cast<std::size_t>(lease)] = {};
   notify(ledger_.give_back(slot_, lease, now_ms()));
+  if (group != nullptr && !group->waiters.empty()) on_lease_free_();
 }
 
 void Leases::on_closing(Backend& backend, std::unique_ptr<Stream> stream) {
-  unbind(backend.lease);
+  owners_[static_cast<std::size_t>(backend.lease)].backend = nullptr;
   ledger_.begin_closing(slot_, backend.lease, now_ms());
   if (BackendGroup* group = group_of(backend.lease)) ++group->ending;
   ending_.push_back(std::make_unique<ClosingConnection>(
@@ -329,19 +318,16 @@ void Leases::end(ClosingConnection& ending) {
   done->abandon();
   services_.runtime.loop().destroy_later(std::move(done));
   BackendGroup* group = group_of(lease);
+  if (group != nullptr && WEIR_INVARIANT(group->ending > 0)) --group->ending;
   give_back(lease);
-  if (group == nullptr) return;
-  if (WEIR_INVARIANT(group->ending > 0)) --group->ending;
-  if (!group->waiters.empty()) on_lease_free_();
 }
 
 // ------------------------------------------------------------------------------------------------
 // what others ask of this
 
-BackendGroup* Leases::group_of(ledger::LeaseId lease) const {
-  return lease >= 0 && static_cast<std::size_t>(lease) < groups_.size()
-             ? groups_[static_cast<std::size_t>(lease)]
-             : nullptr;
+Leases::Owner Leases::owner_of(ledger::LeaseId lease) const {
+  const bool is_known = lease >= 0 && lease < std::ssize(owners_);
+  return is_known ? owners_[static_cast<std::size_t>(lease)] : Owner{};
 }
 
 void Leases::look() {
@@ -410,8 +396,7 @@ void Leases::begin_handing(const Backend& backend) {
 
 bool Leases::is_adopted(Backend& backend) {
   if (!ledger_.adopted(slot_, backend.lease)) return false;
-  unbind(backend.lease);
-  groups_[static_cast<std::size_t>(backend.lease)] = nullptr;
+  owners_[static_cast<std::size_t>(backend.lease)] = {};
   backend.lease = -1;
   return true;
 }

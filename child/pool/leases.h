@@ -69,7 +69,7 @@ public:
   void look();
   const std::vector<ledger::CallIn>& calls() const { return calls_; }
   const std::vector<ledger::Eviction>& evictions() const { return evictions_; }
-  BackendGroup* group_of(ledger::LeaseId lease) const;
+  BackendGroup* group_of(ledger::LeaseId lease) const { return owner_of(lease).group; }
   // Does a connection that has just come free go, instead of staying for the group's own? To be
   // asked once for each: a wish is then fulfilled.
   struct Fate {
@@ -114,13 +114,22 @@ public:
   // Once a second.
   void sweep();
   // The cache ends: no group is told of anything any more.
-  void forget_groups() { groups_.assign(groups_.size(), nullptr); }
+  void forget_groups() {
+    for (Owner& owner : owners_) owner.group = nullptr;
+  }
   // Connections whose server process may still live.
   std::size_t ending() const { return ending_.size(); }
   // The connection with that Backend::serial is one of them.
   bool is_ending(std::uint64_t serial) const;
 
 private:
+  struct Owner {
+    BackendGroup* group = nullptr;
+    Backend* backend = nullptr; // null: it is being opened, closed, or is on its way to a sibling
+  };
+
+  // Empty for a lease that this child does not have.
+  Owner owner_of(ledger::LeaseId lease) const;
   std::int64_t now_ms() const;
   const ledger::Limits& limits(BackendGroup& group);
   config::RuntimeOverrides overrides_for(const ledger::PoolName& pool) const;
@@ -131,7 +140,6 @@ private:
   void end(ClosingConnection& ending);
   bool is_cut_by_pause(const ClosingConnection& ending) const;
   void give_back(ledger::LeaseId lease);
-  void unbind(ledger::LeaseId lease);
   void enforce_evictions();
   void gained(BackendGroup& group, ledger::LeaseId lease);
   ledger::Demand demand(const BackendGroup& group) const;
@@ -140,9 +148,7 @@ private:
   std::function<void()> on_lease_free_;
   ledger::Ledger& ledger_;
   const int slot_;
-  std::vector<BackendGroup*> groups_; // by lease
-  // by lease; null: it is being opened, closed, or is on its way to a sibling
-  std::vector<Backend*> backends_;
+  std::vector<Owner> owners_; // by lease
   std::vector<std::unique_ptr<ClosingConnection>> ending_;
   std::vector<ledger::CallIn> calls_;
   std::int64_t calls_at_ms_ = 0;
