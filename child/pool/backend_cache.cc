@@ -366,8 +366,8 @@ void BackendCache::run_reset(std::unique_ptr<Backend> backend,
 }
 
 void BackendCache::reset_done(Backend* backend, bool clean) {
-  const auto it = std::find_if(resetting_.begin(), resetting_.end(),
-                               [&](const auto& b) { return b.get() == backend; });
+  const auto it =
+      std::ranges::find_if(resetting_, [&](const auto& b) { return b.get() == backend; });
   if (it == resetting_.end()) return;
   std::unique_ptr<Backend> owned = std::move(*it);
   resetting_.erase(it);
@@ -390,7 +390,7 @@ void BackendCache::store(std::unique_ptr<Backend> backend, bool quietly) {
   if (!is_fit_to_cache(*backend)) return discard(std::move(backend), CloseCause::InternalError);
   // The pool can have changed during its login, reset, check or hand-over.
   if (const auto cause = obstacle_in_pool(*backend)) return discard(std::move(backend), *cause);
-  if (const Leases::Fate fate = leases_.fate_of(group, *backend); fate.goes)
+  if (const Leases::Fate fate = leases_.fate_of(*backend); fate.goes)
     return part_with(std::move(backend), fate.call);
   backend->released_at = group.share.answered_at = services_.runtime.loop().now();
   leases_.note_idle(*backend);

@@ -60,9 +60,8 @@ void BackendCache::sweep(Monotonic now) {
   };
   for (auto& [key, group] : groups_) {
     leases_.waiters_changed(*group); // reads of a standby may have ceased
-    std::size_t may_go = leases_.may_retire(
-        *group,
-        static_cast<std::size_t>(std::count_if(group->idle.begin(), group->idle.end(), idle_long)));
+    const auto expired = static_cast<std::size_t>(std::ranges::count_if(group->idle, idle_long));
+    std::size_t may_go = leases_.may_retire(*group, expired);
     for (auto it = group->idle.begin(); it != group->idle.end();) {
       const bool goes = idle_long(*it) && may_go > 0;
       if (goes) --may_go;

@@ -241,7 +241,8 @@ void Connector::update_gate(const PoolKey& pool, const LoginFailure* failure) {
     return on_capacity_();
   }
   const bool starting = failure->kind == LoginFailure::Kind::NotUsable;
-  gates_[server_of(pool)].failed(failure->error, starting, now(), login_retry(),
+  const std::chrono::seconds retry(services_.runtime.config().server_login_retry);
+  gates_[server_of(pool)].failed(failure->error, starting, now(), retry,
                                  services_.runtime.random().unit());
   if (!starting) services_.cluster.suspect(pool.node);
 }

@@ -88,9 +88,6 @@ private:
   static Waiting take_waiter(Job& job);
   LoginGate gate(const PoolKey& pool) const;
   Monotonic now() const { return services_.runtime.loop().now(); }
-  std::chrono::seconds login_retry() const {
-    return std::chrono::seconds(services_.runtime.config().server_login_retry);
-  }
   void on_login(Attempt& attempt, const LoginFailure* failure);
   void update_gate(const PoolKey& pool, const LoginFailure* failure);
   void identify(Attempt& attempt);

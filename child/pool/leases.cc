@@ -52,8 +52,9 @@ void Leases::notify(const ledger::Wakes& wakes) {
 // --------------------------------------------------------------------------------------------------------------
 // limits
 
-config::RuntimeOverrides Leases::overrides_for(const ledger::PoolName& pool) const {
-  return admin::select_overrides(overrides_, pool.database, pool.user);
+config::EffectivePool Leases::settings_of(const ledger::PoolName& pool) const {
+  return config::effective_pool(services_.runtime.config(), pool.database, pool.user,
+                                admin::select_overrides(overrides_, pool.database, pool.user));
 }
 
 ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
@@ -66,8 +67,7 @@ ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
     ceiling = ledger::node_budget(config, node, pool.node == services_.cluster.nodes().primary,
                                   ledger_.listeners());
   }
-  ledger::Limits limits = ledger::limits_of(
-      config::effective_pool(config, pool.database, pool.user, overrides_for(pool)), ceiling);
+  ledger::Limits limits = ledger::limits_of(settings_of(pool), ceiling);
   limits.planned = on_node && config::plans_budget(config);
   return limits;
 }
@@ -166,10 +166,7 @@ bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId&
 }
 
 std::int32_t Leases::minimum(const BackendGroup& group) const {
-  const ledger::PoolName pool = group.ledger_name();
-  return config::effective_pool(services_.runtime.config(), pool.database, pool.user,
-                                overrides_for(pool))
-      .min_pool_size;
+  return settings_of(group.ledger_name()).min_pool_size;
 }
 
 std::size_t Leases::may_retire(const BackendGroup& group, std::size_t count) const {
@@ -309,8 +306,8 @@ bool Leases::is_ending(std::uint64_t serial) const {
 }
 
 void Leases::end(ClosingConnection& ending) {
-  const auto it = std::find_if(ending_.begin(), ending_.end(),
-                               [&](const auto& one) { return one.get() == &ending; });
+  const auto it =
+      std::ranges::find_if(ending_, [&](const auto& one) { return one.get() == &ending; });
   if (it == ending_.end()) return;
   std::unique_ptr<ClosingConnection> done = std::move(*it);
   ending_.erase(it);
@@ -339,8 +336,7 @@ void Leases::look() {
     return calls_at_ms_ - done.called_ms > kCallsGoodMs;
   });
   std::erase_if(calls_, [&](const ledger::CallIn& call) {
-    return std::any_of(fulfilled_.begin(), fulfilled_.end(),
-                       [&](const ledger::CallIn& done) { return done.is_same(call); });
+    return std::ranges::any_of(fulfilled_, [&](const auto& done) { return done.is_same(call); });
   });
   if (!look_again_) calls_seen_ = calls;
   ledger_.evictions(slot_, evictions_);
@@ -351,19 +347,17 @@ void Leases::fulfil(const ledger::CallIn& call) {
   std::erase_if(calls_, [&](const ledger::CallIn& one) { return one.is_same(fulfilled_.back()); });
 }
 
-Leases::Fate Leases::fate_of(const BackendGroup& group, const Backend& backend) {
+Leases::Fate Leases::fate_of(const Backend& backend) {
   notice_limits();
   if (is_evicted(backend) || take_recall(backend)) return {true, std::nullopt};
   if (calls_.empty()) return {};
-  const auto wish = [&] {
-    return std::find_if(calls_.begin(), calls_.end(),
-                        [&](const auto& call) { return group_of(call.lease) == &group; });
-  };
-  if (now_ms() - calls_at_ms_ <= kCallsGoodMs && wish() == calls_.end()) return {};
+  const auto is_for_pool = [&](const auto& call) { return group_of(call.lease) == backend.home; };
+  if (now_ms() - calls_at_ms_ <= kCallsGoodMs && std::ranges::none_of(calls_, is_for_pool))
+    return {};
   // The one who asked may have got another meanwhile.
   look_again_ = true;
   look();
-  const auto still = wish();
+  const auto still = std::ranges::find_if(calls_, is_for_pool);
   if (still == calls_.end()) return {};
   const ledger::CallIn call = *still;
   fulfil(call);

@@ -76,7 +76,7 @@ public:
     bool goes = false;
     std::optional<ledger::CallIn> call; // nothing: a limit was lowered
   };
-  Fate fate_of(const BackendGroup& group, const Backend& backend);
+  Fate fate_of(const Backend& backend);
   // A connection of the group goes to the one who called: no other goes for that.
   void fulfil(const ledger::CallIn& call);
   // Since when the oldest of the group's own waits; 0: nobody does.
@@ -132,7 +132,7 @@ private:
   Owner owner_of(ledger::LeaseId lease) const;
   std::int64_t now_ms() const;
   const ledger::Limits& limits(BackendGroup& group);
-  config::RuntimeOverrides overrides_for(const ledger::PoolName& pool) const;
+  config::EffectivePool settings_of(const ledger::PoolName& pool) const;
   ledger::Limits limits_for(const ledger::PoolName& pool) const;
   void read_overrides();
   void mark_surplus();
