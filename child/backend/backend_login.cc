@@ -16,8 +16,6 @@ BackendLogin::BackendLogin(const BackendServices& services, Backend& backend,
     : services_(services), backend_(backend), secret_(std::move(secret)),
       token_(services.runtime.loop()), done_(std::move(done)) {}
 
-BackendLogin::~BackendLogin() = default;
-
 void BackendLogin::start() {
   backend_.set_user(this);
   deadline_.set(services_.runtime.loop(), [this] {

@@ -56,7 +56,6 @@ public:
 
   BackendLogin(const BackendServices& services, Backend& backend,
                std::optional<auth::Secret> secret, Done done);
-  ~BackendLogin();
   // Starts the connect to the node's address.
   void start();
   auth::AskedMethod method() const { return auth_ ? auth_->asked() : auth::AskedMethod::Unknown; }

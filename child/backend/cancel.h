@@ -31,7 +31,6 @@ public:
   static std::unique_ptr<CancelRequest> start_at(const BackendServices& services,
                                                  std::string_view address, int port, CancelKey key,
                                                  std::function<void(bool delivered)> done);
-  ~CancelRequest() = default;
 
 private:
   enum class End : std::uint8_t { NotSent, Delivered, InDoubt };

@@ -14,10 +14,6 @@ ClosingConnection::ClosingConnection(const BackendServices& services, const Back
   stream_->resume_reading();
 }
 
-ClosingConnection::~ClosingConnection() {
-  if (stream_ != nullptr) stream_->close();
-}
-
 void ClosingConnection::abandon() {
   stream_->close();
   services_.runtime.loop().destroy_later(std::move(stream_));

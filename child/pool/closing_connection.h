@@ -18,7 +18,7 @@ public:
 
   ClosingConnection(const BackendServices& services, const Backend& backend,
                     std::unique_ptr<Stream> stream, Ended ended);
-  ~ClosingConnection();
+  ~ClosingConnection() = default;
   ClosingConnection(const ClosingConnection&) = delete;
   ClosingConnection& operator=(const ClosingConnection&) = delete;
 

@@ -25,8 +25,6 @@ HandOver::HandOver(const PoolServices& services, BackendCache& cache)
   });
 }
 
-HandOver::~HandOver() = default;
-
 void HandOver::start() {
   services_.siblings.take(Siblings::Kind::Connection,
                           [this](Bytes bytes, UniqueFd fd) { receive(bytes, std::move(fd)); });

@@ -77,7 +77,6 @@ public:
   static constexpr Milliseconds kPatience{200};
 
   HandOver(const PoolServices& services, BackendCache& cache);
-  ~HandOver();
   void start();
 
   // Sends the idle BACKEND, which is no longer in its group's list, to the one who called. False:
