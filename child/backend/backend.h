@@ -142,7 +142,6 @@ public:
     if (stream_) stream_->write_soon(bytes);
   }
   std::size_t pending() const { return stream_ ? stream_->pending() : 0; }
-  int connect_error() const { return stream_ ? stream_->connect_error() : 0; }
   // Only while alive().
   Stream& stream() { return *stream_; }
   const TlsSession* tls() const { return stream_ ? stream_->tls() : nullptr; }

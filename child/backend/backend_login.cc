@@ -61,7 +61,6 @@ void BackendLogin::replace_token(LoginFailure refusal) {
   token_.replace([this, refusal = std::move(refusal)](bool replaced) {
     if (!replaced) return fail(refusal);
     auth_.reset();
-    connected_ = false;
     begin_connection();
   });
 }
@@ -101,10 +100,9 @@ void BackendLogin::fail_later(Error error, LoginFailure::Kind kind) {
 }
 
 void BackendLogin::on_backend_drained(Backend& backend) {
-  if (connected_ || finished_) return;
-  if (const int error = backend.connect_error(); error != 0)
+  if (finished_ || backend.state() != BackendState::Connecting) return;
+  if (const int error = backend.stream().connect_error(); error != 0)
     return fail({.error = connect_error(error)});
-  connected_ = true;
   backend.set_state(BackendState::Authenticating);
   backend.resume_reading();
   tls_.start(backend.stream());

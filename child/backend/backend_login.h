@@ -89,7 +89,6 @@ private:
   const config::RoutePtr route_ = backend_.route();
   Timer deadline_;
   Timer next_step_;
-  bool connected_ = false;
   bool finished_ = false;
   CallbackGuard guard_;
 };
