@@ -80,14 +80,14 @@ void ClientSampler::serve_requests() {
   sent_at_us_ = monotonic_microseconds(monotonic_now());
   client_.run(*query_, guard_, [this, primary](const Result<QueryRows>& rows) {
     running_ = false;
-    if (primary == services_.cluster.nodes().primary) on_answer(rows, sent_at_us_);
+    if (primary == services_.cluster.nodes().primary) on_answer(rows);
     serve_requests();
   });
 }
 
-void ClientSampler::on_answer(const Result<QueryRows>& rows, std::int64_t sent_at_us) {
+void ClientSampler::on_answer(const Result<QueryRows>& rows) {
   if (!rows) return on_failure(rows.error().one_line());
-  const auto position = position_in(*rows, sent_at_us);
+  const auto position = position_in(*rows, sent_at_us_);
   if (!position) return on_failure("unexpected result");
   samples_.commits_before_flush = rows->front().back() == "off";
   if (is_sampling_child()) samples_.by_child.publish(*position);

@@ -21,7 +21,7 @@ public:
 private:
   bool is_sampling_child() const;
   void resign();
-  void on_answer(const Result<QueryRows>& rows, std::int64_t sent_at_us);
+  void on_answer(const Result<QueryRows>& rows);
   void on_failure(std::string_view cause);
 
   const BackendServices& services_;

@@ -82,7 +82,6 @@ void RoleFinder::query_due_nodes() {
 }
 
 void RoleFinder::query(int node) {
-  if (!login_) return;
   running_.set(static_cast<std::size_t>(node));
   ServiceQuery query{
       login_->key,

@@ -43,9 +43,7 @@ ServiceClient::ServiceClient(const BackendServices& services)
 void ServiceClient::run(ServiceQuery query, CallbackGuard& guard, Done done) {
   const bool needs_role_path =
       query.may_need_role_path && need_role_path_.contains({query.login.database, query.sql});
-  const Monotonic deadline = services_.runtime.loop().now() +
-                             Milliseconds(services_.runtime.config().internal_query_timeout);
-  enqueue({std::move(query), guard.token(), std::move(done), deadline},
+  enqueue({std::move(query), guard.token(), std::move(done), new_deadline()},
           needs_role_path ? ServiceSearchPath::OfRole : ServiceSearchPath::Catalog);
 }
 
@@ -55,13 +53,9 @@ void ServiceClient::enqueue(Request request, ServiceSearchPath search_path) {
     return one.use == query.use && one.login == query.login && one.search_path == search_path &&
            one.as_client == query.as_client;
   });
-  if (channel == channels_.end()) {
-    channel = channels_.emplace(channel);
-    channel->login = query.login;
-    channel->as_client = query.as_client;
-    channel->use = query.use;
-    channel->search_path = search_path;
-  }
+  if (channel == channels_.end())
+    channel =
+        channels_.insert(channel, Channel{query.login, query.as_client, query.use, search_path});
   request.sent = false;
   channel->queue.push_back(std::move(request));
   if (channel->slot != nullptr) channel->slot->set_idle(false, services_.runtime.loop().now());
@@ -84,7 +78,9 @@ void ServiceClient::update() {
   budget_.update(static_cast<int>(services_.runtime.config().max_service_connections),
                  services_.runtime.loop().now());
   for (Channel& channel : channels_) {
-    if (is_paused(channel)) extend_deadlines(channel);
+    if (is_paused(channel)) {
+      for (Request& request : channel.queue) request.deadline = new_deadline();
+    }
     expire(channel);
     advance(channel);
   }
@@ -97,10 +93,9 @@ bool ServiceClient::is_paused(const Channel& channel) const {
   return !channel.login.on_nodes && services_.control.state().paused(channel.login.database);
 }
 
-void ServiceClient::extend_deadlines(Channel& channel) const {
-  for (Request& request : channel.queue)
-    request.deadline = services_.runtime.loop().now() +
-                       Milliseconds(services_.runtime.config().internal_query_timeout);
+Monotonic ServiceClient::new_deadline() const {
+  const Milliseconds timeout(services_.runtime.config().internal_query_timeout);
+  return services_.runtime.loop().now() + timeout;
 }
 
 void ServiceClient::disconnect_entries() {

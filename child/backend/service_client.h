@@ -65,20 +65,20 @@ private:
     ClientLoginUse as_client;
     ledger::ServiceUse use{};
     ServiceSearchPath search_path{};
-    std::list<Request> queue; // only the first can have been sent
-    std::shared_ptr<ledger::ServiceSlot> slot;
-    std::unique_ptr<UnpooledConnection> connection;
+    std::list<Request> queue{}; // only the first can have been sent
+    std::shared_ptr<ledger::ServiceSlot> slot{};
+    std::unique_ptr<UnpooledConnection> connection{};
     bool used = false; // the connection has run a query
     bool set_up = false;
     Monotonic retry_at{};
-    std::string last_failure;
+    std::string last_failure{};
   };
 
   void schedule() { timer_.arm(Milliseconds::zero()); }
+  Monotonic new_deadline() const;
   void enqueue(Request request, ServiceSearchPath search_path);
   void update();
   bool is_paused(const Channel& channel) const;
-  void extend_deadlines(Channel& channel) const;
   void expire(Channel& channel);
   void advance(Channel& channel);
   void connect(Channel& channel, int node);
