@@ -78,12 +78,11 @@ UniqueFd connect_socket(std::string_view host, int port, const config::Config* t
 Backend::Backend(const BackendServices& services, int node, BackendKey key)
     : connected_at(services.runtime.loop().now()), released_at(connected_at), services_(services),
       node_(node), place_(services.cluster.place(node)), key_(std::move(key)) {
-  outside_ddl = services.runtime.context().mapping->status().outside_ddl.of(servers_->catalog());
+  outside_ddl = current_outside_ddl();
 }
 
-bool Backend::predates_outside_ddl() const {
-  return outside_ddl !=
-         services_.runtime.context().mapping->status().outside_ddl.of(servers_->catalog());
+std::uint64_t Backend::current_outside_ddl() const {
+  return services_.runtime.context().mapping->status().outside_ddl.of(servers_->catalog());
 }
 
 Backend::~Backend() {

@@ -237,8 +237,9 @@ public:
   bool needs_reset = false;
   // ServerStatus::outside_ddl at its login or last reset.
   std::uint64_t outside_ddl = 0;
+  std::uint64_t current_outside_ddl() const;
   // Its clients may have run code whose definition pgweir did not know, and left state.
-  bool predates_outside_ddl() const;
+  bool predates_outside_ddl() const { return outside_ddl != current_outside_ddl(); }
 
 private:
   void on_readable() override;

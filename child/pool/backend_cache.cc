@@ -10,7 +10,6 @@
 #include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
-#include "common/shmem/mapping.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
@@ -331,8 +330,7 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
     if (std::ranges::count(list, "DISCARD ALL") > 0) backend->baseline = {Baseline::Kind::Unknown};
     list.push_back(route.connect_query);
   }
-  backend->outside_ddl =
-      services_.runtime.context().mapping->status().outside_ddl.of(backend->servers()->catalog());
+  backend->outside_ddl = backend->current_outside_ddl();
   backend->applied = 0;
   backend->image = nullptr;
   backend->drawn_by = 0;
