@@ -47,10 +47,9 @@ Step RequestLoop::route(Batch& batch, RoutePlan& plan) {
   recovery.close_outdated(false);
   if (!tracking.verify()) enforce_limits();
   if (closing()) return Step::Wait;
-  local.resolve(batch);
+  if (Step step = local.answer(batch); step != Step::Next) return step;
   // After an error the server ignores everything up to Sync.
   if (core.exchange.replies().skipping()) return send(*core.connections.active(), batch, plan);
-  if (Step step = local.answer(batch); step != Step::Next) return step;
   if (Step step = setup.locate_signalled(batch); step != Step::Next) return step;
   if (Step step = routing.route(batch, plan); step != Step::Next) return step;
   return pooling.check_startup(batch);
@@ -120,7 +119,6 @@ std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
       finish_read(Outcome::Relayed);
       return bytes.size();
     }
-    routing.on_reply(backend);
   }
   const bool was_withholding = relay.is_withholding();
   const std::size_t taken = relay_replies(backend, bytes);

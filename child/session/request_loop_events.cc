@@ -100,10 +100,8 @@ void RequestLoop::resume_parked() {
 // While the pause lasts, pgweir's own SHOW and PGPOOL commands are answered without the check.
 bool RequestLoop::awaits_login_check(Batch& batch) {
   reads.suspend();
-  if (client_.services.control.state().paused(client_.identity.database)) {
-    local.resolve(batch);
-    if (local.is_own_command(batch)) return false;
-  }
+  const bool is_paused = client_.services.control.state().paused(client_.identity.database);
+  if (is_paused && local.is_own_command(batch)) return false;
   set_phase(ClientState::AwaitBackend);
   if (login_check_ == nullptr) {
     login_check_ = std::make_unique<DeferredCheck>(
@@ -194,7 +192,6 @@ void RequestLoop::follow(SetupOutcome outcome, Backend& backend, InternalResult&
 }
 
 void RequestLoop::refuse(Error error, bool on_server) {
-  statistics.on_refused();
   set_phase(ClientState::Idle);
   recover(recovery.refuse(std::move(error), on_server), Outcome::Local);
 }
@@ -235,7 +232,7 @@ void RequestLoop::finish_aside(bool failed) {
 void RequestLoop::resolve_commit() {
   const auto answer = [this](std::string_view status) { answer_commit(status); };
   if (closing()) return;
-  const AskOutcome next = recovery.lost_commit().next_step(core.wait_deadline());
+  const AskOutcome next = recovery.lost_commit().next_step();
   if (next == AskOutcome::GiveUp) return answer({});
   take(Step::park(ClientState::AwaitCommit));
   const int primary = client_.nodes().primary;
@@ -304,8 +301,7 @@ void RequestLoop::kill(Error error) {
 
 // After a violated invariant, nothing that the session holds can be trusted.
 void RequestLoop::fail_internally() {
-  while (!core.connections.empty())
-    pooling.close(*core.connections.all().front(), CloseCause::InternalError);
+  pooling.close_all(CloseCause::InternalError);
   fail(make_fatal(sqlstate::kInternalError, "an internal check of pgweir failed",
                   "The log of pgweir names the check."));
 }

@@ -4,7 +4,9 @@
 
 namespace weir::child {
 
-Step LocalPart::answer(const Batch& batch) {
+Step LocalPart::answer(Batch& batch) {
+  resolve(batch);
+  if (core_.exchange.replies().skipping()) return Step::Next;
   routing_.router.note_begin(batch); // it decides whether a BEGIN is deferred
   std::string& out = client_.services.runtime.message_room();
   out.clear();

@@ -32,11 +32,12 @@ public:
         routing_(routing.components()), scheduler_(scheduler) {}
   LocalComponents& components() { return *this; }
 
-  // Finds the statements that the batch names. Call before the next two.
-  void resolve(Batch& batch) { prepared_.statements.resolve(batch, commands.in_progress()); }
-  bool is_own_command(const Batch& batch) const { return commands.handles(batch); }
-  // Next if the batch needs a server.
-  Step answer(const Batch& batch);
+  bool is_own_command(Batch& batch) {
+    resolve(batch);
+    return commands.handles(batch);
+  }
+  // Finds the statements that the batch names. Next if it needs a server, or a server will skip it.
+  Step answer(Batch& batch);
   // After an answer, call until it is null: closes a deallocated statement on a connection.
   SetupQueryPtr next_close() { return core_.closing() ? nullptr : statements.next_close(); }
   void on_ready(Backend& backend) { statements.on_ready(backend, core_.exchange.failed()); }
@@ -46,6 +47,7 @@ public:
   bool can_save() const { return commands.idle(); }
 
 private:
+  void resolve(Batch& batch) { prepared_.statements.resolve(batch, commands.in_progress()); }
   Step run_own_commands(const Batch& batch, std::string& out);
   Step send_reply(const Batch& batch, LocalReply reply, std::string& out);
 

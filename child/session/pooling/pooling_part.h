@@ -36,6 +36,9 @@ public:
   // No transaction starts on a connection above a lowered limit, unless it is pinned.
   bool is_evicted(const Backend& backend);
   void close(Backend& backend, CloseCause cause);
+  void close_all(CloseCause cause) {
+    while (!core_.connections.empty()) close(*core_.connections.all().front(), cause);
+  }
   // These two return false if an invariant is violated.
   [[nodiscard]] bool hold(std::unique_ptr<Backend> backend, BackendUser& user);
   [[nodiscard]] bool release_unpinned(Pin pin);

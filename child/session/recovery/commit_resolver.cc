@@ -36,9 +36,10 @@ bool CommitResolver::begin(int node, Error unknown) {
   return true;
 }
 
-AskOutcome CommitResolver::next_step(Monotonic deadline) const {
+AskOutcome CommitResolver::next_step() const {
   const auto waited = std::chrono::duration_cast<Milliseconds>(client_.now() - lost_->since);
-  return whom_to_ask(client_.nodes(), lost_->node, xid_, waited, deadline <= client_.now());
+  return whom_to_ask(client_.nodes(), lost_->node, xid_, waited,
+                     core_.wait_deadline() <= client_.now());
 }
 
 SetupQueryPtr CommitResolver::query(Backend& primary,

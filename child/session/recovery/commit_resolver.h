@@ -25,7 +25,7 @@ public:
   // The node is lost. True if the client waits for the outcome; it gets `unknown` if there is none.
   bool begin(int node, Error unknown);
   bool pending() const { return lost_ != nullptr; }
-  AskOutcome next_step(Monotonic deadline) const;
+  AskOutcome next_step() const;
   // Calls `done` with the transaction's status.
   SetupQueryPtr query(Backend& primary, std::function<void(std::string_view)> done) const;
   // Answers the client and ends its transaction. `status` is empty if it is unknown.

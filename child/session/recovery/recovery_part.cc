@@ -34,6 +34,7 @@ Recovery::Verdict RecoveryPart::on_acquire_failed(int node, const AcquireFailure
 }
 
 Recovery::Verdict RecoveryPart::refuse(Error error, bool on_server) {
+  meter_.on_refused(core_.reader.batch());
   core_.cancel.set_postponed(false);
   return failures.refuse(std::move(error), on_server);
 }

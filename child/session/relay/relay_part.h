@@ -56,8 +56,9 @@ public:
 
   // See ReplyRelay for these four.
   auto feed(Backend& backend, Bytes bytes) {
-    return &backend == core_.connections.active() ? replies.feed(backend, bytes)
-                                                  : replies.feed_idle(backend, bytes);
+    if (&backend != core_.connections.active()) return replies.feed_idle(backend, bytes);
+    routing_.balancer.on_reply(backend.node());
+    return replies.feed(backend, bytes);
   }
   Error take_error() { return replies.take_error(); }
   CloseCause loss_cause() const { return replies.loss_cause(); }

@@ -53,7 +53,6 @@ public:
                                         core_.attempt.arrived_at_us());
     if (core_.attempt.reads_tables()) causal.on_read_sent(backend);
   }
-  void on_reply(const Backend& backend) { balancer.on_reply(backend.node()); }
   void on_answered(Outcome outcome);
   void on_config_changed() { balancer.on_config_changed(); }
   void on_end() { limits.release(); }

@@ -25,10 +25,9 @@ public:
   void on_answered(Outcome outcome) {
     outcome == Outcome::Retry ? meter.on_retry() : meter.on_answered();
   }
-  void on_refused() { meter.on_refused(core_.reader.batch()); }
   void on_end() {
     meter.on_lost();
-    if (core_.waits() && core_.reader.has_batch()) on_refused();
+    if (core_.waits() && core_.reader.has_batch()) meter.on_refused(core_.reader.batch());
   }
   const SessionReport& describe() const { return report; }
 

@@ -14,7 +14,7 @@ struct SessionParts : ComponentFixture {
   Step route(const std::string& sql) {
     EXPECT_EQ(receive(msg::query(sql)).kind, Step::Next);
     plan.entries.clear();
-    local_part.resolve(reader.batch());
+    statements.resolve(reader.batch());
     return routing.route(reader.batch(), plan);
   }
   Step admit(const std::string& sql) {
