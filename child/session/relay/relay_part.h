@@ -10,10 +10,8 @@ namespace weir::child {
 struct RelayComponents {
   RelayComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared,
                   RecoveryComponents& recovery, StatementMeter& meter)
-      : sender(core, tracking.effects, tracking.writes, prepared.statements, prepared.mapper,
-               tracking.sync, recovery.commit, meter, prepared.types),
-        replies(core, prepared.mapper, recovery.failures, tracking.listen, tracking.effects,
-                tracking.writes, prepared.statements, recovery.commit, meter, prepared.types) {}
+      : sender(core, tracking, prepared, recovery.commit, meter),
+        replies(core, tracking, prepared, recovery.failures, recovery.commit, meter) {}
 
   BatchSender sender;
   ReplyRelay replies;

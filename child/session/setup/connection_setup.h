@@ -7,19 +7,16 @@
 #include "child/session/setup/definition_check.h"
 #include "child/session/setup/primary_anchor.h"
 #include "child/session/setup/visibility_wait.h"
-#include "child/session/tracking/listen_state.h"
-#include "child/session/tracking/side_effect_tracker.h"
-#include "child/session/tracking/state_sync.h"
+#include "child/session/tracking/tracking_part.h"
 
 namespace weir::child {
 
 class ConnectionSetup {
 public:
-  ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
-                  StateSync& sync, StatementSetup& preparer, const PrimaryAnchor& anchor,
-                  VisibilityWait& visibility)
-      : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
-        preparer_(preparer), anchor_(anchor), visibility_(visibility), definitions_(core) {}
+  ConnectionSetup(SessionCore& core, TrackingComponents& tracking, StatementSetup& preparer,
+                  const PrimaryAnchor& anchor, VisibilityWait& visibility)
+      : core_(core), client_(core.client), tracking_(tracking), preparer_(preparer),
+        anchor_(anchor), visibility_(visibility), definitions_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -27,8 +24,8 @@ public:
   SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
     if (auto query = definitions_.next_query(backend, batch, {}); query || core_.attempt.node() < 0)
       return query;
-    if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
-    return sync_.replay(backend, batch);
+    if (!tracking_.sync.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
+    return tracking_.sync.replay(backend, batch);
   }
   // next_settings_query() might check the catalog before this statement.
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
@@ -44,7 +41,7 @@ public:
   void next_batch() {
     plans_discarded_on_ = 0;
     definitions_.next_batch();
-    sync_.next_batch();
+    tracking_.sync.next_batch();
     visibility_.next_batch();
     preparer_.next_batch();
   }
@@ -66,9 +63,7 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  const SideEffectTracker& effects_;
-  ListenState& listen_;
-  StateSync& sync_;
+  TrackingComponents& tracking_;
   StatementSetup& preparer_;
   const PrimaryAnchor& anchor_;
   VisibilityWait& visibility_;

@@ -11,8 +11,7 @@ namespace weir::child {
 struct SetupComponents {
   SetupComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared)
       : anchor(core, tracking.sync), visibility(core),
-        connection(core, tracking.effects, tracking.listen, tracking.sync, prepared.setup, anchor,
-                   visibility),
+        connection(core, tracking, prepared.setup, anchor, visibility),
         probe(core, tracking.effects, prepared.statements) {}
 
   PrimaryAnchor anchor;
