@@ -29,11 +29,26 @@ void CodeHold::note_cause(const Resolution& text) {
 
 void CodeHold::on_batch(const Batch& batch, const RoutePlan& plan) {
   if (!client_.shares_connections()) return;
-  const bool runs_code = settings_.add(batch, plan);
+  if (mentioned_ == nullptr) mentioned_ = std::make_unique<MentionedSettings>();
+  const bool runs_code = mentioned_->add(batch, plan);
+  drop_harmless_calls();
   const bool suits_standby = plan.any(
       [](auto& one) { return one.text->plain && one.text->plain->scope != lb::Scope::Primary; });
   if (suits_standby && diverted_reads_ < read_patience_) ++diverted_reads_;
   if (runs_code) diverted_reads_ = 0;
+}
+
+void CodeHold::drop_harmless_calls() {
+  if (mentioned_ == nullptr) return;
+  mentioned_->remove_calls_if(
+      [this](const parser::Name& function) { return sets_its_argument(function) == false; });
+}
+
+std::optional<bool> CodeHold::sets_its_argument(const parser::Name& function) const {
+  const lb::Verified verdict =
+      client_.services.resolver.verify({lb::NameUse::Function, function, true}, parsing_.id());
+  if (verdict.effect == lb::Verification::Unknown) return std::nullopt;
+  return verdict.code.has(Effect::SetsPassedName);
 }
 
 bool CodeHold::update(bool needs_probe) {
@@ -49,11 +64,21 @@ bool CodeHold::update(bool needs_probe) {
   return true;
 }
 
+// Unexamined code may have set a parameter whose name pgweir does not know. A probe cannot read
+// such a parameter, so the session must keep its connection (rule 45).
 bool CodeHold::has_unknown_setting() const {
   if (!client_.shares_connections() || !is_uncertain(code_)) return false;
   if (!client_.config().pin_computed_settings) return false;
+  if (code_.has(Effect::SetsUnknownName)) return true;
+  if (mentioned_ == nullptr) return false;
   // A lookup that is under way has time until the session gives up its connection.
-  return settings_.may_exist(code_, state_ == State::GivingWay || migrates_);
+  const bool must_decide = state_ == State::GivingWay || migrates_;
+  const auto counts = [&](const parser::Name& function) {
+    return sets_its_argument(function).value_or(must_decide);
+  };
+  const bool has_passed = code_.has(Effect::SetsPassedName);
+  return !mentioned_->is_complete(has_passed) ||
+         (has_passed && std::ranges::any_of(mentioned_->computed_calls(), counts));
 }
 
 void CodeHold::stay_pinned(std::string_view why) {
@@ -110,7 +135,7 @@ void CodeHold::clear() {
   migrates_ = false;
   diverted_reads_ = 0;
   cause_.clear();
-  settings_.clear();
+  mentioned_.reset();
 }
 
 } // namespace weir::child

@@ -1,7 +1,11 @@
 // Why Pin::Code outlasts its transaction, and when it ends (rule 36).
 #pragma once
 
-#include "child/session/tracking/unknown_settings.h"
+#include <memory>
+#include <optional>
+
+#include "child/session/core/parse_context.h"
+#include "child/session/tracking/mentioned_settings.h"
 
 namespace weir::child {
 
@@ -24,14 +28,17 @@ public:
       : client_(client), parsing_(parsing), code_(code) {}
 
   State state() const { return state_; }
-  const UnknownSettings& settings() const { return settings_; }
+  void append_mentioned_settings(std::vector<std::string>& names) const {
+    if (mentioned_ != nullptr) mentioned_->append_to(names);
+  }
   // The pin only keeps reads off the standbys, and the probe can show that it is needless.
   bool should_return_to_standbys() const;
 
   // The log names the first uncertain code.
   void note_cause(const Resolution& text);
   void note_cause(const lb::Unverified& use, const parser::CodeEffects& code);
-  void on_lookups() { settings_.drop_harmless_calls(); }
+  // Call as soon as catalog facts arrive, because any DDL may discard them again.
+  void drop_harmless_calls();
   void on_ddl() { migrates_ = true; }
   // For each batch while there is uncertain or unverified code.
   void on_batch(const Batch& batch, const RoutePlan& plan);
@@ -48,13 +55,14 @@ public:
 
 private:
   bool has_unknown_setting() const;
+  std::optional<bool> sets_its_argument(const parser::Name& function) const; // empty: not known
   void stay_pinned(std::string_view why);
   void log_giving_way() const;
 
   const ClientContext& client_;
   ParseContext& parsing_;
   const parser::CodeEffects& code_;
-  UnknownSettings settings_{client_, parsing_};
+  std::unique_ptr<MentionedSettings> mentioned_; // while there is uncertain or unverified code
   std::string cause_;
   State state_ = State::None;
   bool migrates_ = false;            // the client has sent DDL since its pins were last examined

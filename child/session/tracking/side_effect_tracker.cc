@@ -130,7 +130,7 @@ void SideEffectTracker::add_standby_batch(const RoutePlan& plan) {
 
 std::vector<std::string> SideEffectTracker::parameters() const {
   std::vector<std::string> names = code_.parameters();
-  hold_.settings().append_known(names);
+  hold_.append_mentioned_settings(names);
   return names;
 }
 
@@ -192,7 +192,7 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
 void SideEffectTracker::verify_names() {
   names_.remove_if(
       [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
-  hold_.on_lookups();
+  hold_.drop_harmless_calls();
   if (!awaits_catalog()) loss_.dismiss();
   if (!has_lookups()) sequences_.on_lookups_done(core_.connections.primary());
 }
