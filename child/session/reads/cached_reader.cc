@@ -17,18 +17,18 @@ std::string_view text_of_read(const Batch& batch) {
 
 } // namespace
 
-CachedReader::Outcome CachedReader::serve(Batch& batch, Monotonic since) {
-  if (stage_ >= Stage::Missed) return Outcome::Miss;
+Step CachedReader::serve(Batch& batch) {
+  if (stage_ >= Stage::Missed) return Step::Next;
   const bool has_waited = std::exchange(stage_, Stage::Missed) == Stage::HasWaited;
   const FactsPtr* facts = statements_.resolve_whole(batch);
-  if (facts == nullptr) return Outcome::Miss;
+  if (facts == nullptr) return Step::Next;
   client_.services.resolver.refresh();
   const Resolution& text = core_.parsing.resolve(*facts);
   if (!lb::may_cache(text.cacheability.bar, lb::read_cache_hint(text_of_read(batch))))
-    return Outcome::Miss;
+    return Step::Next;
   std::string& key = client_.services.runtime.message_room();
   if (!verdict_.objection(Reader::Cached).empty() || !access_.make_key(batch, key))
-    return Outcome::Miss;
+    return Step::Next;
 
   // The samples show that nothing has changed, and how far the standbys have replayed.
   if (client_.servers->replicates() && cache().wants_sample())
@@ -38,17 +38,17 @@ CachedReader::Outcome CachedReader::serve(Batch& batch, Monotonic since) {
   if (result != nullptr && is_valid(result->origin, lookup.rules)) {
     deliver(lookup, *result);
     host_.on_read_done(client_.now());
-    return Outcome::Hit;
+    return Step::Restart;
   }
   CacheFill* other = cache().find_fill(lookup.key);
-  if (other != nullptr && !has_waited && may_wait(lookup, *other, since)) {
+  if (other != nullptr && !has_waited && may_wait(lookup, *other)) {
     other->waiters.push_back(*this);
     stage_ = Stage::Waiting;
-    return Outcome::Wait;
+    return Step::park(ClientState::AwaitFill);
   }
   cache().count_miss();
   if (other == nullptr) start_fill(lookup);
-  return Outcome::Miss;
+  return Step::Next;
 }
 
 bool CachedReader::is_valid(const ResultOrigin& origin, Freshness rules) const {
@@ -77,7 +77,7 @@ void CachedReader::deliver(const Lookup& lookup, const ResultStore::Result& resu
       {.server = shmem::StatementCall::Server::Cache, .rows = result.rows, .bytes = reply.size()});
 }
 
-bool CachedReader::may_wait(const Lookup& lookup, const CacheFill& fill, Monotonic since) const {
+bool CachedReader::may_wait(const Lookup& lookup, const CacheFill& fill) const {
   constexpr Milliseconds kPatience{2000};
   // The server does not count the wait, so that must be a small part of the session's limit.
   const Milliseconds limit = statement_limit(core_.state, client_.login->timeouts);
@@ -85,7 +85,7 @@ bool CachedReader::may_wait(const Lookup& lookup, const CacheFill& fill, Monoton
   // The other session may need this one's connection, or wait behind its locks.
   const bool may_block_it =
       core_.transaction.node() >= 0 || (client_.shares_connections() && !core_.connections.empty());
-  return !may_block_it && is_valid(fill.origin, lookup.rules) && client_.now() - since < kPatience;
+  return !may_block_it && is_valid(fill.origin, lookup.rules) && !core_.has_waited(kPatience);
 }
 
 void CachedReader::on_fill_ended() {

@@ -16,12 +16,6 @@ namespace weir::child {
 
 class CachedReader final : private FillWaiter, private ReplyTap {
 public:
-  enum class Outcome : std::uint8_t {
-    Miss, // the batch takes the normal path
-    Hit,  // on_read_done() has been called
-    Wait, // call serve() again after serve_again_soon(), and after a while in any case
-  };
-
   CachedReader(SessionCore& core, const ReadVerdict& verdict, const CacheAccess& access,
                CausalReads& causal, ClientStatements& statements, StatementRecorder& recorder,
                ReadHost& host)
@@ -31,8 +25,9 @@ public:
   CachedReader(const CachedReader&) = delete;
   CachedReader& operator=(const CachedReader&) = delete;
 
-  // Only while no reply is outstanding. `since`: when the batch arrived.
-  Outcome serve(Batch& batch, Monotonic since);
+  // Only while no reply is outstanding. Next: the batch takes the normal path. Restart:
+  // on_read_done() has been called. Park: serve_again_soon() follows, unless the wait ends before.
+  Step serve(Batch& batch);
   void stop_waiting() { unlink(); }
   // The current batch is about to run on this connection.
   void on_sent(const Backend& backend) {
@@ -61,7 +56,7 @@ private:
   QueryCache& cache() const { return client_.services.query_cache; }
   bool is_valid(const ResultOrigin& origin, Freshness rules) const;
   void deliver(const Lookup& lookup, const ResultStore::Result& result);
-  bool may_wait(const Lookup& lookup, const CacheFill& fill, Monotonic since) const;
+  bool may_wait(const Lookup& lookup, const CacheFill& fill) const;
   void start_fill(const Lookup& lookup);
   void start_copy(const Backend& backend);
   void store();

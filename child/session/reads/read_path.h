@@ -33,9 +33,7 @@ public:
   // After Next, the batch needs a plan unless it is active().
   Step start(Batch& batch) {
     if (core_.client.route().client.caches_results && core_.exchange.at_sync_point()) {
-      const CachedReader::Outcome outcome = cached_.serve(batch, core_.timers.query_since());
-      if (outcome == CachedReader::Outcome::Hit) return Step::Restart; // after on_read_done()
-      if (outcome == CachedReader::Outcome::Wait) return Step::park(ClientState::AwaitFill);
+      if (Step step = cached_.serve(batch); step != Step::Next) return step;
     }
     plain_.route(batch);
     return Step::Next;

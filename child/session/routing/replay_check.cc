@@ -25,7 +25,11 @@ constexpr std::string_view kReplayQuery =
 
 } // namespace
 
-ReplayCheck::Next ReplayCheck::next(Backend& backend) {
+Step ReplayCheck::next(Backend& backend) {
+  const auto retry_at = [this](std::int64_t time_us) {
+    attempt_.on_awaits_replay(attempt_.drawn());
+    return wait_.sleep(time_us);
+  };
   attempt_.note_arrival();
   if (attempt_.target().reason == lb::Reason::BlockOnStandby) {
     // Router may move the transaction in a later pass, so the batch must not keep its node.
@@ -33,7 +37,7 @@ ReplayCheck::Next ReplayCheck::next(Backend& backend) {
     attempt_.choose_again();
   }
   const std::int64_t now_us = monotonic_microseconds(client_.now());
-  if (causal_.admits(backend)) return {.retry_at_us = now_us}; // a sample has just arrived
+  if (causal_.admits(backend)) return retry_at(now_us); // a sample has just arrived
   const PrimaryHistory& history = client_.services.cluster.primary_history();
   const lb::Visibility wanted = causal_.wanted_of(backend, attempt_.wanted());
   const shmem::Replay replay = history.replay_of(backend.replay);
@@ -51,7 +55,7 @@ ReplayCheck::Next ReplayCheck::next(Backend& backend) {
     option.wait = lb::wait_for_sample(unanswered);
     retry_at_us = now_us + std::clamp(unanswered / kLagPerProbe, kLeastProbeGap, kLongestProbeGap);
   } else if (retry_at_us <= now_us) {
-    return {probe(backend)};
+    return Step::run(probe(backend));
   } else {
     // The lag so far is only a lower bound of the server's delay.
     const std::int64_t lag_us = (lack == lb::Lack::Write ? replay.writes : replay.flushes).lag_us;
@@ -62,11 +66,11 @@ ReplayCheck::Next ReplayCheck::next(Backend& backend) {
   const bool waits =
       needs_sample ? is_worth_waiting(option)
                    : may_catch_up && !prefers_other_standby(backend) && is_worth_waiting(option);
-  if (waits && !probe_has_failed) return {.retry_at_us = retry_at_us};
+  if (waits && !probe_has_failed) return retry_at(retry_at_us);
   if (!needs_sample) backend.replay.lags_until_us = now_us + kThresholdPeriod;
   if (attempt_.is_read()) placer_.on_rejected(option);
   attempt_.reject_lagging(backend.node());
-  return {};
+  return Step::Restart;
 }
 
 // No other node has the cursors or the time of a tied transaction.

@@ -3,16 +3,16 @@
 // login. The check then queries the position on the connection itself.
 #pragma once
 
-#include "child/session/core/setup_runner.h"
 #include "child/session/routing/read_placer.h"
+#include "child/session/routing/replay_wait.h"
 
 namespace weir::child {
 
 class ReplayCheck {
 public:
   ReplayCheck(const ClientContext& client, const CausalReads& causal, Attempt& attempt,
-              ReadPlacer& placer)
-      : client_(client), causal_(causal), attempt_(attempt), placer_(placer) {}
+              ReadPlacer& placer, ReplayWait& wait)
+      : client_(client), causal_(causal), attempt_(attempt), placer_(placer), wait_(wait) {}
 
   // Router relies on the check for these batches, if they start an exchange. In an open
   // REPEATABLE READ transaction, the query would take the snapshot.
@@ -27,13 +27,8 @@ public:
     const bool is_new_node = backend.node() != transaction.node() && !attempt_.tied();
     return (is_new_node || covers(attempt_)) && !causal_.admits(backend);
   }
-  // If it has neither, the attempt has excluded the node.
-  struct Next {
-    SetupQueryPtr query{};
-    std::int64_t retry_at_us = 0;
-  };
-  // Call until is_needed() is false.
-  Next next(Backend& backend);
+  // Call until is_needed() is false. After Restart, the attempt has excluded the node.
+  Step next(Backend& backend);
 
 private:
   bool is_worth_waiting(const lb::StandbyOption& option) const;
@@ -46,6 +41,7 @@ private:
   const CausalReads& causal_;
   Attempt& attempt_;
   ReadPlacer& placer_;
+  ReplayWait& wait_;
 };
 
 } // namespace weir::child

@@ -13,17 +13,17 @@ namespace weir::child {
 struct RoutingComponents {
   RoutingComponents(SessionCore& core, const TrackingComponents& tracking,
                     const ClientStatements& statements, WaitingRead& session)
-      : causal(core, tracking.writes), balancer(core, causal),
-        replay_check(core.client, causal, core.attempt, balancer.placer()),
-        load(core.client, core.attempt), replay_wait(core, causal, load, session),
+      : causal(core, tracking.writes), balancer(core, causal), load(core.client, core.attempt),
+        replay_wait(core, causal, load, session),
+        replay_check(core.client, causal, core.attempt, balancer.placer(), replay_wait),
         split(core, tracking.writes), router(core, tracking, causal, statements, balancer, split),
         standby(core, tracking, balancer), limits(core) {}
 
   CausalReads causal;
   ReadBalancer balancer;
-  ReplayCheck replay_check;
   LoadMeter load;
   ReplayWait replay_wait;
+  ReplayCheck replay_check;
   SplitRules split;
   Router router;
   StandbyRoute standby;

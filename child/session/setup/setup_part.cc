@@ -23,20 +23,14 @@ Step SetupPart::locate_signalled(const Batch& batch) {
 }
 
 Step SetupPart::check(Backend& backend, bool is_plain) {
-  if (core_.exchange.at_sync_point() && routing_.replay_check.is_needed(backend, core_.transaction))
-    return check_replay(backend);
+  if (core_.exchange.at_sync_point() &&
+      routing_.replay_check.is_needed(backend, core_.transaction)) {
+    routing_.load.stop();
+    return routing_.replay_check.next(backend);
+  }
   Step step = signal != nullptr ? deliver_signal(backend) : Step::Next;
   if (step != Step::Next || is_plain || !tracking_.listen.active()) return step;
   return tracking_.listen.claim(backend) ? Step::Next : Step::park(ClientState::AwaitListener);
-}
-
-Step SetupPart::check_replay(Backend& backend) {
-  routing_.load.stop();
-  ReplayCheck::Next next = routing_.replay_check.next(backend);
-  if (next.query != nullptr) return Step::run(std::move(next.query));
-  if (next.retry_at_us == 0) return Step::Restart;
-  core_.attempt.on_awaits_replay(core_.attempt.drawn());
-  return routing_.replay_wait.sleep(next.retry_at_us);
 }
 
 Step SetupPart::deliver_signal(Backend& backend) {
@@ -76,14 +70,7 @@ Step SetupPart::prepare(Backend& backend, const Batch& batch, const RoutePlan& p
 }
 
 Step SetupPart::await_visibility(Backend& primary) {
-  using enum VisibilityWait::Next::Kind;
-  VisibilityWait::Next next = visibility.next(primary);
-  switch (next.kind) {
-  case Done: return Step::Next;
-  case Query: return Step::run(std::move(next.query));
-  case Busy: return Step::Wait;
-  case Pause: break;
-  }
+  if (Step step = visibility.next(primary); step != Step::Sleep) return step;
   if (client_.now() >= core_.wait_deadline())
     return core_.reject(make_error(
         sqlstate::kSerializationFailure,

@@ -48,7 +48,6 @@ public:
   }
 
 private:
-  Step check_replay(Backend& backend);
   Step deliver_signal(Backend& backend);
   Step await_visibility(Backend& primary);
 

@@ -71,8 +71,7 @@ void VisibilityWait::give_up(const InternalResult& result) {
         result.error->one_line());
 }
 
-VisibilityWait::Next VisibilityWait::next(Backend& primary) {
-  using enum Next::Kind;
+Step VisibilityWait::next(Backend& primary) {
   SplitState& split = core_.transaction.split();
   for (int node = 0; node < client_.nodes().count; ++node) {
     if (!split.unconfirmed().test(static_cast<std::size_t>(node))) continue;
@@ -81,16 +80,16 @@ VisibilityWait::Next VisibilityWait::next(Backend& primary) {
     if (standby == nullptr || standby == &primary || node == core_.transaction.ties().node()) {
       split.confirm(node);
     } else if (snapshot_.empty()) {
-      return {Query, setup_check(primary, {kSnapshot}, [this](InternalResult& result) {
-                on_snapshot(result);
-                return result.status == 'T' ? SetupOutcome::Continue : SetupOutcome::Refuse;
-              })};
+      return Step::run(setup_check(primary, {kSnapshot}, [this](InternalResult& result) {
+        on_snapshot(result);
+        return result.status == 'T' ? SetupOutcome::Continue : SetupOutcome::Refuse;
+      }));
     } else {
-      return core_.connections.is_busy(*standby) ? Next{Busy} : Next{Query, ask_standby(*standby)};
+      return core_.connections.is_busy(*standby) ? Step::Wait : Step::run(ask_standby(*standby));
     }
   }
-  if (hidden_.empty()) return {};
-  return std::exchange(has_polled_, false) ? Next{Pause} : Next{Query, poll(primary)};
+  if (hidden_.empty()) return Step::Next;
+  return std::exchange(has_polled_, false) ? Step::Sleep : Step::run(poll(primary));
 }
 
 // It also rolls back the standby's copy of the transaction.

@@ -16,12 +16,9 @@ public:
 
   // For a batch that runs on the primary.
   bool is_due(const Batch& batch) const;
-  struct Next {
-    enum class Kind : std::uint8_t { Done, Query, Busy, Pause } kind = Kind::Done;
-    SetupQueryPtr query{};
-  };
-  // While is_due(). Busy: a connection that it needs is running another setup query.
-  Next next(Backend& primary);
+  // While is_due(). Wait: a connection that it needs is running another setup query. Sleep: the
+  // caller must arrange for a pause before the next call.
+  Step next(Backend& primary);
 
   // Another query on the primary can end with these statements, and pass on its result. If only
   // they fail, its status is 'T'.

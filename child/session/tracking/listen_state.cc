@@ -66,27 +66,27 @@ bool ListenState::needs_idle_connection(const RoutePlan& plan) const {
          (active() && (state_->notifies || plan.any_statement(lists_channels)));
 }
 
-ListenState::Gate ListenState::before_send(const Batch& batch, const RoutePlan& plan,
-                                           Attempt& attempt) {
-  if (!core_.exchange.idle() && needs_idle_connection(plan)) return Gate::AwaitReplies;
+Step ListenState::before_send(const Batch& batch, const RoutePlan& plan) {
+  if (!core_.exchange.idle() && needs_idle_connection(plan)) return core_.await_replies();
   bool subscribed = true;
   for (const RoutePlan::Entry& entry : plan.entries) {
     for (const lb::NamedEffect& effect : entry.text->effects.named) {
-      if (effect.change == lb::NamedChange::Listen) subscribed &= subscribe(effect.name, attempt);
+      if (effect.change == lb::NamedChange::Listen) subscribed &= subscribe(effect.name);
     }
   }
-  if (!subscribed || (needs_catch_up(plan) && !catch_up())) return Gate::AwaitListener;
-  if (!active()) return Gate::Open;
+  if (!subscribed || (needs_catch_up(plan) && !catch_up()))
+    return Step::park(ClientState::AwaitListener);
+  if (!active()) return Step::Next;
   const bool uncommitted = state_->channels.is_unsettled();
   state_->continues = uncommitted && continues_after_commit(batch);
   // A NOTIFY may have preceded the transaction's first LISTEN.
   state_->notifies |=
       (uncommitted && !core_.transaction.idle()) || plan.any_statement(sends_notification);
-  return Gate::Open;
+  return Step::Next;
 }
 
 // False while the listener's reply is outstanding.
-bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
+bool ListenState::subscribe(std::string_view channel) {
   using Answer = SharedListener::Answer;
   if (active() && state_->channels.listens(channel)) return true;
   const std::string_view encoding = core_.parameters.value("client_encoding");
@@ -105,9 +105,7 @@ bool ListenState::subscribe(std::string_view channel, Attempt& attempt) {
   const Answer answer = listener().subscribe(state_->place, client_.secret, channel, *this);
   if (answer != Answer::Never) state_->channels.reserve(channel);
   if (answer == Answer::Listens) return true;
-  if (answer == Answer::Soon &&
-      client_.now() < attempt.deadline(client_.now(), client_.login->limits.query_wait))
-    return false;
+  if (answer == Answer::Soon && client_.now() < core_.wait_deadline()) return false;
   if (answer == Answer::Soon) listener().give_up(state_->place, channel, *this);
   state_->channels.drop(channel);
   return true;

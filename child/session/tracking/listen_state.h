@@ -16,8 +16,6 @@ namespace weir::child {
 
 class ListenState final : private Subscriber {
 public:
-  enum class Gate : std::uint8_t { Open, AwaitReplies, AwaitListener };
-
   // `on_event` is called when there is something to deliver, or owes_ready() has ended.
   ListenState(SessionCore& core, std::function<void()> on_event)
       : core_(core), client_(core.client), on_event_(std::move(on_event)) {}
@@ -43,7 +41,7 @@ public:
 
   // Subscribes to the batch's channels. After the attempt's deadline they stay on the session's
   // connection.
-  Gate before_send(const Batch& batch, const RoutePlan& plan, Attempt& attempt);
+  Step before_send(const Batch& batch, const RoutePlan& plan);
   void stop();
 
   // The remaining functions require active().
@@ -92,7 +90,7 @@ private:
   void on_notification(const NotificationPtr& notification) override;
   bool needs_idle_connection(const RoutePlan& plan) const;
   bool needs_catch_up(const RoutePlan& plan) const;
-  bool subscribe(std::string_view channel, Attempt& attempt);
+  bool subscribe(std::string_view channel);
   bool catch_up();
   void drop_if_unused();
   SharedListener& listener() const { return client_.services.shared_listener; }

@@ -18,10 +18,9 @@ Step TrackingPart::await_lookups() const {
 }
 
 Step TrackingPart::check(const Batch& batch, const RoutePlan& plan) {
-  const auto gate =
-      listen.applies() ? listen.before_send(batch, plan, core_.attempt) : ListenState::Gate::Open;
-  if (gate == ListenState::Gate::AwaitReplies) return core_.await_replies();
-  if (gate == ListenState::Gate::AwaitListener) return Step::park(ClientState::AwaitListener);
+  if (Step step = listen.applies() ? listen.before_send(batch, plan) : Step::Next;
+      step != Step::Next)
+    return step;
   if (core_.state.leaves_out() && core_.exchange.idle() && !core_.transaction.idle() &&
       goes_on_behind_end(statements_of(batch)))
     return Step::refuse(make_error(

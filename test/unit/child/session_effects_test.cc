@@ -95,9 +95,9 @@ TEST_F(SequenceTrackerTest, HidesTheValuesOfOtherSessions) {
 TEST_F(ListenStateTest, WaitsForRepliesAndFallsBackWithoutAListener) {
   send(primary, msg::query("SELECT 1"));
   const Batch& batch = read(msg::query("LISTEN a"));
-  EXPECT_EQ(listen.before_send(batch, plan, attempt), ListenState::Gate::AwaitReplies);
+  EXPECT_EQ(listen.before_send(batch, plan).kind, Step::Wait);
   reply(msg::done("SELECT 0"));
-  EXPECT_EQ(listen.before_send(batch, plan, attempt), ListenState::Gate::Open);
+  EXPECT_EQ(listen.before_send(batch, plan).kind, Step::Next);
   EXPECT_FALSE(listen.is_shared("a"));
   listen.on_ready(primary);
   EXPECT_FALSE(listen.active());
