@@ -3,7 +3,6 @@
 #include "child/admin/exact_show.h"
 #include "child/admin/pgpool_command.h"
 #include "child/admin/show_parameters.h"
-#include "child/session/routing/explain_route.h"
 #include "common/base/lsn.h"
 #include "common/base/sqlstate.h"
 #include "common/config/indexed.h"
@@ -11,6 +10,7 @@
 #include "common/config/sensitive.h"
 #include "common/wire/encode.h"
 #include "common/wire/frontend.h"
+#include "lb/explain.h"
 #include "parser/own_command.h"
 
 namespace weir::child {
@@ -37,6 +37,19 @@ std::optional<Error> without_effect(const config::Parameter& parameter) {
                              std::string(parameter.documentation));
   warning.severity = Severity::Warning;
   return warning;
+}
+
+std::vector<int> standby_route_nodes(const SessionCore& core, const ReadBalancer& balancer) {
+  const ClientContext& client = core.client;
+  if (!core.connections.empty()) return {core.connections.all().front()->node()};
+  std::vector<int> nodes;
+  const lb::NodeSet usable = balancer.usable_standbys();
+  const bool falls_back = usable.none() && client.route().client.standby_fallback;
+  for (int id = 0; id < client.nodes().count; ++id) {
+    if (falls_back ? id == client.nodes().primary : usable[static_cast<std::size_t>(id)])
+      nodes.push_back(id);
+  }
+  return nodes;
 }
 
 } // namespace
@@ -203,15 +216,51 @@ int LocalExecutor::load_balance_node(std::string_view command) {
                                                                     : client_.nodes().primary;
 }
 
+// Adds the possible nodes and the facts to the router's decision for `text` in place of the batch.
+// Has no effect on the session.
+RouteAnswer LocalExecutor::explain_route(const Batch& batch, std::string_view text) const {
+  constexpr std::size_t kMaxNames = 100;
+  Resolver& resolver = client_.services.resolver;
+  resolver.refresh();
+  const Resolution& resolution = core_.parsing.resolve(core_.parsing.parse(text));
+  const Router::Preview route = router_.preview(batch, resolution, client_.keeps_on_primary(text));
+
+  RouteAnswer answer;
+  answer.target = route.target;
+  answer.nodes = balancer_.candidates(route.target, route.current_node, route.lagging);
+  const auto is_primary = [&](int node) { return node == client_.nodes().primary; };
+  if (std::ranges::all_of(answer.nodes, is_primary) &&
+      answer.nodes != balancer_.candidates(route.target, route.current_node, {}))
+    answer.target = {.scope = lb::Scope::Primary,
+                     .reason = lb::Reason::NotReplayed,
+                     .cause = lb::Reason::NotReplayed};
+  if (client_.standby_only) {
+    answer.target = lb::standby_route_target();
+    answer.nodes = standby_route_nodes(core_, balancer_);
+  }
+  const parser::Statement* only = only_statement(resolution.facts);
+  const bool is_empty = only != nullptr && only->kind == parser::StatementKind::Empty;
+  answer.statements = is_empty ? 0 : route.item.facts->statements.size();
+  for (const parser::StatementFacts* facts : {route.item.facts, route.item.executed}) {
+    if (facts == nullptr) continue;
+    for (auto& name : lb::explain_names(*facts, resolver.input(core_.parsing.id()),
+                                        client_.policy(), resolver.catalog(), kMaxNames + 1))
+      answer.names.push_back(std::move(name));
+  }
+  answer.more_names = answer.names.size() > kMaxNames;
+  if (answer.more_names) answer.names.resize(kMaxNames);
+  answer.session = lb::explain_session(route.session);
+  answer.dry_run = client_.config().routing_dry_run;
+  answer.cache = cache_.explain(text);
+  return answer;
+}
+
 Result<LocalAnswer> LocalExecutor::run(const Batch& batch, const parser::Statement& command) {
   if (command.identifier == "pgpool") return run_pgpool(command.argument);
   if (command.identifier == CausalReads::kLastLsn) return show_last_lsn();
   if (parser::waits_for_lsn(command)) return wait_for_lsn(command);
-  if (command.identifier == "route") {
-    RouteAnswer route = explain_route(core_, router_, balancer_, batch, command.argument);
-    route.cache = cache_.explain(command.argument);
-    return LocalAnswer{show_route(route), {}, {}};
-  }
+  if (command.identifier == "route")
+    return LocalAnswer{show_route(explain_route(batch, command.argument)), {}, {}};
   Result<admin::Rowset> rows =
       run_show(client_.services.console, client_.identity.database, command.identifier,
                load_balance_node(command.identifier), client_.is_administrator());

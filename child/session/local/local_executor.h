@@ -3,6 +3,7 @@
 
 #include "child/console/console.h"
 #include "child/protocol/local_replies.h"
+#include "child/routing/show_route.h"
 #include "child/session/core/session_core.h"
 #include "child/session/prepared/client_statements.h"
 #include "child/session/reads/cache_access.h"
@@ -44,6 +45,7 @@ private:
   Status answer(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
   Status fetch(const Batch& batch, const BatchItem& item, LocalPortal& portal, std::string& out);
   Result<LocalAnswer> run(const Batch& batch, const parser::Statement& command);
+  RouteAnswer explain_route(const Batch& batch, std::string_view text) const;
   Result<LocalAnswer> show_last_lsn() const;
   Result<std::optional<std::uint64_t>> awaited_lsn(const parser::Statement& command) const;
   Result<LocalAnswer> wait_for_lsn(const parser::Statement& command);
