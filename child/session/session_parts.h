@@ -3,7 +3,6 @@
 
 #include "child/session/admission/admission_part.h"
 #include "child/session/local/local_part.h"
-#include "child/session/setup/local_capture.h"
 
 namespace weir::child {
 
@@ -29,7 +28,7 @@ public:
     if (client_.standby_only != client_.wants_standby()) [[unlikely]]
       pooling.change_route();
     if (core.transaction.has_unread_locals()) [[unlikely]]
-      return Step::run(capture_locals(core));
+      return setup.capture_locals();
     routing.on_batch();
     return recovery.on_batch();
   }

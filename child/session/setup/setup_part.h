@@ -28,6 +28,10 @@ public:
         client_(core.client), tracking_(tracking.components()), routing_(routing.components()) {}
   SetupComponents& components() { return *this; }
 
+  // Reads the parameters that code has set locally on a standby, and records the server's values
+  // like SET LOCAL (rule 52). The transaction can then move to the primary.
+  // Requires Transaction::has_unread_locals(), and a connection between two exchanges.
+  Step capture_locals();
   // If the batch signals another client, waits until that one is found. See ClientSignal.
   Step locate_signalled(const Batch& batch);
   // Whether this connection may take the batch now. `is_plain`: ReadPath has routed the batch.
