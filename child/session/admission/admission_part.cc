@@ -123,7 +123,7 @@ Step AdmissionPart::open_anchor(const Batch& batch, const RoutePlan& plan, int d
   if (core_.connections.is_busy(*primary)) return Step::Wait;
   const bool has_old_transaction = primary->status != 'I' && !core_.transaction.on_primary();
   return Step::run(has_old_transaction ? setup_.connection.roll_back_abandoned()
-                                       : setup_.anchor.next_query(*primary, batch));
+                                       : setup_.connection.open_anchor(*primary, batch));
 }
 
 Step AdmissionPart::await_admission(const RoutePlan& plan) {

@@ -5,7 +5,6 @@
 #include "child/session/core/session_core.h"
 #include "child/session/prepared/statement_setup.h"
 #include "child/session/setup/definition_check.h"
-#include "child/session/setup/primary_anchor.h"
 #include "child/session/setup/visibility_wait.h"
 #include "child/session/tracking/tracking_part.h"
 
@@ -14,9 +13,9 @@ namespace weir::child {
 class ConnectionSetup {
 public:
   ConnectionSetup(SessionCore& core, TrackingComponents& tracking, StatementSetup& preparer,
-                  const PrimaryAnchor& anchor, VisibilityWait& visibility)
+                  VisibilityWait& visibility)
       : core_(core), client_(core.client), tracking_(tracking), preparer_(preparer),
-        anchor_(anchor), visibility_(visibility), definitions_(core) {}
+        visibility_(visibility), definitions_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -31,6 +30,9 @@ public:
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
     return definitions_.may_be_due(backend, facts);
   }
+  // The next round trip, while SplitRules::needs_anchor(). If the transaction is already open on
+  // that connection, only its isolation level is checked. See SplitState.
+  SetupQueryPtr open_anchor(Backend& primary, const Batch& batch);
   // Rolls back a transaction that the session has left on a connection: on a standby, in the
   // background.
   SetupQueryPtr roll_back_abandoned() const;
@@ -65,7 +67,6 @@ private:
   const ClientContext& client_;
   TrackingComponents& tracking_;
   StatementSetup& preparer_;
-  const PrimaryAnchor& anchor_;
   VisibilityWait& visibility_;
   DefinitionCheck definitions_;
   std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run

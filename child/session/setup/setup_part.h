@@ -10,11 +10,9 @@ namespace weir::child {
 
 struct SetupComponents {
   SetupComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared)
-      : anchor(core, tracking.sync), visibility(core),
-        connection(core, tracking, prepared.setup, anchor, visibility),
+      : visibility(core), connection(core, tracking, prepared.setup, visibility),
         probe(core, tracking.effects, prepared.statements) {}
 
-  PrimaryAnchor anchor;
   VisibilityWait visibility;
   ConnectionSetup connection;
   StateProbe probe;
