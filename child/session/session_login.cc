@@ -93,8 +93,7 @@ bool SessionLogin::begin_session(LoginResult& login, std::string& out) {
   parts.core.restrict_messages();
   if (!client_.identity.is_replication()) {
     client_.pool_mode = client_.route().pool.pool_mode;
-    if (!client_.shares_connections())
-      services.runtime.context().mapping->status().session_pool_used = true;
+    if (!client_.shares_connections()) client_.shared_status().session_pool_used = true;
   }
   if (login.backend != nullptr) requests_.hold(std::move(login.backend));
   if (!may_continue(parts.pooling.choose_route(connection_.stream().fd()))) return false;

@@ -53,7 +53,7 @@ Step AdmissionPart::apply_limits(const Batch& batch) {
   if (!core_.exchange.at_sync_point())
     error->detail = "The earlier statements of the request were rolled back.";
   core_.attempt.on_shed();
-  ++client_.services.runtime.context().mapping->status().limit_refusals;
+  ++client_.shared_status().limit_refusals;
   return core_.reject(std::move(*error));
 }
 

@@ -5,6 +5,7 @@
 #include "child/login/login_result.h"
 #include "child/protocol/cancel_key.h"
 #include "child/routing/resolver.h"
+#include "child/routing/unknown_code.h"
 #include "child/runtime/session_traffic.h"
 #include "child/session/core/session_services.h"
 #include "child/state/session_settings.h"
@@ -48,8 +49,7 @@ struct ClientContext {
   }
   // Commits wait for the list of synchronous_mode, which another proxy may manage.
   bool has_synchronous_commits() const {
-    return modes().synchronous_commits ||
-           services.runtime.context().mapping->status().has_managed_list;
+    return modes().synchronous_commits || shared_status().has_managed_list;
   }
   const config::Route& route() const { return *login->route; }
   const lb::Policy& policy() const { return services.runtime.policy(); }
@@ -58,8 +58,18 @@ struct ClientContext {
   const std::string& catalog() const { return servers->catalog(); }
   bool is_rerouted() const { return servers != login->servers; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }
+  // The pool of the client's database and user on that node. Null until it has been used.
+  const BackendGroup* group(int id) const {
+    const auto index = static_cast<std::size_t>(id);
+    return index < login->groups.size() ? login->groups[index] : nullptr;
+  }
   EventLoop& loop() const { return services.runtime.loop(); }
   Monotonic now() const { return loop().now(); }
+  std::int64_t now_us() const { return monotonic_microseconds(now()); }
+  std::int64_t now_ms() const { return monotonic_milliseconds(now()); }
+  shmem::ServerStatus& shared_status() const {
+    return services.runtime.context().mapping->status();
+  }
   // Changes with the catalog of the session's database.
   std::uint64_t catalog_epoch() const {
     return services.resolver.catalog().facts().version(catalog());
@@ -134,6 +144,14 @@ struct ClientContext {
   void write_log(log::Level level, fmt::format_string<Arguments...> format,
                  Arguments&&... arguments) const {
     log::print(level, log_context(), format, std::forward<Arguments>(arguments)...);
+  }
+
+  // Logs it the first time that a session of this child names the subject.
+  template <typename... Arguments>
+  void warn_once(std::string subject, fmt::format_string<Arguments...> format,
+                 Arguments&&... arguments) const {
+    if (services.unknown_code.first_warning(std::move(subject)))
+      write_log(log::Level::Warning, format, std::forward<Arguments>(arguments)...);
   }
 
   void save(SessionSnapshot& snapshot) const;

@@ -1,6 +1,5 @@
 #include "child/session/core/connection_set.h"
 
-#include "child/routing/unknown_code.h"
 #include "common/base/invariant.h"
 
 namespace weir::child {
@@ -67,11 +66,8 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
 }
 
 void ConnectionSet::report_foreign_setting(const Backend& backend) const {
-  if ((backend.custom_settings & custom_settings_.read_but_unset()) == 0 ||
-      !client_.services.unknown_code.first_warning(
-          fmt::format("{}\nunset\n{}", client_.catalog(), client_.identity.key.user)))
-    return;
-  client_.write_log(log::Level::Warning,
+  if ((backend.custom_settings & custom_settings_.read_but_unset()) == 0) return;
+  client_.warn_once(fmt::format("{}\nunset\n{}", client_.catalog(), client_.identity.key.user),
                     "a session reads a custom parameter that it has not set, and may get an empty "
                     "string instead of NULL because it cannot change its server connection; set "
                     "isolate_custom_settings = on if the application tells the two apart");

@@ -10,6 +10,7 @@
 #include "child/session/core/query_cancel.h"
 #include "child/session/core/session_timers.h"
 #include "child/session/core/step.h"
+#include "child/state/server_timeouts.h"
 
 namespace weir::child {
 
@@ -45,6 +46,9 @@ struct SessionCore {
   Backend* anchor() const {
     return connections.find(
         [this](Backend& one) { return transaction.split().is_anchor(one.serial); });
+  }
+  ServerTimeouts server_timeouts() const {
+    return child::server_timeouts(state, client.login->timeouts);
   }
   // These two are of the current batch.
   bool has_waited(Milliseconds limit) const { return client.now() - timers.query_since() >= limit; }

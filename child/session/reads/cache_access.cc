@@ -110,7 +110,7 @@ std::int64_t CacheAccess::last_write(const Resolution& text) const {
 
 Freshness CacheAccess::freshness(const Resolution& text) const {
   const config::Config& config = client_.config();
-  Freshness rules{.now_us = monotonic_microseconds(client_.now()),
+  Freshness rules{.now_us = client_.now_us(),
                   .last_write = last_write(text),
                   .max_staleness_us = std::int64_t{config.memqcache_max_staleness} * 1000,
                   .lifetime_us = std::int64_t{config.memqcache_expire} * 1'000'000};
@@ -121,12 +121,12 @@ Freshness CacheAccess::freshness(const Resolution& text) const {
 std::int64_t CacheAccess::stamp_us(const Backend& backend) const {
   if (verdict_.has_outdated_defaults(backend) || backend.has_moved()) return 0;
   const std::optional<bool> is_standby = backend.parameters.standby(); // unknown before version 14
-  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const std::int64_t now_us = client_.now_us();
   if (client_.is_primary(backend))
     return is_standby.value_or(!client_.servers->replicates()) ? 0 : now_us;
   const shmem::Replay standby = client_.services.cluster.positions().standby(backend.node());
   const bool is_sampled = backend.server_id != 0 && backend.server_id == standby.server &&
-                          standby.expires_at > monotonic_milliseconds(client_.now());
+                          standby.expires_at > client_.now_ms();
   return is_sampled ? standby.write_horizon_us : 0;
 }
 

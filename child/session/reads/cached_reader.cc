@@ -32,7 +32,7 @@ Step CachedReader::serve(Batch& batch) {
 
   // The samples show that nothing has changed, and how far the standbys have replayed.
   if (client_.servers->replicates() && cache().wants_sample())
-    client_.services.cluster.request_sample_after_read(monotonic_milliseconds(client_.now()));
+    client_.services.cluster.request_sample_after_read(client_.now_ms());
   const Lookup lookup{batch, *facts, cache().key_of(key), access_.freshness(text)};
   const ResultStore::Result* result = cache().find(lookup.key);
   if (result != nullptr && is_valid(result->origin, lookup.rules)) {
@@ -116,9 +116,9 @@ void CachedReader::start_copy(const Backend& backend) {
   // A standby's horizon advances only with a request for a sample.
   constexpr std::int64_t kRecentUs = 100'000;
   const bool lacks_write = fill_->origin.stamp_us / 1000 <= last_write_;
-  const bool is_old = monotonic_microseconds(client_.now()) - fill_->origin.stamp_us > kRecentUs;
+  const bool is_old = client_.now_us() - fill_->origin.stamp_us > kRecentUs;
   if (!client_.is_primary(backend) && (lacks_write || is_old))
-    client_.services.cluster.request_sample(monotonic_milliseconds(client_.now()));
+    client_.services.cluster.request_sample(client_.now_ms());
   if (lacks_write) return abandon();
   core_.output.set_tap(this);
 }

@@ -47,7 +47,7 @@ std::string_view ReadVerdict::objection_to_cache() const {
 // The server would end a connection that looks idle while its client is served from the cache.
 bool ReadVerdict::needs_server_activity() const {
   if (core_.connections.empty()) return false;
-  const ServerTimeouts limits = server_timeouts(core_.state, core_.client.login->timeouts);
+  const ServerTimeouts limits = core_.server_timeouts();
   return (core_.transaction.node() >= 0 ? limits.idle_in_transaction : limits.idle_session)
              .count() > 0;
 }

@@ -20,9 +20,7 @@ bool SharedReader::is_eligible() const {
 }
 
 const BackendGroup* SharedReader::group() const {
-  const auto& groups = client_.login->groups;
-  const auto index = static_cast<std::size_t>(core_.attempt.node());
-  return index < groups.size() && !client_.is_rerouted() ? groups[index] : nullptr;
+  return client_.is_rerouted() ? nullptr : client_.group(core_.attempt.node());
 }
 
 bool SharedReader::join(const ReadVerdict& verdict) {
@@ -32,7 +30,7 @@ bool SharedReader::join(const ReadVerdict& verdict) {
   const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
   if (runs == nullptr || !is_single(plain_.read().batch()) || core_.attempt.was_declined())
     return false;
-  work_us_ = runs->expected_work_us(now_ms());
+  work_us_ = runs->expected_work_us(client_.now_ms());
   if (!work_us_ || !core_.connections.empty() || group() == nullptr) return false;
   ReadChannel* channel = client_.services.read_channels.find(*group(), *this);
   if (channel == nullptr) return false;
@@ -45,7 +43,7 @@ bool SharedReader::join(const ReadVerdict& verdict) {
 bool SharedReader::fits(const Backend& backend) const {
   if (!work_us_) { // see on_waiting()
     const shmem::RecentRuns* runs = recorder_.recent_runs(statement_);
-    if (runs == nullptr || !runs->expected_work_us(now_ms())) return false;
+    if (runs == nullptr || !runs->expected_work_us(client_.now_ms())) return false;
   }
   const PlainRead& read = plain_.read();
   const bool has_settings = backend.key() == client_.identity.key && sync_.is_current(backend) &&
@@ -98,8 +96,8 @@ void SharedReader::on_own_reply(Backend& backend, std::size_t size, bool whole) 
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
   if (runs == nullptr) return;
   if (!whole) return runs->add_irregular_run();
-  const std::int64_t time_us = monotonic_microseconds(client_.now()) -
-                               monotonic_microseconds(sent_at_) - backend.round_trip_us();
+  const std::int64_t time_us =
+      client_.now_us() - monotonic_microseconds(sent_at_) - backend.round_trip_us();
   runs->add_run(time_us, size);
   if (work_us_) client_.services.read_channels.add_start_delay(*backend.home, time_us - *work_us_);
 }
@@ -110,8 +108,8 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
   if (!tag) return on_declined(Cause::OwnReply, timing.stall_us);
   channel_ = nullptr;
   if (shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0))) {
-    runs->add_shared_run(timing.work_us, reply.size(), now_ms());
-    if (timing.stall_us > 0) runs->add_stall(timing.stall_us, now_ms());
+    runs->add_shared_run(timing.work_us, reply.size(), client_.now_ms());
+    if (timing.stall_us > 0) runs->add_stall(timing.stall_us, client_.now_ms());
   }
   core_.reader.next(); // the input has moved since the batch was routed
   if (!opened_channel_) client_.traffic.count(shmem::Traffic::Assignments);
@@ -130,7 +128,7 @@ void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
   client_.services.runtime.count_retry(cause == Cause::OwnReply ? RetryCause::PipelineReply
                                                                 : RetryCause::PipelineStalled);
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
-  if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, now_ms());
+  if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, client_.now_ms());
   core_.attempt.on_declined();
   host_.serve_again_soon();
 }

@@ -51,7 +51,6 @@ private:
   bool is_eligible() const;
   const BackendGroup* group() const;
   void enter(ReadChannel& channel);
-  std::int64_t now_ms() const { return monotonic_milliseconds(client_.now()); }
 
   SessionCore& core_;
   const ClientContext& client_;

@@ -381,7 +381,7 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   const auto [fingerprint, connections, capacity] = failure.overload;
   if (failure.kind == Kind::Overload) {
     core_.attempt.on_shed();
-    ++client_.services.runtime.context().mapping->status().overload_refusals;
+    ++client_.shared_status().overload_refusals;
     return {Action::Refuse,
             statement_overloads_pool(fingerprint, connections, capacity, client_.config())};
   }

@@ -15,7 +15,7 @@ namespace weir::child {
 inline bool awaits_new_primary(const ClientContext& client) {
   const shmem::WalPositions* positions = client.servers->positions();
   return positions != nullptr && client.causal_mode() == config::CausalMode::Strict &&
-         positions->primary_is_replaced(monotonic_microseconds(client.now()));
+         positions->primary_is_replaced(client.now_us());
 }
 
 // A switchover holds new transactions. Without contact to the watchdog's quorum an open one stops

@@ -115,7 +115,7 @@ bool CausalReads::may_have_restarted(int node) const {
   const Cluster& cluster = client_.services.cluster;
   if (cluster.connection_lost_at_us(node) < read_at_us_) return false;
   const shmem::Replay standby = cluster.positions().standby(node);
-  const bool is_sampled = standby.expires_at > monotonic_milliseconds(client_.now());
+  const bool is_sampled = standby.expires_at > client_.now_ms();
   return !is_sampled || standby.running_since_us == 0 || standby.running_since_us > read_at_us_;
 }
 
@@ -125,10 +125,10 @@ lb::PrimaryOutage CausalReads::outage() const {
   if (since_us == 0) return lb::PrimaryOutage::None;
   // Otherwise only the sampler has a problem, and the primary can serve the read.
   const bool is_lost = !cluster.node_accepts(cluster.nodes().primary) ||
-                       cluster.positions().primary_is_silent(monotonic_microseconds(client_.now()));
+                       cluster.positions().primary_is_silent(client_.now_us());
   if (!is_lost) return lb::PrimaryOutage::None;
   const std::int64_t timeout = client_.config().causal_reads_outage_timeout;
-  const std::int64_t lasted_us = monotonic_microseconds(client_.now()) - since_us;
+  const std::int64_t lasted_us = client_.now_us() - since_us;
   return timeout >= 0 && lasted_us >= timeout * kMicrosecondsPerMillisecond
              ? lb::PrimaryOutage::PastTimeout
              : lb::PrimaryOutage::Recent;
@@ -139,7 +139,7 @@ lb::Lack CausalReads::lack_of(int node, const shmem::Replay& standby,
   // The other members may have replaced the primary that this one still samples.
   if (wanted.barrier_us != 0 && client_.services.cluster.is_out_of_touch())
     return lb::Lack::Barrier;
-  return lb::lack_of(standby, node, wanted, outage(), monotonic_milliseconds(client_.now()));
+  return lb::lack_of(standby, node, wanted, outage(), client_.now_ms());
 }
 
 lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {
@@ -155,7 +155,7 @@ lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {
     misses_write |= lack == lb::Lack::Write;
   }
   if (misses_write)
-    cluster.await_sample(wanted.lsn != 0 ? monotonic_milliseconds(client_.now())
+    cluster.await_sample(wanted.lsn != 0 ? client_.now_ms()
                                          : wanted.written_at_us / kMicrosecondsPerMillisecond);
   return nodes;
 }
@@ -203,7 +203,7 @@ bool CausalReads::admits(const Backend& backend) const {
   const auto delays = client_.services.cluster.delays();
   const auto node = static_cast<std::size_t>(backend.node());
   return node >= delays.size() || !delays[node].is_partial ||
-         backend.replay.within_threshold_until_us > monotonic_microseconds(client_.now());
+         backend.replay.within_threshold_until_us > client_.now_us();
 }
 
 lb::StandbyOption CausalReads::lagging_option(int standby, const lb::Visibility& wanted) const {
@@ -218,7 +218,7 @@ lb::StandbyOption CausalReads::lagging_option(int standby, const lb::Visibility&
     const bool leads_elsewhere = held != nullptr && is_behind(*held, wanted);
     return {standby, lb::first_need(wanted), leads_elsewhere ? lb::kEndlessWait : 0};
   }
-  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const std::int64_t now_us = client_.now_us();
   return {standby, lack,
           std::max(lb::expected_wait(replay, lack, wanted.on(standby), now_us),
                    lb::wait_for_sample(client_.services.replay_queue.unanswered_us(now_us)))};
@@ -227,7 +227,7 @@ lb::StandbyOption CausalReads::lagging_option(int standby, const lb::Visibility&
 // Only strict reads depend on every sample, so for the others a slow one is no reason yet.
 bool CausalReads::primary_is_silent(const lb::Visibility& wanted) const {
   const shmem::WalPositions& positions = client_.services.cluster.positions();
-  return positions.primary_is_silent(monotonic_microseconds(client_.now())) &&
+  return positions.primary_is_silent(client_.now_us()) &&
          (wanted.barrier_us != 0 || positions.outage_since_us() != 0);
 }
 
@@ -236,7 +236,7 @@ std::int64_t CausalReads::return_wait(const lb::Visibility& wanted) const {
   const shmem::ReplayPace pace =
       client_.services.cluster.positions().standby(wanted.read_node).flushes;
   // The standbys catch up during the pauses of a client that reads rarely.
-  const std::int64_t pause_us = monotonic_microseconds(client_.now()) - wanted.read_at_us;
+  const std::int64_t pause_us = client_.now_us() - wanted.read_at_us;
   return std::max<std::int64_t>(pace.delay_us - pause_us, 0);
 }
 
@@ -271,7 +271,7 @@ void CausalReads::on_cached_read(std::int64_t written_at) {
 void CausalReads::report_if_stale(int node) const {
   const lb::Lack lack =
       lb::lack_of(client_.services.cluster.positions().standby(node), node, core_.attempt.wanted(),
-                  lb::PrimaryOutage::Recent, monotonic_milliseconds(client_.now()));
+                  lb::PrimaryOutage::Recent, client_.now_ms());
   if (lack == lb::Lack::Nothing || node == client_.nodes().primary ||
       !client_.services.stale_read_reports.happened(client_.now()))
     return;
@@ -325,7 +325,7 @@ std::optional<Error> CausalReads::check_settings(const RoutePlan& plan) const {
         change.to_default)
       return false;
     if (change.has_literal && (change.literal.empty() || parse_lsn(change.literal))) {
-      client_.services.cluster.request_sample(monotonic_milliseconds(client_.now()));
+      client_.services.cluster.request_sample(client_.now_ms());
       return false;
     }
     error = make_error(sqlstate::kInvalidParameterValue,

@@ -29,7 +29,7 @@ void LoadMeter::start() {
       attempt_.target().scope != lb::Scope::Primary ||
       is_one_of(attempt_.target().cause, lb::Reason::NotReplayed, lb::Reason::LikelyWrite);
   key_ = is_comparable ? attempt_.read_key() : 0;
-  started_at_us_ = monotonic_microseconds(client_.now());
+  started_at_us_ = client_.now_us();
   concurrency_ = client_.services.cluster.on_statement_start(node_);
   if (key_ != 0) client_.services.cluster.load().node(node_).on_read_start(started_at_us_);
 }
@@ -37,7 +37,7 @@ void LoadMeter::start() {
 void LoadMeter::on_answered() {
   if (node_ >= 0 && key_ != 0) {
     lb::ClusterLoad& load = client_.services.cluster.load();
-    const std::int64_t now_us = monotonic_microseconds(client_.now());
+    const std::int64_t now_us = client_.now_us();
     const std::int64_t time_us = now_us - started_at_us_;
     if (const std::int64_t usual_us = load.usual_times().add(key_, time_us, now_us); usual_us != 0)
       load.node(node_).on_read_end(time_us, usual_us, concurrency_, now_us);

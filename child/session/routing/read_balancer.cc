@@ -53,7 +53,7 @@ lb::NodeSet ReadBalancer::avoided() const {
           .candidates = standby_only ? lb::Candidates::Standbys : lb::Candidates::Readable,
           .excluded = core_.attempt.excluded() | avoided(),
           .delays = client_.services.cluster.delays(),
-          .now = monotonic_milliseconds(client_.now())};
+          .now = client_.now_ms()};
 }
 
 ReadBalancer::Choice ReadBalancer::choose_named(int node, bool standby_only) const {
@@ -113,10 +113,9 @@ lb::NodeSet ReadBalancer::crowded() const {
   const std::int64_t limit =
       std::min({own.limits.pool_size, own.limits.database, own.limits.user, own.limits.node});
   const std::int64_t max_pool = client_.config().max_pool;
-  const auto& groups = client_.login->groups;
   for (std::size_t id = 0; std::cmp_less(id, client_.nodes().count); ++id) {
     if (core_.connections.at(static_cast<int>(id)) != nullptr) continue;
-    const BackendGroup* group = id < groups.size() ? groups[id] : nullptr;
+    const BackendGroup* group = client_.group(static_cast<int>(id));
     const std::int64_t used_here = group != nullptr ? group->total - std::ssize(group->idle) : 0;
     const std::int64_t used = client_.services.cluster.loads().connections[id];
     nodes[id] = (used + 1) * kUsablePart > limit ||
@@ -128,7 +127,7 @@ lb::NodeSet ReadBalancer::crowded() const {
 // For load_balance_algorithm = adaptive.
 int ReadBalancer::assign(const lb::ReaderInputs& in) const {
   lb::ClusterLoad& load = client_.services.cluster.load();
-  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const std::int64_t now_us = client_.now_us();
   lb::RedirectChoice allowed =
       lb::apply_redirect(in.redirect, in.redirect_unit, in.view.primary,
                          lb::eligible(in.view, in.candidates) & ~in.excluded);

@@ -16,13 +16,12 @@ bool next_read_waits_too(lb::Lack lack, const lb::Visibility& wanted) {
 
 std::int64_t ReadPlacer::usual_time() const {
   return client_.services.cluster.load().usual_times().find(core_.attempt.read_key(),
-                                                            monotonic_microseconds(client_.now()));
+                                                            client_.now_us());
 }
 
 std::int64_t ReadPlacer::cost_of(int node) const {
   if (node < 0) return 0;
-  return client_.services.cluster.load().node(node).cost(usual_time(),
-                                                         monotonic_microseconds(client_.now()));
+  return client_.services.cluster.load().node(node).cost(usual_time(), client_.now_us());
 }
 
 lb::Placement ReadPlacer::place(int assigned, const lb::NodeSet& standbys) const {
@@ -51,9 +50,8 @@ lb::Placement ReadPlacer::decide(int assigned, const lb::Visibility& wanted,
       .assigned = assigned,
       .previous = wanted.read_node,
       .usual_time = usual_time(),
-      .waited = arrived_at_us != 0 ? std::max<std::int64_t>(
-                                         monotonic_microseconds(client_.now()) - arrived_at_us, 0)
-                                   : 0,
+      .waited =
+          arrived_at_us != 0 ? std::max<std::int64_t>(client_.now_us() - arrived_at_us, 0) : 0,
       .patience = buys_one_read ? 0 : patience_us,
       .timeout = client_.config().causal_reads_timeout * kMicroseconds,
       .strict = causal_.mode() == config::CausalMode::Strict,
@@ -100,7 +98,7 @@ void ReadPlacer::on_detour(lb::Lack lack, int assigned, int node) {
   detour_node_ = node;
   if (next_read_waits_too(lack, wanted)) return;
   const bool is_trapped = lack == lb::Lack::EarlierRead && node == wanted.read_node;
-  const std::int64_t pause_us = monotonic_microseconds(client_.now()) - wanted.read_at_us;
+  const std::int64_t pause_us = client_.now_us() - wanted.read_at_us;
   (assigned == client_.nodes().primary ? primary_patience_us_ : patience_us_) +=
       lb::added_patience({.usual_time = usual_time(),
                           .cost = cost_of(node),

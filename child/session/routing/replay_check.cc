@@ -3,7 +3,6 @@
 #include <cstdlib>
 
 #include "child/backend/client_sampler.h"
-#include "child/routing/unknown_code.h"
 #include "common/base/lsn.h"
 
 namespace weir::child {
@@ -36,7 +35,7 @@ Step ReplayCheck::next(Backend& backend) {
     attempt_.fix_writes(client_.services.resolver.epoch());
     attempt_.choose_again();
   }
-  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const std::int64_t now_us = client_.now_us();
   if (causal_.admits(backend)) return retry_at(now_us); // a sample has just arrived
   const PrimaryHistory& history = client_.services.cluster.primary_history();
   const lb::Visibility wanted = causal_.wanted_of(backend, attempt_.wanted());
@@ -76,7 +75,7 @@ Step ReplayCheck::next(Backend& backend) {
 // No other node has the cursors or the time of a tied transaction.
 bool ReplayCheck::is_worth_waiting(const lb::StandbyOption& option) const {
   constexpr std::int64_t kTiedPatience = 1'000'000;
-  const std::int64_t waited = monotonic_microseconds(client_.now()) - attempt_.arrived_at_us();
+  const std::int64_t waited = client_.now_us() - attempt_.arrived_at_us();
   return (attempt_.tied() && waited < kTiedPatience) || placer_.place(option).waits();
 }
 
@@ -94,8 +93,7 @@ bool ReplayCheck::prefers_other_standby(const Backend& backend) const {
 // Returns for how long this child has waited for a sample.
 std::int64_t ReplayCheck::request_sample(std::int64_t after_us) const {
   Cluster& cluster = client_.services.cluster;
-  const std::int64_t unanswered =
-      cluster.primary_history().await(monotonic_microseconds(client_.now()));
+  const std::int64_t unanswered = cluster.primary_history().await(client_.now_us());
   if (!cluster.lacks_check_login()) {
     cluster.request_barrier(after_us);
   } else if (cluster.positions().primary_samples().wanted_us <= after_us ||
@@ -114,18 +112,17 @@ SetupQueryPtr ReplayCheck::probe(Backend& backend) const {
 }
 
 void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) const {
-  const std::int64_t now_us = monotonic_microseconds(client_.now());
+  const std::int64_t now_us = client_.now_us();
   const bool has_row = !result.error && result.rows.size() == 1 && result.rows[0].size() == 2;
   const auto lsn = has_row ? parse_lsn(result.rows[0][0].value_or("")) : std::nullopt;
   ProbedReplay& server = backend.replay;
   if (!lsn) {
     server.next_probe_us = now_us + kFailedProbePause;
-    if (client_.services.unknown_code.first_warning(fmt::format("replay\n{}", backend.node())))
-      client_.write_log(log::Level::Warning,
-                        "node {}: cannot read the WAL position on a pooled connection, so reads "
-                        "that depend on it go elsewhere: {}",
-                        backend.node(),
-                        result.error ? result.error->one_line() : "its server is not a standby");
+    client_.warn_once(fmt::format("replay\n{}", backend.node()),
+                      "node {}: cannot read the WAL position on a pooled connection, so reads "
+                      "that depend on it go elsewhere: {}",
+                      backend.node(),
+                      result.error ? result.error->one_line() : "its server is not a standby");
     return;
   }
   const auto timeline = std::strtoul(result.rows[0][1].value_or("").c_str(), nullptr, 10);
@@ -139,7 +136,7 @@ void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) cons
       .bytes =
           static_cast<std::int64_t>(history.flushed() - std::min(history.flushed(), replay.lsn)),
       .microseconds = replay.flushes.lag_us != 0 ? now_us - replay.flush_horizon_us : 0,
-      .measured_at = monotonic_milliseconds(client_.now())};
+      .measured_at = client_.now_ms()};
   if (lb::judge_delay(delay, client_.policy().delay_limit(), delay.measured_at) ==
       lb::DelayVerdict::Within)
     server.within_threshold_until_us = now_us + kThresholdPeriod;

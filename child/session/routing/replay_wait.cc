@@ -31,7 +31,7 @@ void ReplayWait::watch_standbys() {
   constexpr std::int64_t kPeriodUs = 100'000;
   core_.attempt.note_arrival();
   // At a multiple of the period, one alarm wakes all such reads.
-  const std::int64_t periods = monotonic_microseconds(client_.now()) / kPeriodUs;
+  const std::int64_t periods = client_.now_us() / kPeriodUs;
   client_.services.replay_queue.sleep(session_, (periods + 1) * kPeriodUs);
 }
 

@@ -96,7 +96,7 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   }
   // The server would end the idle connection while the client is busy on a standby.
   session.pinned = !tracking_.effects.pins().survives_reconnect() &&
-                   server_timeouts(core_.state, client_.login->timeouts).idle_session.count() > 0;
+                   core_.server_timeouts().idle_session.count() > 0;
   return session;
 }
 

@@ -3,7 +3,6 @@
 #include "child/routing/tie_use.h"
 #include "child/session/core/server_loss.h"
 #include "child/session/routing/admission.h"
-#include "child/state/server_timeouts.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -116,8 +115,7 @@ std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RouteP
     return lb::Reason::TransactionControl;
   if (!applies(batch, target)) return std::nullopt;
   if (split_.anchor() == Anchor::Refused) return lb::Reason::BeginReadWrite;
-  const std::int64_t since =
-      std::max<std::int64_t>(monotonic_milliseconds(client_.now()) - kRecentLock.count(), 0);
+  const std::int64_t since = std::max<std::int64_t>(client_.now_ms() - kRecentLock.count(), 0);
   const bool is_locked = plan.any([&](const RoutePlan::Entry& one) {
     return client_.services.recent_tables.last_lock(read_keys_of(one)) > since;
   });
@@ -130,7 +128,7 @@ bool SplitRules::allows_reads_aside() const {
   // Without causal reads, a standby could show an older state than the primary has shown. And the
   // server would end a transaction that is idle during a long read elsewhere.
   return client_.effective_causal_mode() != config::CausalMode::Off &&
-         server_timeouts(core_.state, client_.login->timeouts).idle_in_transaction.count() == 0;
+         core_.server_timeouts().idle_in_transaction.count() == 0;
 }
 
 std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& plan) const {
@@ -168,7 +166,7 @@ void SplitRules::on_sent(const Backend& backend, const Batch& batch, const Route
   if (!client_.is_writable(backend)) {
     if (!core_.attempt.reads_tables() || !applies(batch, core_.attempt.target())) return;
     for (const RoutePlan::Entry& entry : plan.entries)
-      split_.add_read(backend.node(), read_keys_of(entry), monotonic_milliseconds(client_.now()));
+      split_.add_read(backend.node(), read_keys_of(entry), client_.now_ms());
     return;
   }
   if (!is_in_transaction(batch)) return;

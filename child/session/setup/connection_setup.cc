@@ -2,7 +2,6 @@
 
 #include "child/session/prepared/type_check.h"
 #include "child/session/tracking/plan_effects.h"
-#include "child/state/server_timeouts.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 
@@ -114,8 +113,7 @@ SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch)
     });
   }
   if (auto query = tracking_.sync.replay(primary, batch)) return query;
-  const bool lifts =
-      server_timeouts(core_.state, client_.login->timeouts).idle_in_transaction.count() > 0;
+  const bool lifts = core_.server_timeouts().idle_in_transaction.count() > 0;
   const bool checks = !names_isolation_level(core_, batch);
   std::string sql = "BEGIN";
   if (lifts) sql += kLiftAnchorTimeout;
@@ -277,7 +275,7 @@ void ConnectionSetup::on_opened(Backend& backend) {
 
 bool ConnectionSetup::lifts_idle_timeout() const {
   return core_.transaction.ties().node() >= 0 &&
-         server_timeouts(core_.state, client_.login->timeouts).idle_in_transaction.count() > 0;
+         core_.server_timeouts().idle_in_transaction.count() > 0;
 }
 
 SetupQueryPtr ConnectionSetup::keep_tied_standby() const {

@@ -11,7 +11,6 @@
 #include "child/routing/unknown_code.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
-#include "common/shmem/mapping.h"
 
 namespace weir::child {
 
@@ -115,7 +114,7 @@ void DefinitionCheck::on_failure(const Backend& backend, const CatalogWatch::Che
                                  const InternalResult& result) {
   UnknownCode& failures = client_.services.unknown_code;
   const std::string sqlstate = result.error ? result.error->sqlstate : "";
-  ++client_.services.runtime.context().mapping->status().lookup_failures;
+  ++client_.shared_status().lookup_failures;
   if (sqlstate == sqlstate::kInsufficientPrivilege)
     failures.on_lookup_failed(login_key(), client_.now());
   const bool first = failures.first_warning(fmt::format("{}\ncheck\n{}", login_key(), sqlstate));

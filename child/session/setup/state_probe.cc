@@ -5,7 +5,6 @@
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/unknown_code.h"
 #include "common/base/sqlstate.h"
-#include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -109,7 +108,7 @@ void StateProbe::on_catalog(const InternalResult& result) {
       result.error ? std::nullopt : lb::parse_catalog_rows(result.rows, client_.policy());
   const auto versions = lb::parse_versions(result.rows, lookup_->graph.requests().size());
   if (!objects || !versions) {
-    ++client_.services.runtime.context().mapping->status().lookup_failures;
+    ++client_.shared_status().lookup_failures;
     // A timeout or a cancel request concerns only this session.
     if (result.error && result.error->sqlstate != sqlstate::kQueryCanceled)
       client_.services.unknown_code.on_lookup_failed(client_.catalog(), client_.now());

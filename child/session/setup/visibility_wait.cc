@@ -1,6 +1,5 @@
 #include "child/session/setup/visibility_wait.h"
 
-#include "child/routing/unknown_code.h"
 #include "common/base/ascii.h"
 
 namespace weir::child {
@@ -63,10 +62,9 @@ void VisibilityWait::on_snapshot(const InternalResult& result) {
 void VisibilityWait::give_up(const InternalResult& result) {
   for (int node = 0; node < client_.nodes().count; ++node) core_.transaction.split().confirm(node);
   next_batch();
-  if (result.error &&
-      client_.services.unknown_code.first_warning(client_.catalog() + "\ntxid_status"))
-    client_.write_log(
-        log::Level::Warning,
+  if (result.error)
+    client_.warn_once(
+        client_.catalog() + "\ntxid_status",
         "cannot check that the primary shows the commits that a transaction has read on a standby: {}",
         result.error->one_line());
 }

@@ -138,11 +138,10 @@ std::string_view SessionReport::wait_reason(std::uint64_t fingerprint) const {
   default: return {};
   }
   if (core_.client.services.control.state().paused(core_.client.identity.database)) return "paused";
-  const auto& groups = core_.client.login->groups;
   // A transaction waits for its anchor before it has a node.
   const int chosen = core_.attempt.node();
-  const auto node = static_cast<std::size_t>(chosen >= 0 ? chosen : core_.client.nodes().primary);
-  const BackendGroup* group = node < groups.size() ? groups[node] : nullptr;
+  const BackendGroup* group =
+      core_.client.group(chosen >= 0 ? chosen : core_.client.nodes().primary);
   return group != nullptr && group->deferred.contains(fingerprint) ? "pool_share" : "connection";
 }
 

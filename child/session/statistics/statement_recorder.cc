@@ -6,28 +6,25 @@
 #include "child/protocol/statement_identity.h"
 #include "child/routing/statement_cause.h"
 #include "common/base/hash.h"
-#include "common/shmem/mapping.h"
 
 namespace weir::child {
 
 std::uint64_t StatementRecorder::key_of(const FactsPtr& facts) {
-  const shmem::ServerStatus& status = client_.services.runtime.context().mapping->status();
   const ClientIdentity& identity = client_.identity;
   if (login_hash_ == 0) {
     // The random instance ID keeps a client from aiming at another user's row.
     const std::hash<std::string> hash;
-    login_hash_ =
-        mix_bits(mix_bits(status.instance_id ^ hash(identity.database)) ^ hash(identity.user));
+    login_hash_ = mix_bits(mix_bits(client_.shared_status().instance_id ^ hash(identity.database)) ^
+                           hash(identity.user));
   }
   return std::max(mix_bits(login_hash_ ^ digest_of(facts).fingerprint),
                   shmem::StatementTable::kOthersKey + 1);
 }
 
 shmem::StatementRow& StatementRecorder::row_of(const FactsPtr& facts) {
-  const shmem::ServerStatus& status = client_.services.runtime.context().mapping->status();
   const std::uint64_t key = key_of(facts);
   shmem::StatementTable& table = client_.services.statement_table;
-  table.apply_reset(status.statements_reset_at.load(std::memory_order_relaxed));
+  table.apply_reset(client_.shared_status().statements_reset_at.load(std::memory_order_relaxed));
   if (shmem::StatementRow* row = table.find(key)) return *row;
   const parser::Digest& digest = digest_of(facts);
   const ClientIdentity& identity = client_.identity;

@@ -1,7 +1,5 @@
 #include "child/session/tracking/code_hold.h"
 
-#include "child/routing/unknown_code.h"
-
 namespace weir::child {
 
 using parser::Effect;
@@ -84,11 +82,10 @@ bool CodeHold::has_unknown_setting() const {
 void CodeHold::stay_pinned(std::string_view why) {
   state_ = State::Hidden;
   const std::string cause = fmt::format("{} {}", cause_.empty() ? "a statement" : cause_, why);
-  if (client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause))
-    client_.write_log(
-        log::Level::Warning,
-        "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL, or see pin_computed_settings",
-        cause);
+  client_.warn_once(
+      client_.catalog() + '\n' + cause,
+      "{}, so the session stays pinned until DISCARD ALL; use SET LOCAL, or see pin_computed_settings",
+      cause);
 }
 
 bool CodeHold::should_return_to_standbys() const {
@@ -105,9 +102,8 @@ void CodeHold::give_way() {
 
 void CodeHold::log_giving_way() const {
   const std::string cause = cause_.empty() ? "a statement or DO block" : cause_;
-  if (!client_.services.unknown_code.first_warning(client_.catalog() + '\n' + cause)) return;
-  client_.write_log(
-      log::Level::Warning,
+  client_.warn_once(
+      client_.catalog() + '\n' + cause,
       "cannot determine how {} changes session state; the session keeps the parameters that its statements or the database name, and its connection is reset (see session_safe_function_list and uncertain_pin_timeout)",
       cause);
 }

@@ -1,7 +1,6 @@
 #include "child/session/tracking/sequence_tracker.h"
 
 #include "child/routing/sequence_readers.h"
-#include "common/shmem/mapping.h"
 
 namespace weir::child {
 namespace {
@@ -73,10 +72,9 @@ void SequenceTracker::end_hold() {
 // Until some client calls currval() or lastval(), an autocommit statement leaves others' values.
 bool SequenceTracker::needs_own_values(const Batch& batch, const RoutePlan& plan) const {
   const lb::SequenceUse used = use(batch, plan);
-  return used.asks ||
-         (used.draws && (!transaction_.idle() || batch.leaves_block_open() ||
-                         expectation(plan).hold.count() > 0 ||
-                         client_.services.runtime.context().mapping->status().currval_called));
+  return used.asks || (used.draws && (!transaction_.idle() || batch.leaves_block_open() ||
+                                      expectation(plan).hold.count() > 0 ||
+                                      client_.shared_status().currval_called));
 }
 
 void SequenceTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -84,7 +82,7 @@ void SequenceTracker::on_sent(Backend& backend, const Batch& batch, const RouteP
   if (!client_.shares_connections()) return;
   const lb::SequenceUse used = use(batch, plan);
   reads_values_ |= used.named;
-  if (used.named) client_.services.runtime.context().mapping->status().currval_called = true;
+  if (used.named) client_.shared_status().currval_called = true;
   // Within one transaction no hold is needed.
   const bool across_transactions = transaction_.idle() || hold_until_ != Monotonic{};
   if (used.named && table_ != 0 && across_transactions)

@@ -75,8 +75,8 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
 void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt) {
   if (opening_ == 0 || !keys_.empty() || attempt.read_key() == 0) return;
   const lb::UsualTimes& times = client_.services.cluster.load().usual_times();
-  read_work_ += lb::read_work(times.find(attempt.read_key(), monotonic_microseconds(client_.now())),
-                              backend.round_trip_us());
+  read_work_ +=
+      lb::read_work(times.find(attempt.read_key(), client_.now_us()), backend.round_trip_us());
 }
 
 void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {
