@@ -75,6 +75,13 @@ bool ClientContext::has_plain_lead(std::string_view sql) const {
   return has_comment || !config().ignore_leading_white_space;
 }
 
+Error ClientContext::as_server_loss(Error error) const {
+  if (!disconnects_on_loss()) return error;
+  error.severity = Severity::Fatal;
+  error.sqlstate = sqlstate::kConnectionFailure;
+  return error;
+}
+
 bool ClientContext::is_administrator() const {
   return child::is_administrator(services.runtime.config(), identity.user);
 }

@@ -1,7 +1,6 @@
 #include "child/session/recovery/commit_resolver.h"
 
 #include "child/protocol/local_replies.h"
-#include "child/session/core/server_loss.h"
 #include "child/state/overruled_state.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
@@ -68,7 +67,7 @@ std::optional<Error> CommitResolver::answer(std::string_view status) {
             : make_error(sqlstate::kSerializationFailure,
                          "server connection was lost; the transaction was not committed",
                          lost->unknown.detail, "Retry the transaction.");
-    if (disconnects_on_loss(client_)) return as_server_loss(client_, error);
+    if (client_.disconnects_on_loss()) return client_.as_server_loss(error);
     wire::encode_error(out, error);
   }
   wire::encode_ready_for_query(out, 'I');

@@ -4,7 +4,6 @@
 #include "child/protocol/local_replies.h"
 #include "child/protocol/pgbouncer_errors.h"
 #include "child/protocol/retry.h"
-#include "child/session/core/server_loss.h"
 #include "child/session/routing/admission.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -152,8 +151,8 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
                              "server connection was lost; the transaction was aborted",
                              fmt::format("Node {}: {}.", backend.node(), error.message),
                              "Nothing was committed. Retry the transaction.");
-  if (disconnects_on_loss(client_))
-    return {Action::Disconnect, as_server_loss(client_, std::move(aborted))};
+  if (client_.disconnects_on_loss())
+    return {Action::Disconnect, client_.as_server_loss(std::move(aborted))};
   core_.transaction.on_lost(std::move(aborted));
   return {};
 }
@@ -228,7 +227,7 @@ Recovery::Verdict Recovery::restart(const Backend& backend, const Error& error) 
 Error Recovery::termination_error() const {
   Error error = termination_->error();
   if (core_.attempt.restarted()) error.sqlstate = sqlstate::kSerializationFailure;
-  return as_server_loss(client_, std::move(error));
+  return client_.as_server_loss(std::move(error));
 }
 
 Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& error) const {
@@ -250,8 +249,8 @@ Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error
   Error lost = make_error(
       sqlstate::kSerializationFailure, "server connection was lost during a read",
       fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement.");
-  if (disconnects_on_loss(client_))
-    return {Action::Disconnect, as_server_loss(client_, std::move(lost))};
+  if (client_.disconnects_on_loss())
+    return {Action::Disconnect, client_.as_server_loss(std::move(lost))};
   if (!core_.exchange.failed()) core_.output.error(lost);
   if (core_.attempt.aside()) return {Action::FailTransaction};
   core_.transaction.on_local_ready(
@@ -321,8 +320,9 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   if (single && first == sqlstate::kStatementCompletionUnknown && !core_.transaction.idle() &&
       commit_.begin(backend.node(), lost_error(first, backend, error)))
     return {Action::ResolveCommit};
-  if (const std::string_view code = worst_loss(lost); !code.empty() && disconnects_on_loss(client_))
-    return {Action::Disconnect, as_server_loss(client_, lost_error(code, backend, error))};
+  if (const std::string_view code = worst_loss(lost);
+      !code.empty() && client_.disconnects_on_loss())
+    return {Action::Disconnect, client_.as_server_loss(lost_error(code, backend, error))};
   std::string out;
   for (std::size_t i = 0; i < exchanges.size(); ++i) {
     const auto& [code, rolls_back, status] = lost.answers[i];
@@ -434,7 +434,7 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
   const Batch& batch = core_.reader.batch();
   const bool has_no_server =
       error.sqlstate == sqlstate::kCannotConnectNow || error.sqlstate.starts_with("080");
-  if (has_no_server && disconnects_on_loss(client_)) return {Action::Disconnect, std::move(error)};
+  if (has_no_server && client_.disconnects_on_loss()) return {Action::Disconnect, std::move(error)};
   error.severity = Severity::Error;
   if (core_.attempt.aside()) {
     core_.output.error(error);

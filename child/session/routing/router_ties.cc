@@ -1,6 +1,5 @@
 // The part of Router for a transaction that is tied to a standby. See child/state/standby_ties.h.
 #include "child/routing/tie_use.h"
-#include "child/session/core/server_loss.h"
 #include "child/session/routing/router.h"
 #include "common/base/sqlstate.h"
 
@@ -65,9 +64,9 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
   const StandbyTies& ties = core_.transaction.ties();
   const Backend* standby = core_.connections.at(ties.node());
   if (standby == nullptr || client_.is_writable(*standby))
-    return {.error = as_server_loss(client_, lost_standby())};
+    return {.error = client_.as_server_loss(lost_standby())};
   if (standby->status != 'T')
-    return cursors.tied ? TieVerdict{.error = as_server_loss(client_, lost_standby())}
+    return cursors.tied ? TieVerdict{.error = client_.as_server_loss(lost_standby())}
                         : TieVerdict{};
 
   std::optional<Reason> cause = core_.attempt.target().cause;
@@ -90,7 +89,7 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
 // No other node has the snapshot, so the standby gets every statement and refuses what it cannot
 // do.
 Router::TieVerdict Router::follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays) {
-  if (!core_.transaction.on_standby()) return {.error = as_server_loss(client_, lost_standby())};
+  if (!core_.transaction.on_standby()) return {.error = client_.as_server_loss(lost_standby())};
   lb::Target target = on_tied_standby();
   target.stands_in = stays && core_.attempt.target().stands_in;
   core_.attempt.set_target(target);

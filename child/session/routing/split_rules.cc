@@ -1,7 +1,6 @@
 #include "child/session/routing/split_rules.h"
 
 #include "child/routing/tie_use.h"
-#include "child/session/core/server_loss.h"
 #include "child/session/routing/admission.h"
 #include "common/base/sqlstate.h"
 
@@ -144,7 +143,7 @@ std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& p
                             (split_.anchor() == Anchor::Open && core_.anchor() == nullptr);
   const bool goes_on_unanchored = lacks_anchor && !has_read_only_mode() && !ends_first;
   if (goes_on_unanchored && (writes || uses_transaction_time(batch, plan)))
-    return as_server_loss(client_, began_without_primary());
+    return client_.as_server_loss(began_without_primary());
   const bool commits_write = writes_.has_known_write() && batch.any_executed([](auto& one) {
     return one.kind == StatementKind::Commit;
   });
