@@ -72,7 +72,7 @@ void PlainReader::record(const Backend& backend) {
   const Batch& batch = read().batch();
   if (batch.extended()) statements_.on_transient_bind(batch.items.front());
   if (read().form() != PlainRead::Form::Prepared) statements_.on_sent(batch.items.front());
-  report_statements(client_, batch, core_.attempt, backend, core_.output);
+  report_statements(core_, batch, backend);
   meter_.on_sent(backend, batch);
 }
 

@@ -75,12 +75,12 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
     return false;
   });
   start_scan(batch);
-  tracking_.effects.on_sent(backend, batch, plan, core_.attempt, scan_ != nullptr);
+  tracking_.effects.on_sent(backend, batch, plan, scan_ != nullptr);
   if (!skipped) {
-    report_statements(client_, batch, core_.attempt, backend, core_.output);
+    report_statements(core_, batch, backend);
     meter_.on_sent(backend, batch);
   }
-  tracking_.writes.before_send(backend, batch, plan, core_.attempt);
+  tracking_.writes.before_send(backend, batch, plan);
   write(backend, batch, plan, set_up);
   expect_locals(core_, backend, plan);
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())

@@ -40,8 +40,8 @@ std::pair<std::string_view, std::string_view> logged_text(const Batch& batch,
           item.statement != nullptr ? item.statement->text() : "(unknown portal)"};
 }
 
-void log_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
-                    const Backend& backend, ClientWriter& output) {
+void log_statements(SessionCore& core, const Batch& batch, const Backend& backend) {
+  const ClientContext& client = core.client;
   const config::Config& config = client.config();
   const int node = backend.node();
   log::Context context = client.log_context();
@@ -54,13 +54,14 @@ void log_statements(const ClientContext& client, const Batch& batch, const Attem
     if (config.log_per_node_statement)
       log::print(log::Level::Log, context, "DB node id: {} backend pid: {} statement: {}{} ({})",
                  node, backend.pid, prefix, safe,
-                 describe_decision(attempt, actual_reason(client, attempt, node)));
-    if (!config.notice_per_node_statement || output.full() || !client.modes().client_gets_notices)
+                 describe_decision(core.attempt, actual_reason(client, core.attempt, node)));
+    if (!config.notice_per_node_statement || core.output.full() ||
+        !client.modes().client_gets_notices)
       continue;
     Error notice = make_error(sqlstate::kSuccessfulCompletion,
                               fmt::format("DB node id: {} statement: {}{}", node, prefix, text));
     notice.severity = Severity::Notice;
-    output.notice(notice);
+    core.output.notice(notice);
   }
 }
 
@@ -75,8 +76,9 @@ lb::Reason actual_reason(const ClientContext& client, const Attempt& attempt, in
   return attempt.overriding_reason().value_or(fallback ? lb::Reason::NoReader : target.reason);
 }
 
-void report_statements(const ClientContext& client, const Batch& batch, const Attempt& attempt,
-                       const Backend& backend, ClientWriter& output) {
+void report_statements(SessionCore& core, const Batch& batch, const Backend& backend) {
+  const ClientContext& client = core.client;
+  const Attempt& attempt = core.attempt;
   const int node = backend.node();
   SharedRows& rows = client.services.rows;
   rows.use_node(node);
@@ -97,7 +99,7 @@ void report_statements(const ClientContext& client, const Batch& batch, const At
   if (const auto decided = attempt.dry_run_node())
     rows.counts(*decided >= 0 ? *decided : node)
         .count_dry_run(static_cast<std::size_t>(attempt.target().reason));
-  if (client.may_log_traffic()) log_statements(client, batch, attempt, backend, output);
+  if (client.may_log_traffic()) log_statements(core, batch, backend);
 }
 
 void log_cached_read(const ClientContext& client, const Batch& batch) {

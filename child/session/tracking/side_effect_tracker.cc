@@ -81,7 +81,8 @@ void SideEffectTracker::add_code(const CodeEffects& code) {
 }
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
-                                const Attempt& attempt, bool scanned) {
+                                bool scanned) {
+  const Attempt& attempt = core_.attempt;
   if (core_.exchange.at_sync_point()) sequences_.on_exchange_start(backend);
   if (scanned) before_scan_ = checkpoint();
   if (!attempt.has_recorded_effects()) {

@@ -61,8 +61,7 @@ public:
   bool ran_excused_code() const { return ran_excused_code_; }
 
   // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
-  void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, const Attempt& attempt,
-               bool scanned);
+  void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, bool scanned);
   // All that a batch without effects needs of on_sent().
   void on_exchange_start(const Backend& backend) {
     before_ = checkpoint();

@@ -45,8 +45,7 @@ bool may_write_temp(const Resolution& text, const PinSet& pins) {
 
 } // namespace
 
-void WriteTracker::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
-                               const Attempt& attempt) {
+void WriteTracker::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
   if (client_.is_home(backend) && backend.parameters.standby() == true)
     return; // nothing can be written
   if (plan.opening != 0) opening_ = plan.opening;
@@ -59,11 +58,12 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
   }
   locks_.on_sent(plan);
   // A read that a standby has refused may write after all.
-  const bool refused = attempt.resent() && attempt.primary_only() && attempt.is_read();
+  const bool refused =
+      core_.attempt.resent() && core_.attempt.primary_only() && core_.attempt.is_read();
   const bool runs_unknown = batch.any(&executes_unknown_portal);
   const bool unknown = refused || runs_unknown || batch.kind == Batch::Kind::Function;
   if (unknown) add_unknown();
-  add_read_work(backend, attempt);
+  add_read_work(backend);
 
   if (core_.transaction.idle() || runs_unknown || batch.any_executed(&lb::may_end_transaction))
     pending_.allow_commit();
@@ -72,11 +72,11 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
     pending_.describe(*plan.entries.front().text, core_.parsing.id());
 }
 
-void WriteTracker::add_read_work(const Backend& backend, const Attempt& attempt) {
-  if (opening_ == 0 || !keys_.empty() || attempt.read_key() == 0) return;
+void WriteTracker::add_read_work(const Backend& backend) {
+  if (opening_ == 0 || !keys_.empty() || core_.attempt.read_key() == 0) return;
   const lb::UsualTimes& times = client_.services.cluster.load().usual_times();
-  read_work_ +=
-      lb::read_work(times.find(attempt.read_key(), client_.now_us()), backend.round_trip_us());
+  read_work_ += lb::read_work(times.find(core_.attempt.read_key(), client_.now_us()),
+                              backend.round_trip_us());
 }
 
 void WriteTracker::on_scanned(const Backend& backend, const Resolution& text) {

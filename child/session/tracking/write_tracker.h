@@ -16,8 +16,7 @@ public:
       : core_(core), client_(core.client), effects_(effects) {}
 
   // The server must not have the batch yet, or it could commit before its write is marked.
-  void before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan,
-                   const Attempt& attempt);
+  void before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The same for the end of an oversize Query, whose text is known only now.
   void on_scanned(const Backend& backend, const Resolution& text);
   // `executed`: the text is a prepared statement that EXECUTE runs. `batch` is its batch, unless
@@ -75,7 +74,7 @@ private:
   lb::WriteKeeps mode() const { return client_.policy().write_keeps(); }
   void add_keys(std::span<const std::uint64_t> keys);
   void add_tables(const Resolution& text);
-  void add_read_work(const Backend& backend, const Attempt& attempt);
+  void add_read_work(const Backend& backend);
   void add_unknown();
   void add_suspects(const Resolution& text);
   void verify_suspects();
