@@ -79,12 +79,15 @@ bool SessionCore::save(SessionSnapshot& snapshot) const {
   if (!saved) return false;
   snapshot.state = std::move(*saved);
   parameters.save(snapshot);
+  snapshot.settings_read = connections.custom_settings().so_far().read;
+  snapshot.settings_set = connections.custom_settings().so_far().set;
   return true;
 }
 
 void SessionCore::restore(SessionSnapshot& snapshot) {
   state.restore_saved(std::move(snapshot.state));
   parameters.restore(snapshot);
+  connections.custom_settings().add({snapshot.settings_read, snapshot.settings_set});
 }
 
 } // namespace weir::child

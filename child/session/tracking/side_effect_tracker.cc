@@ -51,17 +51,6 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
   names_.describe(session);
 }
 
-void SideEffectTracker::save(SessionSnapshot& snapshot) const {
-  sequences_.save(snapshot);
-  snapshot.settings_read = core_.connections.custom_settings().so_far().read;
-  snapshot.settings_set = core_.connections.custom_settings().so_far().set;
-}
-
-void SideEffectTracker::restore(const SessionSnapshot& snapshot) {
-  sequences_.restore(snapshot);
-  core_.connections.custom_settings().add({snapshot.settings_read, snapshot.settings_set});
-}
-
 bool SideEffectTracker::allows_plain_reads() const {
   return idle() && isolation_ == IsolationDefaults{} && code_.none() && sequences_.idle() &&
          changes_.empty();
@@ -117,15 +106,9 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
 
 // Routing has proved that it leaves nothing to pin for, whatever its functions do on the primary.
 void SideEffectTracker::add_standby_batch(const RoutePlan& plan) {
-  const auto add_settings = [this](const Resolution* text) {
-    if (text == nullptr) return;
-    ran_excused_code_ |= text->effects.code.has(Effect::Excused);
-    isolation_.unusual |= text->effects.unusual_isolation;
-    isolation_.serializable |= text->effects.serializable_default;
-  };
   for (const RoutePlan::Entry& entry : plan.entries) {
-    add_settings(entry.text);
-    add_settings(entry.executed);
+    add_modes(entry.text->effects);
+    if (entry.executed != nullptr) add_modes(entry.executed->effects);
   }
 }
 
@@ -135,8 +118,14 @@ std::vector<std::string> SideEffectTracker::parameters() const {
   return names;
 }
 
-void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
+void SideEffectTracker::add_modes(const lb::Effects& effects) {
   ran_excused_code_ |= effects.code.has(Effect::Excused);
+  isolation_.unusual |= effects.unusual_isolation;
+  isolation_.serializable |= effects.serializable_default;
+}
+
+void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
+  add_modes(effects);
   if (effects.none()) return;
   if (effects.may_have_temp) pins_.add_temporary();
   if (effects.lasting_temp) pins_.add_lasting_temp();
@@ -153,8 +142,6 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   if (effects.opaque_state) add_code(effects.code);
   if (effects.defines_objects) hold_.on_ddl();
   if (effects.session_locks && !effects.only_unlocks) pins_.add(Pin::Locks);
-  isolation_.unusual |= effects.unusual_isolation;
-  isolation_.serializable |= effects.serializable_default;
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
       !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
@@ -389,7 +376,13 @@ void SideEffectTracker::forget_code() {
 
 // Returns the names that only the session's own connection can look up. An object that the catalog
 // cannot know, such as a temporary table made by code, needs a probe instead.
-std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
+std::vector<lb::Missing> SideEffectTracker::own_lookups(bool has_connection) {
+  if (!client_.shares_connections()) { // no other client waits for a dedicated connection
+    if (!has_connection || !names_.needs_own_lookup()) return {};
+    verify_names();
+    return names_.missing();
+  }
+  if (!has_connection) on_lookup_failed();
   verify_names();
   UnverifiedNames::Unanswered unanswered = names_.take_unanswered();
   for (const auto& [use, code] : unanswered.given_up) {
@@ -401,17 +394,6 @@ std::vector<lb::Missing> SideEffectTracker::unanswered_lookups() {
     verify_names();
   }
   return std::move(unanswered.to_look_up);
-}
-
-std::vector<lb::Missing> SideEffectTracker::own_lookups(bool has_connection) {
-  if (client_.shares_connections()) {
-    if (!has_connection) on_lookup_failed();
-    return unanswered_lookups();
-  }
-  // No other client waits for a dedicated connection.
-  if (!has_connection || !names_.needs_own_lookup()) return {};
-  verify_names();
-  return names_.missing();
 }
 
 // In session pooling the connection stays in any case. But without pins, reads may use standbys and

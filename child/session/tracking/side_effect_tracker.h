@@ -115,8 +115,8 @@ public:
   // The pin can end without another statement.
   bool has_timed_pin() const { return has_uncertain_pin() || sequences_.awaits_read(); }
 
-  void save(SessionSnapshot& snapshot) const;
-  void restore(const SessionSnapshot& snapshot);
+  void save(SessionSnapshot& snapshot) const { sequences_.save(snapshot); }
+  void restore(const SessionSnapshot& snapshot) { sequences_.restore(snapshot); }
 
 private:
   using Hold = CodeHold::State;
@@ -136,13 +136,13 @@ private:
   void add_code(const parser::CodeEffects& code);
   void add_batch(const Batch& batch, const RoutePlan& plan);
   void add_standby_batch(const RoutePlan& plan);
+  void add_modes(const lb::Effects& effects); // the effects that count on a standby too
   void add(const lb::Effects& effects, bool with_names = true);
   void add_named(const lb::NamedEffect& effect);
   void on_too_many_names();
   void on_discard(Backend& backend, const Exchange::Completion& done);
   void verify_names();
   bool is_verified(const lb::Unverified& use, bool finished);
-  std::vector<lb::Missing> unanswered_lookups();
   std::vector<lb::Missing> own_lookups(bool has_connection);
   void on_commit();
   void update_isolation();
