@@ -5,7 +5,6 @@
 #include "child/protocol/lost_exchange.h"
 #include "child/session/core/session_core.h"
 #include "child/session/recovery/commit_resolver.h"
-#include "child/session/recovery/restart_rule.h"
 #include "child/session/recovery/termination_check.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
@@ -34,8 +33,6 @@ public:
 
   Recovery(SessionCore& core, SideEffectTracker& effects, CommitResolver& commit)
       : core_(core), client_(core.client), effects_(effects), commit_(commit) {}
-
-  RestartRule& restart_rule() { return restart_rule_; }
 
   // Whether a server's error is hidden and the batch sent again. `reprepare`: the error concerns
   // only a shared statement.
@@ -103,7 +100,6 @@ private:
   const ClientContext& client_;
   SideEffectTracker& effects_;
   CommitResolver& commit_;
-  RestartRule restart_rule_{core_};
   std::shared_ptr<const TerminationCheck> termination_;
 };
 

@@ -4,15 +4,17 @@
 #include "child/session/pooling/pooling_part.h"
 #include "child/session/recovery/node_changes.h"
 #include "child/session/recovery/recovery.h"
+#include "child/session/recovery/restart_rule.h"
 
 namespace weir::child {
 
 struct RecoveryComponents {
   RecoveryComponents(SessionCore& core, TrackingComponents& tracking)
-      : commit(core), failures(core, tracking.effects, commit),
+      : commit(core), restart(core), failures(core, tracking.effects, commit),
         nodes(core, tracking.effects, tracking.writes) {}
 
   CommitResolver commit;
+  RestartRule restart;
   Recovery failures;
   NodeChanges nodes;
 };
@@ -27,7 +29,7 @@ public:
   RecoveryComponents& components() { return *this; }
 
   Step on_batch() {
-    failures.restart_rule().on_batch();
+    restart.on_batch();
     return failures.termination() != nullptr ? await_termination_cause() : Step::Next;
   }
   void next_batch() { failures.forget_termination(); }

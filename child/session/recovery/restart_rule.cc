@@ -43,14 +43,14 @@ void RestartRule::on_send(const Backend& backend, const Batch& batch, const Rout
     core_.attempt.allow_restart(cannot_write ? !plan.any(may_act_outside)
                                              : is_first_statement(batch, plan));
   }
-  if (work_ == Work::Begun) return;
+  if (has_work_) return;
   const auto does_work = [](const BatchItem& item) {
     if (!is_one_of(item.what, Sent::Query, Sent::Bind, Sent::Execute, Sent::FunctionCall))
       return false;
     return item.text_facts() == nullptr ||
            !std::ranges::all_of(item.text_facts()->facts.statements, only_sets_up);
   };
-  if (batch.any(does_work)) work_ = Work::Begun;
+  has_work_ = batch.any(does_work);
 }
 
 bool RestartRule::is_first_statement(const Batch& batch, const RoutePlan& plan) const {
@@ -59,7 +59,7 @@ bool RestartRule::is_first_statement(const Batch& batch, const RoutePlan& plan) 
                               ? batch.leaves_block_open()
                               : transaction.status() == 'T' && !core_.state.block().empty() &&
                                     core_.state.block_is_repeatable();
-  if (work_ != Work::None || !can_reopen) return false;
+  if (has_work_ || !can_reopen) return false;
   // Recovery defers a lone BEGIN instead, whatever has ended the connection.
   if (transaction.idle() && !batch.any_executed(std::not_fn(is_begin))) return false;
   // SplitRules decides what becomes of a transaction that has read on a standby.

@@ -14,18 +14,16 @@ public:
 
   // Before each batch is routed.
   void on_batch() {
-    if (core_.transaction.idle() && core_.exchange.at_sync_point()) work_ = Work::None;
+    if (core_.transaction.idle() && core_.exchange.at_sync_point()) has_work_ = false;
   }
   // Just before each batch is sent. Sets Attempt::may_restart().
   void on_send(const Backend& backend, const Batch& batch, const RoutePlan& plan);
 
 private:
-  enum class Work : std::uint8_t { None, Begun }; // beyond what SessionState::block() repeats
-
   bool is_first_statement(const Batch& batch, const RoutePlan& plan) const;
 
   SessionCore& core_;
-  Work work_ = Work::None;
+  bool has_work_ = false; // beyond what SessionState::block() repeats
 };
 
 } // namespace weir::child

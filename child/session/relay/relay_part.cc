@@ -93,14 +93,14 @@ bool RelayPart::activate(Backend& backend, const BackendUser& user) {
 }
 
 void RelayPart::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
-  failures_.restart_rule().on_send(backend, batch, plan);
+  recovery_.restart.on_send(backend, batch, plan);
   if (client_.standby_only) note_progress(core_.transaction, batch);
 }
 
 void RelayPart::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   routing_.balancer.on_sent(core_.attempt.is_read() && core_.exchange.idle());
   if (!core_.transaction.idle()) backend.running = digest_of(main_facts(batch)).fingerprint;
-  if (core_.attempt.resent()) failures_.on_resent(backend);
+  if (core_.attempt.resent()) recovery_.failures.on_resent(backend);
   if (setup_.signal != nullptr && setup_.signal->stage() == ClientSignal::Stage::Delivered)
     replies.confirm_signal(setup_.signal->request().login_id);
   routing_.split.on_sent(backend, batch, plan);
@@ -139,7 +139,7 @@ Outcome RelayPart::on_ready(Backend& backend) {
     if (held->status != 'I' && core_.exchange.idle()) held->hold.set_holder(Pin::Transaction);
   }
   if (core_.exchange.discarding()) {
-    failures_.retry_after_error(backend.node());
+    recovery_.failures.retry_after_error(backend.node());
     return Outcome::Retry;
   }
   if (core_.attempt.aside()) return Outcome::Relayed;

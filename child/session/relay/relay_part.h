@@ -27,7 +27,7 @@ public:
         core_(core), client_(core.client), tracking_(tracking.components()),
         prepared_(prepared.components()), routing_(routing.components()),
         setup_(setup.components()), meter_(statistics.components().meter), pooling_(pooling),
-        failures_(recovery.components().failures) {}
+        recovery_(recovery.components()) {}
   RelayComponents& components() { return *this; }
 
   // The client has sent more. True if the batch that was kept for a retry must be given up now.
@@ -79,7 +79,7 @@ private:
   const SetupComponents& setup_;
   StatementMeter& meter_;
   PoolingPart& pooling_;
-  Recovery& failures_;
+  RecoveryComponents& recovery_;
 };
 
 } // namespace weir::child
