@@ -71,7 +71,7 @@ Step AdmissionPart::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
   // transaction.
   if (core_.transaction.on_primary() && core_.transaction.split().unconfirmed().any() &&
       client_.is_writable(backend))
-    return core_.exchange.idle() ? core_.add_sync() : core_.await_replies();
+    return core_.reach_sync_point();
   bool displaced = core_.attempt.is_read();
   if (core_.exchange.idle()) {
     displaced = routing_.router.choose_node().node != backend.node();

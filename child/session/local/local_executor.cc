@@ -131,11 +131,11 @@ Result<LocalAnswer> LocalExecutor::wait_for_lsn(const parser::Statement& command
 
 // With the values for the session's database and user.
 config::Config LocalExecutor::shown_config() const {
-  constexpr std::array kModes = {"off", "session", "global", "strict"};
   config::Config shown = client_.config();
-  shown.causal_reads = kModes.at(static_cast<std::size_t>(client_.causal_mode()));
-  constexpr std::array kRoutings = {"split", "primary", "move"};
-  shown.transaction_routing = kRoutings.at(static_cast<std::size_t>(client_.transaction_routing()));
+  shown.causal_reads =
+      config::kEnumWords<config::CausalMode>.at(static_cast<std::size_t>(client_.causal_mode()));
+  shown.transaction_routing = config::kEnumWords<config::TransactionRouting>.at(
+      static_cast<std::size_t>(client_.transaction_routing()));
   return client_.is_administrator() ? shown : config::without_sensitive_values(shown);
 }
 

@@ -2,10 +2,10 @@
 
 #include "child/protocol/local_replies.h"
 #include "child/state/overruled_state.h"
+#include "common/base/number.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
-#include <charconv>
 
 namespace weir::child {
 
@@ -23,8 +23,7 @@ bool CommitResolver::is_plain_commit(const Batch& batch) const {
 void CommitResolver::on_xid_row(Bytes body) {
   const auto row = wire::parse_data_row(body);
   if (!row || row->values.size() != 1 || !row->values[0]) return;
-  const std::string_view text = *row->values[0];
-  if (std::from_chars(text.begin(), text.end(), xid_).ptr != text.end()) xid_ = 0;
+  xid_ = parse_number<std::uint64_t>(*row->values[0]).value_or(0);
 }
 
 bool CommitResolver::begin(int node, Error unknown) {

@@ -56,8 +56,7 @@ Step SetupPart::locate_signalled(const Batch& batch) {
       // The permission check ends with a Sync, which must not commit anything or close a portal.
       const bool binds = batch.any([](const BatchItem& item) { return item.what == Sent::Bind; });
       if (core_.exchange.completed_any() || (batch.extended() && !binds)) return Step::Next;
-      core_.exchange.drop_replies();
-      return Step::run(setup_sync(*core_.connections.active()));
+      return core_.add_sync();
     }
     signal = std::make_unique<ClientSignal>(client_, *request);
   }
