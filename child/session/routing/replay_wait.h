@@ -3,7 +3,6 @@
 
 #include "child/session/routing/causal_reads.h"
 #include "child/session/routing/load_meter.h"
-#include "child/session/routing/read_placer.h"
 
 namespace weir::child {
 

@@ -1,7 +1,6 @@
 #include "child/session/setup/client_signal.h"
 
 #include "child/backend/service_client.h"
-#include "child/pool/upkeep.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {

@@ -5,7 +5,6 @@
 
 #include "child/protocol/small_map.h"
 #include "common/base/ascii.h"
-#include "common/base/byte_reader.h"
 #include "common/wire/frontend.h"
 #include "parser/lexical.h"
 #include "parser/settings/setting_names.h"

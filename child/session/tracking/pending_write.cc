@@ -3,7 +3,6 @@
 #include <cstdint>
 #include <span>
 
-#include "child/routing/recent_tables.h"
 #include "child/routing/write_marks.h"
 #include "common/shmem/pending_writes.h"
 
