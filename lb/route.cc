@@ -17,6 +17,7 @@ using parser::Statement;
 using parser::StatementKind;
 using parser::TransactionModes;
 using parser::Tristate;
+using Isolation = TransactionModes::Isolation;
 
 // A SET that a standby takes as the primary would, and that has no part in what a transaction may
 // do.
@@ -77,14 +78,13 @@ bool sets_session_default(const Statement& statement) {
          std::ranges::all_of(statement.sets, is_one);
 }
 
-bool read_committed(TransactionModes::Isolation isolation) {
-  return isolation == TransactionModes::Isolation::Unset ||
-         isolation == TransactionModes::Isolation::ReadCommitted ||
-         isolation == TransactionModes::Isolation::ReadUncommitted;
+bool read_committed(Isolation isolation) {
+  return isolation == Isolation::Unset || isolation == Isolation::ReadCommitted ||
+         isolation == Isolation::ReadUncommitted;
 }
 
 bool is_repeatable(const TransactionModes& modes) {
-  return modes.isolation == TransactionModes::Isolation::RepeatableRead;
+  return modes.isolation == Isolation::RepeatableRead;
 }
 
 std::optional<Reason> objection_of_hint(const Hint& hint) {
@@ -166,7 +166,7 @@ public:
   // The modes of the BEGIN are all known: may its block be on a standby?
   std::optional<Reason> open() {
     const bool explicit_level =
-        modes_.isolation != TransactionModes::Isolation::Unset && read_committed(modes_.isolation);
+        modes_.isolation != Isolation::Unset && read_committed(modes_.isolation);
     const bool usual =
         explicit_level || (read_committed(modes_.isolation) && !session_.unusual_isolation);
     const bool repeatable = is_repeatable(modes_) && session_.repeatable_reads && may_tie();
@@ -222,12 +222,11 @@ private:
     const TransactionModes& modes = statement.transaction;
     const bool says_nothing = modes.read_only == Tristate::Unset &&
                               modes.deferrable == Tristate::Unset &&
-                              modes.isolation == TransactionModes::Isolation::Unset;
+                              modes.isolation == Isolation::Unset;
     // SET TRANSACTION SNAPSHOT, or a mode given as a setting: SET transaction_read_only = ...
     if (says_nothing) return Reason::TransactionControl;
     if (block_ == Block::Opening) {
-      if (modes.read_only != Tristate::Unset) modes_.read_only = modes.read_only;
-      if (modes.isolation != TransactionModes::Isolation::Unset) modes_.isolation = modes.isolation;
+      modes_ = with_defaults(modes, modes_);
       return std::nullopt;
     }
     const bool harmless = modes.read_only != Tristate::No && read_committed(modes.isolation);
@@ -272,8 +271,7 @@ private:
     const bool read_only = modes_.read_only == Tristate::Yes || name != "transaction_read_only";
     if (block_ != Block::None && read_only && parser::is_transaction_setting(name))
       return std::nullopt;
-    const auto& own = session_.session_parameters;
-    const bool is_own = std::find(own.begin(), own.end(), name) != own.end();
+    const bool is_own = std::ranges::count(session_.session_parameters, name) > 0;
     // A client that checks for a writable server should wait for one.
     const bool shows_role = name == "transaction_read_only" || name == "in_hot_standby";
     if (!is_own && (!session_.no_primary || shows_role)) return Reason::NodeSetting;
@@ -300,8 +298,7 @@ private:
   std::optional<Reason> set(const Statement& statement) {
     if (statement.mentions_temp) return Reason::TempObjects;
     if (statement.opaque_effects || statement.sets.empty()) return Reason::SessionChange;
-    if (!std::all_of(statement.sets.begin(), statement.sets.end(), plain_set))
-      return Reason::SessionChange;
+    if (!std::ranges::all_of(statement.sets, plain_set)) return Reason::SessionChange;
     if (block_ == Block::None && objection_of_session(session_)) return Reason::SessionChange;
     set_before_begin_ |= block_ == Block::None && !session_.no_primary;
     state_changed_ |= !std::ranges::all_of(
@@ -321,30 +318,26 @@ private:
   bool set_before_begin_ = false;
 };
 
-struct Objection {
-  Reason reason; // MultiStatement where one string holds several statements
-  Reason cause;
-};
+// The target of an exchange that `cause` keeps off the standbys. It arose in `item`.
+Target on_primary(const RouteItem& item, Reason cause) {
+  const Reason reason = item.facts->statements.size() > 1 ? Reason::MultiStatement : cause;
+  return {.scope = Scope::Primary, .reason = reason, .cause = cause};
+}
 
-std::optional<Objection> walk_all(std::span<const RouteItem> items, Walk& walk,
-                                  std::size_t skip = 0) {
+// Empty if a standby may run all of it.
+std::optional<Target> walk_all(std::span<const RouteItem> items, Walk& walk, std::size_t skip = 0) {
   for (const RouteItem& item : items) {
     const auto& statements = item.facts->statements;
-    if (statements.empty()) return Objection{Reason::Unparsable, Reason::Unparsable};
+    if (statements.empty()) return on_primary(item, Reason::Unparsable);
     for (const Statement& statement : statements) {
       if (skip > 0) {
         --skip;
         continue;
       }
-      if (const auto cause = walk.step(statement, item)) {
-        return Objection{statements.size() > 1 ? Reason::MultiStatement : *cause, *cause};
-      }
+      if (const auto cause = walk.step(statement, item)) return on_primary(item, *cause);
     }
   }
-  if (const auto cause = walk.finish()) {
-    const bool several = items.back().facts->statements.size() > 1;
-    return Objection{several ? Reason::MultiStatement : *cause, *cause};
-  }
+  if (const auto cause = walk.finish()) return on_primary(items.back(), *cause);
   return std::nullopt;
 }
 
@@ -360,36 +353,28 @@ Hint find_hint(std::span<const RouteItem> items, const SessionRouting& session) 
   return found.kind != Hint::Kind::None ? found : session.block_hint;
 }
 
-Target make_target(Scope scope, Reason reason, Reason cause) {
-  return {.scope = scope, .reason = reason, .cause = cause};
-}
-
-Target make_target(Scope scope, Reason reason) {
-  return make_target(scope, reason, reason);
+std::optional<Reason> objection_of_text_or_hint(const SessionRouting& session, const Hint& hint) {
+  const auto objection = objection_of_text(session);
+  return objection ? objection : objection_of_hint(hint);
 }
 
 Target block_moves(Reason cause) {
-  return make_target(Scope::Primary, Reason::BlockMoves, cause);
+  return {.scope = Scope::Primary, .reason = Reason::BlockMoves, .cause = cause};
 }
 
 bool may_balance(const SessionRouting& session, const Policy& policy) {
   return policy.load_balance() && !session.primary_route;
 }
 
-bool all_pool_show(std::span<const RouteItem> items) {
-  return std::all_of(items.begin(), items.end(), [](const RouteItem& item) {
-    const auto& statements = item.facts->statements;
-    return !statements.empty() &&
-           std::all_of(statements.begin(), statements.end(), [](const Statement& statement) {
-             return statement.kind == StatementKind::PoolShow;
-           });
-  });
+bool is_pool_show(const RouteItem& item) {
+  const auto is_one = [](const Statement& one) { return one.kind == StatementKind::PoolShow; };
+  return !item.facts->statements.empty() && std::ranges::all_of(item.facts->statements, is_one);
 }
 
 // A failed block on a standby stays there; only where the exchange itself ends the failure and goes
 // on with something that is not for a standby must it move first.
 Target route_aborted(std::span<const RouteItem> items, const SessionRouting& session) {
-  const Target stays = make_target(Scope::SameNode, Reason::AbortedBlock);
+  const Target stays{Scope::SameNode, Reason::AbortedBlock};
   const auto& statements = items.front().facts->statements;
   if (statements.empty()) return stays;
   const Statement& first = statements.front();
@@ -406,52 +391,41 @@ Target route_aborted(std::span<const RouteItem> items, const SessionRouting& ses
 }
 
 Target route_in_standby_block(std::span<const RouteItem> items, const SessionRouting& session) {
-  if (const auto objection = objection_of_text(session)) return block_moves(*objection);
-  if (const auto objection = objection_of_hint(find_hint(items, session)))
+  if (const auto objection = objection_of_text_or_hint(session, find_hint(items, session)))
     return block_moves(*objection);
   Walk walk(session, Walk::Block::Open);
   const auto objection = walk_all(items, walk);
   return objection ? block_moves(objection->cause)
-                   : walk.with_modes(make_target(Scope::SameNode, Reason::BlockOnStandby));
+                   : walk.with_modes({Scope::SameNode, Reason::BlockOnStandby});
 }
 
 Target route_idle(std::span<const RouteItem> items, const SessionRouting& session,
                   const Policy& policy) {
-  if (const auto objection = objection_of_text(session))
-    return make_target(Scope::Primary, *objection);
   const Hint hint = find_hint(items, session);
-  if (const auto objection = objection_of_hint(hint))
-    return make_target(Scope::Primary, *objection);
+  if (const auto objection = objection_of_text_or_hint(session, hint))
+    return {Scope::Primary, *objection};
   Walk walk(session, session.block_held ? Walk::Block::Opening : Walk::Block::None);
   for (const RouteItem& item : items) {
     if (std::ranges::any_of(item.facts->statements, [&](auto& one) { return is_read(one, item); }))
       walk.expect_read();
   }
-  if (const auto objection = walk_all(items, walk)) {
-    return make_target(Scope::Primary, objection->reason, objection->cause);
-  }
-  if (!policy.load_balance()) return make_target(Scope::Primary, Reason::LoadBalanceOff);
+  if (const auto objection = walk_all(items, walk)) return *objection;
+  if (!policy.load_balance()) return {Scope::Primary, Reason::LoadBalanceOff};
   if (session.primary_route) return primary_route_target();
-  if (hint.kind == Hint::Kind::Node && hint.node >= 0) {
-    Target target = make_target(Scope::Node, Reason::HintNode);
-    target.node = hint.node;
-    return walk.with_modes(target);
-  }
-  if (walk.only_empty()) return make_target(Scope::AnyReadable, Reason::NothingToRun);
+  if (hint.kind == Hint::Kind::Node && hint.node >= 0)
+    return walk.with_modes({.scope = Scope::Node, .reason = Reason::HintNode, .node = hint.node});
+  if (walk.only_empty()) return {Scope::AnyReadable, Reason::NothingToRun};
   const Reason cause = walk.opened() ? Reason::BeginBalanced : Reason::PlainRead;
   const bool standby = hint.kind == Hint::Kind::Standby;
-  Target target = make_target(Scope::AnyReadable, standby ? Reason::HintStandby : cause, cause);
-  target.prefer_standby = standby;
-  return walk.with_modes(target);
+  const Reason reason = standby ? Reason::HintStandby : cause;
+  return walk.with_modes(
+      {.scope = Scope::AnyReadable, .reason = reason, .prefer_standby = standby, .cause = cause});
 }
 
-bool only_reads(std::span<const RouteItem> items) {
-  return std::all_of(items.begin(), items.end(), [](const RouteItem& item) {
-    const auto& statements = item.facts->statements;
-    return std::all_of(statements.begin(), statements.end(), [](const Statement& statement) {
-      return (statement.kind == StatementKind::Select && statement.sets.empty()) ||
-             statement.kind == StatementKind::CopyOut || statement.kind == StatementKind::Empty;
-    });
+bool only_reads(const RouteItem& item) {
+  return std::ranges::all_of(item.facts->statements, [](const Statement& statement) {
+    return (statement.kind == StatementKind::Select && statement.sets.empty()) ||
+           statement.kind == StatementKind::CopyOut || statement.kind == StatementKind::Empty;
   });
 }
 
@@ -459,21 +433,21 @@ bool only_reads(std::span<const RouteItem> items) {
 // block.
 Target route_in_primary_block(std::span<const RouteItem> items, const SessionRouting& session,
                               const Policy& policy) {
-  const Target stays = make_target(Scope::SameNode, Reason::InTransaction);
-  if (!session.reads_aside || items.empty() || !may_balance(session, policy) || !only_reads(items))
+  const Target stays{Scope::SameNode, Reason::InTransaction};
+  if (!session.reads_aside || items.empty() || !may_balance(session, policy) ||
+      !std::ranges::all_of(items, only_reads))
     return stays;
   const auto stays_for = [](Reason cause) {
-    return make_target(Scope::SameNode, Reason::InTransaction, cause);
+    return Target{.scope = Scope::SameNode, .reason = Reason::InTransaction, .cause = cause};
   };
-  if (const auto objection = objection_of_text(session)) return stays_for(*objection);
   const Hint hint = find_hint(items, session);
-  if (const auto objection = objection_of_hint(hint)) return stays_for(*objection);
+  if (const auto objection = objection_of_text_or_hint(session, hint)) return stays_for(*objection);
   // Without modes, because the read runs outside the transaction.
   Walk walk(session, Walk::Block::Open, {});
   if (const auto objection = walk_all(items, walk)) return stays_for(objection->cause);
   if (walk.only_empty()) return stays;
   const bool to_node = hint.kind == Hint::Kind::Node && hint.node >= 0;
-  Target target = make_target(to_node ? Scope::Node : Scope::AnyReadable, Reason::ReadAside);
+  Target target{to_node ? Scope::Node : Scope::AnyReadable, Reason::ReadAside};
   if (to_node) target.node = hint.node;
   target.prefer_standby = hint.kind == Hint::Kind::Standby;
   target.aside = true;
@@ -486,14 +460,13 @@ Target route(std::span<const RouteItem> items, const SessionRouting& session,
              const Policy& policy) {
   const bool in_block = session.transaction_status != 'I';
   const bool aborted = session.transaction_status == 'E';
-  if (!items.empty() && !aborted && all_pool_show(items))
-    return make_target(Scope::Local, Reason::LocalCommand);
+  if (!items.empty() && !aborted && std::ranges::all_of(items, is_pool_show))
+    return {Scope::Local, Reason::LocalCommand};
   if (in_block && !session.block_on_standby && !session.block_held) {
-    return aborted ? make_target(Scope::SameNode, Reason::AbortedBlock)
+    return aborted ? Target{Scope::SameNode, Reason::AbortedBlock}
                    : route_in_primary_block(items, session, policy);
   }
-  if (items.empty())
-    return make_target(in_block ? Scope::SameNode : Scope::Primary, Reason::NothingToRun);
+  if (items.empty()) return {in_block ? Scope::SameNode : Scope::Primary, Reason::NothingToRun};
   if (aborted) return route_aborted(items, session);
   return in_block && !session.block_held ? route_in_standby_block(items, session)
                                          : route_idle(items, session, policy);
@@ -514,7 +487,7 @@ bool may_hold(const Statement& begin, const SessionRouting& session, const Polic
 
 TransactionModes with_defaults(TransactionModes modes, const TransactionModes& defaults) {
   if (modes.read_only == Tristate::Unset) modes.read_only = defaults.read_only;
-  if (modes.isolation == TransactionModes::Isolation::Unset) modes.isolation = defaults.isolation;
+  if (modes.isolation == Isolation::Unset) modes.isolation = defaults.isolation;
   return modes;
 }
 

@@ -25,7 +25,7 @@ struct Target {
   bool aside = false;
   // With a general reason (MultiStatement, BlockMoves) the particular one behind it; else equal to
   // `reason`.
-  Reason cause = Reason::Unparsable;
+  Reason cause = reason;
   // It runs in a READ ONLY transaction that may keep cursors and its timestamp on a standby.
   bool read_only = false;
   bool repeatable = false; // that transaction is REPEATABLE READ
@@ -35,14 +35,11 @@ struct Target {
 
 // With route = primary, of what could have run on a standby.
 constexpr Target primary_route_target() {
-  return {.scope = Scope::Primary, .reason = Reason::PrimaryRoute, .cause = Reason::PrimaryRoute};
+  return {Scope::Primary, Reason::PrimaryRoute};
 }
 // With route = standby, of every statement.
 constexpr Target standby_route_target(Scope scope = Scope::AnyReadable) {
-  return {.scope = scope,
-          .reason = Reason::StandbyRoute,
-          .prefer_standby = true,
-          .cause = Reason::StandbyRoute};
+  return {.scope = scope, .reason = Reason::StandbyRoute, .prefer_standby = true};
 }
 
 } // namespace weir::lb
