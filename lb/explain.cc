@@ -6,53 +6,33 @@
 #include "analysis/judge.h"
 
 namespace weir::lb {
-namespace {
-
-using parser::Name;
-using parser::Statement;
-
-class Names {
-public:
-  Names(const Judge& judge, std::size_t limit) : judge_(judge), limit_(limit) {}
-
-  void add(NameUse use, const std::vector<Name>& names, const Statement& statement) {
-    for (const Name& name : names) {
-      if (facts_.size() == limit_) return;
-      const bool told = std::any_of(facts_.begin(), facts_.end(), [&](const NameFact& fact) {
-        return fact.use == use && fact.name == name;
-      });
-      if (told) continue;
-      const Judgement judgement = judge_.judge(use, name);
-      facts_.push_back({use, name, judgement.verdict, judgement.reason, judgement.cause});
-      for (const std::string& function : judgement.row_functions) {
-        if (std::ranges::count(statement.fields, parser::field_hash(function)) > 0)
-          add(NameUse::Function, {Name{{}, function}}, statement);
-      }
-    }
-  }
-  std::vector<NameFact> take() { return std::move(facts_); }
-
-private:
-  const Judge& judge_;
-  const std::size_t limit_;
-  std::vector<NameFact> facts_;
-};
-
-} // namespace
-
 std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const ResolveInput& input,
                                     const Policy& policy, const shmem::CatalogView& catalog,
                                     std::size_t limit) {
   const Judge judge(input, policy, catalog);
-  Names names(judge, limit);
-  for (const Statement& statement : facts.statements) {
-    names.add(NameUse::Read, statement.relations, statement);
-    names.add(NameUse::Written, statement.written_relations, statement);
-    names.add(NameUse::Function, statement.functions, statement);
-    names.add(NameUse::Operator, statement.operators, statement);
-    names.add(NameUse::Type, statement.types, statement);
+  std::vector<NameFact> found;
+  // Returns the row functions of a relation that it has added.
+  const auto add = [&](NameUse use, const parser::Name& name) -> std::vector<std::string> {
+    const auto is_same = [&](const NameFact& fact) { return fact.use == use && fact.name == name; };
+    if (found.size() == limit || std::ranges::any_of(found, is_same)) return {};
+    Judgement judgement = judge.judge(use, name);
+    found.push_back({use, name, judgement.verdict, judgement.reason, judgement.cause});
+    return std::move(judgement.row_functions);
+  };
+  const auto add_relation = [&](NameUse use, const parser::Name& name, const auto& fields) {
+    for (const std::string& function : add(use, name)) {
+      if (std::ranges::count(fields, parser::field_hash(function)) > 0)
+        add(NameUse::Function, {{}, function});
+    }
+  };
+  for (const parser::Statement& one : facts.statements) {
+    for (const auto& name : one.relations) add_relation(NameUse::Read, name, one.fields);
+    for (const auto& name : one.written_relations) add_relation(NameUse::Written, name, one.fields);
+    for (const auto& name : one.functions) add(NameUse::Function, name);
+    for (const auto& name : one.operators) add(NameUse::Operator, name);
+    for (const auto& name : one.types) add(NameUse::Type, name);
   }
-  return names.take();
+  return found;
 }
 
 std::string_view use_text(NameUse use) {
