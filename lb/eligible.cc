@@ -12,13 +12,9 @@ bool has_role(const shmem::NodeView& view, int id, Candidates candidates) {
   return node.role == shmem::NodeRole::Standby && !node.not_following();
 }
 
-bool is_well(const shmem::NodeView& view, int id, Candidates candidates) {
-  return has_role(view, id, candidates) && view.nodes[static_cast<std::size_t>(id)].usable();
-}
-
 bool any_is_well(const shmem::NodeView& view) {
   for (int id = 0; std::cmp_less(id, view.size()); ++id) {
-    if (is_well(view, id, Candidates::Readable)) return true;
+    if (has_role(view, id, Candidates::Readable) && view.at(id).usable()) return true;
   }
   return false;
 }
@@ -27,9 +23,9 @@ bool any_is_well(const shmem::NodeView& view) {
 
 bool eligible_node(const shmem::NodeView& view, int id, Candidates candidates) {
   if (id < 0 || std::cmp_greater_equal(id, view.size())) return false;
-  if (is_well(view, id, candidates)) return true;
+  const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   return has_role(view, id, candidates) &&
-         view.nodes[static_cast<std::size_t>(id)].keeps_connections() && !any_is_well(view);
+         (node.usable() || (node.keeps_connections() && !any_is_well(view)));
 }
 
 NodeSet eligible(const shmem::NodeView& view, Candidates candidates) {
