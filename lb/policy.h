@@ -59,7 +59,7 @@ public:
   // Where the redirect lists send the reads of such a session.
   Redirect redirect(std::string_view app_name, std::string_view database,
                     std::string_view user) const {
-    return redirects_.empty() ? Redirect{} : redirects_.find(app_name, database, user);
+    return redirects_.find(app_name, database, user);
   }
 
 private:

@@ -1,5 +1,6 @@
 #include "lb/redirect.h"
 
+#include <array>
 #include <cstddef>
 #include <utility>
 
@@ -36,15 +37,15 @@ RedirectChoice one_of(const NodeSet& some, int instead, const NodeSet& allowed) 
 
 } // namespace
 
-void RedirectLists::compile_into(Entries& entries, const std::vector<std::string>& texts,
-                                 const char* parameter, std::string& problems) {
+void RedirectLists::add(List list, const std::vector<std::string>& texts, const char* parameter,
+                        std::string& problems) {
   for (const std::string& text : texts) {
     if (text.empty()) continue;
     const auto entry = config::parse_redirect(text);
     auto pattern = entry ? config::Pattern::compile(entry->pattern)
                          : Result<config::Pattern>(fail(entry.error()));
     if (pattern) {
-      entries.push_back({std::move(*pattern), redirect_of(*entry)});
+      entries_.push_back({list, std::move(*pattern), redirect_of(*entry)});
       continue;
     }
     if (!problems.empty()) problems += "; ";
@@ -55,12 +56,12 @@ void RedirectLists::compile_into(Entries& entries, const std::vector<std::string
 Result<RedirectLists> RedirectLists::compile(const RedirectSettings& settings) {
   RedirectLists lists;
   std::string problems;
-  compile_into(lists.app_names_, settings.app_name_redirect_preference_list,
-               "app_name_redirect_preference_list", problems);
-  compile_into(lists.databases_, settings.database_redirect_preference_list,
-               "database_redirect_preference_list", problems);
-  compile_into(lists.users_, settings.user_redirect_preference_list,
-               "user_redirect_preference_list", problems);
+  lists.add(List::AppName, settings.app_name_redirect_preference_list,
+            "app_name_redirect_preference_list", problems);
+  lists.add(List::Database, settings.database_redirect_preference_list,
+            "database_redirect_preference_list", problems);
+  lists.add(List::User, settings.user_redirect_preference_list, "user_redirect_preference_list",
+            problems);
   if (!problems.empty()) {
     return fail(
         make_error(sqlstate::kInvalidParameterValue, "invalid redirect", std::move(problems)));
@@ -68,20 +69,14 @@ Result<RedirectLists> RedirectLists::compile(const RedirectSettings& settings) {
   return lists;
 }
 
-const RedirectLists::Entry* RedirectLists::first_match(const Entries& entries,
-                                                       std::string_view name) {
-  for (const Entry& entry : entries) {
-    if (entry.pattern.matches(name)) return &entry;
-  }
-  return nullptr;
-}
-
 Redirect RedirectLists::find(std::string_view app_name, std::string_view database,
                              std::string_view user) const {
-  const Entry* entry = app_name.empty() ? nullptr : first_match(app_names_, app_name);
-  if (entry == nullptr) entry = first_match(databases_, database);
-  if (entry == nullptr) entry = first_match(users_, user);
-  return entry != nullptr ? entry->redirect : Redirect{};
+  const std::array names{app_name, database, user}; // by List
+  for (const Entry& entry : entries_) {
+    if (entry.list == List::AppName && app_name.empty()) continue;
+    if (entry.pattern.matches(names[static_cast<std::size_t>(entry.list)])) return entry.redirect;
+  }
+  return {};
 }
 
 RedirectChoice apply_redirect(const Redirect& redirect, double unit, int primary,

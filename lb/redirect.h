@@ -36,27 +36,23 @@ public:
   // Empty ones do not count.
   static Result<RedirectLists> compile(const RedirectSettings& settings);
 
-  bool empty() const { return app_names_.empty() && databases_.empty() && users_.empty(); }
-
   // The first entry that matches, of the list of applications, else of databases, else of users: as
   // Pgpool-II has it. APP_NAME is that of the startup packet; an empty one is looked for in no
   // list.
   Redirect find(std::string_view app_name, std::string_view database, std::string_view user) const;
 
 private:
+  enum class List : std::uint8_t { AppName, Database, User };
   struct Entry {
+    List list;
     config::Pattern pattern;
     Redirect redirect;
   };
-  using Entries = std::vector<Entry>;
 
-  static void compile_into(Entries& entries, const std::vector<std::string>& texts,
-                           const char* parameter, std::string& problems);
-  static const Entry* first_match(const Entries& entries, std::string_view name);
+  void add(List list, const std::vector<std::string>& texts, const char* parameter,
+           std::string& problems);
 
-  Entries app_names_;
-  Entries databases_;
-  Entries users_;
+  std::vector<Entry> entries_; // in the order of precedence
 };
 
 // What a redirect leaves to choose from.

@@ -28,7 +28,6 @@ TEST(RedirectLists, ApplicationBeforeDatabaseBeforeUser) {
   settings.database_redirect_preference_list = {"sales:2(0.5)"};
   settings.user_redirect_preference_list = {"report.*:standby"};
   const RedirectLists lists = compiled(settings);
-  EXPECT_FALSE(lists.empty());
   struct Case {
     const char* app_name;
     const char* database;
@@ -78,7 +77,7 @@ TEST(RedirectLists, EveryBadEntryIsNamedWithItsParameter) {
     EXPECT_NE(detail.find(part), std::string::npos) << detail;
   }
   EXPECT_EQ(detail.find("fine"), std::string::npos);
-  EXPECT_TRUE(compiled({}).empty());
+  EXPECT_EQ(compiled({}).find("a", "d", "u"), Redirect{});
 }
 
 // What is left of the allowed nodes by one draw; node 0 is the primary.
