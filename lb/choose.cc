@@ -16,13 +16,6 @@ double weight_of(const shmem::NodeView& view, std::size_t id) {
 constexpr double kExplore = 1.0 / 16;
 constexpr std::uint32_t kMostLatency = 1U << 30U;
 
-NodeSet with_weight(const shmem::NodeView& view, const NodeSet& allowed) {
-  NodeSet nodes;
-  for (std::size_t id = 0; id < view.size(); ++id)
-    nodes[id] = allowed.test(id) && weight_of(view, id) > 0;
-  return nodes;
-}
-
 // Those of NODES for which SCORE is not above the least score by more than SLACK allows.
 template <typename Score, typename Slack>
 NodeSet least(const NodeSet& nodes, Score score, Slack slack) {
@@ -44,16 +37,20 @@ NodeSet least_connections(const shmem::NodeView& view, const NodeSet& nodes,
 }
 
 NodeSet least_latency(const NodeSet& nodes, const NodeLoads& loads) {
-  NodeSet unmeasured;
-  for (std::size_t id = 0; id < nodes.size(); ++id)
-    unmeasured[id] = nodes.test(id) && loads.latency[id] == 0;
-  if (unmeasured.any()) return unmeasured;
+  // A node that is not measured has latency 0, and goes first.
   return least(
       nodes, [&](std::size_t id) { return static_cast<double>(loads.latency[id]); },
-      [](double best) { return best * 1.25 + 100; });
+      [](double best) { return best == 0 ? 0 : best * 1.25 + 100; });
 }
 
 } // namespace
+
+NodeSet with_weight(const shmem::NodeView& view, const NodeSet& allowed) {
+  NodeSet nodes;
+  for (std::size_t id = 0; id < view.size(); ++id)
+    nodes[id] = allowed.test(id) && weight_of(view, id) > 0;
+  return nodes;
+}
 
 int choose_by(Algorithm algorithm, const shmem::NodeView& view, const NodeSet& allowed,
               const NodeLoads& loads, double random_unit) {

@@ -6,16 +6,21 @@
 #include <cstdint>
 
 #include "common/shmem/views/node_view.h"
-#include "lb/algorithm.h"
 #include "lb/eligible.h"
 
 namespace weir::lb {
+
+// load_balance_algorithm.
+enum class Algorithm : std::uint8_t { Adaptive, Weighted, LeastConnections, LeastLatency };
 
 // How busy each node is, by node id, as pgweir sees it.
 struct NodeLoads {
   std::array<std::uint32_t, shmem::kMaxNodes> connections{}; // in use by clients, or being opened
   std::array<std::uint32_t, shmem::kMaxNodes> latency{}; // microseconds, smoothed; 0: not measured
 };
+
+// The nodes of `allowed` that can be drawn.
+NodeSet with_weight(const shmem::NodeView& view, const NodeSet& allowed);
 
 // A node drawn by weight among ALLOWED, which must all be nodes of VIEW. RANDOM_UNIT is uniform in
 // [0, 1). A node of weight 0 is never drawn. -1: none has weight; the caller takes the primary.

@@ -10,7 +10,7 @@
 #include "analysis/object_lists.h"
 #include "common/base/result.h"
 #include "common/config/config.h"
-#include "lb/algorithm.h"
+#include "lb/choose.h"
 #include "lb/delay.h"
 #include "lb/redirect.h"
 

@@ -1,8 +1,9 @@
 #include "child/routing/show_route.h"
 
-#include <cmath>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+
+#include "lb/choose.h"
 
 namespace weir::child {
 namespace {
@@ -41,36 +42,30 @@ std::string explanation(const lb::Target& target) {
   return text;
 }
 
-bool has_weight(const shmem::Node& node) {
-  return std::isfinite(node.weight) && node.weight > 0;
-}
-
 } // namespace
 
 std::vector<int> route_nodes(const lb::Target& target, const shmem::NodeView& view, int held,
                              int reader, const lb::NodeSet& excluded) {
   const std::vector<int> primary =
       view.primary >= 0 ? std::vector<int>{view.primary} : std::vector<int>{};
+  const auto is_usable = [&](int id, lb::Candidates candidates) {
+    return lb::eligible_node(view, id, candidates) && !excluded.test(static_cast<std::size_t>(id));
+  };
   switch (target.scope) {
   case lb::Scope::Local: return {};
   case lb::Scope::Primary: return primary;
   case lb::Scope::SameNode: return held >= 0 ? std::vector<int>{held} : primary;
-  case lb::Scope::Node: {
-    const bool usable = lb::eligible_node(view, target.node) &&
-                        !excluded.test(static_cast<std::size_t>(target.node));
-    return usable ? std::vector<int>{target.node} : primary;
-  }
+  case lb::Scope::Node:
+    return is_usable(target.node, lb::Candidates::Readable) ? std::vector{target.node} : primary;
   case lb::Scope::AnyReadable: break;
   }
   const lb::Candidates candidates =
       target.prefer_standby ? lb::Candidates::Standbys : lb::Candidates::Readable;
-  if (reader >= 0 && lb::eligible_node(view, reader, candidates) &&
-      !excluded.test(static_cast<std::size_t>(reader)))
-    return {reader};
-  const lb::NodeSet allowed = lb::eligible(view, candidates) & ~excluded;
+  if (is_usable(reader, candidates)) return {reader};
+  const lb::NodeSet allowed = lb::with_weight(view, lb::eligible(view, candidates) & ~excluded);
   std::vector<int> nodes;
   for (std::size_t id = 0; id < allowed.size(); ++id) {
-    if (allowed.test(id) && has_weight(view.nodes[id])) nodes.push_back(static_cast<int>(id));
+    if (allowed.test(id)) nodes.push_back(static_cast<int>(id));
   }
   return nodes.empty() ? primary : nodes;
 }
