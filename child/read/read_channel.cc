@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/read/read_channels.h"
+
 namespace weir::child {
 
 using DeclineCause = ChannelUser::Cause;
@@ -73,7 +75,7 @@ void ReadChannel::finish_head(Bytes reply, std::int64_t now_us) {
   const Entry entry = queue_[head_];
   if (head_ == 0) {
     first_reply_at_us_ = now_us;
-    owner_.on_start_delay(*this, head_age_us(now_us) - entry.work_us);
+    owner_.add_start_delay(*backend_->home, head_age_us(now_us) - entry.work_us);
   } else {
     timing.work_us = (now_us - first_reply_at_us_) / static_cast<std::int64_t>(head_);
   }

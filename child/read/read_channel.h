@@ -19,6 +19,8 @@
 
 namespace weir::child {
 
+class ReadChannels;
+
 // The session behind a read. It gets on_reply() or on_declined() once, unless it has left.
 // No callback may add a read to a channel.
 class ChannelUser {
@@ -45,18 +47,7 @@ protected:
 
 class ReadChannel final : private BackendUser {
 public:
-  class Owner {
-  public:
-    // The first reply has come this much later than the round trip and the read's work explain.
-    virtual void on_start_delay(ReadChannel& channel, std::int64_t delay_us) = 0;
-    // The channel is about to release its connection, and may then be opened again.
-    virtual void on_closing(ReadChannel& channel) = 0;
-
-  protected:
-    ~Owner() = default;
-  };
-
-  ReadChannel(const BackendServices& services, BackendCache& pool, Owner& owner)
+  ReadChannel(const BackendServices& services, BackendCache& pool, ReadChannels& owner)
       : services_(services), pool_(pool), owner_(owner) {}
   ReadChannel(const ReadChannel&) = delete;
   ReadChannel& operator=(const ReadChannel&) = delete;
@@ -101,7 +92,7 @@ private:
 
   const BackendServices& services_;
   BackendCache& pool_;
-  Owner& owner_;
+  ReadChannels& owner_;
   std::unique_ptr<Backend> backend_;
   std::unique_ptr<CancelRequest> cancel_;
   ReplySplitter splitter_;

@@ -72,8 +72,7 @@ bool ReadChannels::is_worth_opening(Backend& backend, const StateImage* settings
 
 ReadChannel& ReadChannels::open(std::unique_ptr<Backend> backend) {
   if (closed_.empty()) {
-    channels_.push_back(
-        std::make_unique<ReadChannel>(services_, pool_, static_cast<ReadChannel::Owner&>(*this)));
+    channels_.push_back(std::make_unique<ReadChannel>(services_, pool_, *this));
     closed_.push_back(channels_.back().get());
   }
   ReadChannel& channel = *closed_.back();
@@ -94,10 +93,6 @@ void ReadChannels::on_closing(ReadChannel& channel) {
 
 void ReadChannels::add_waiting(const BackendGroup& group, ChannelCandidate& read) {
   if (!read.is_linked()) lanes_[&group].waiting.push_back(read);
-}
-
-void ReadChannels::on_start_delay(ReadChannel& channel, std::int64_t delay_us) {
-  add_start_delay(*channel.backend().home, delay_us);
 }
 
 void ReadChannels::add_start_delay(const BackendGroup& group, std::int64_t delay_us) {

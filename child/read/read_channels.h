@@ -25,7 +25,7 @@ protected:
   ~ChannelCandidate() = default;
 };
 
-class ReadChannels final : private ReadChannel::Owner {
+class ReadChannels {
 public:
   ReadChannels(const BackendServices& services, BackendCache& pool);
   ReadChannels(const ReadChannels&) = delete;
@@ -42,8 +42,11 @@ public:
   // The read waits for a connection of the group. It is offered the next channel, in the order of
   // arrival, unless it unlinks itself.
   void add_waiting(const BackendGroup& group, ChannelCandidate& read);
-  // See ReadChannel::Owner. For a read that had a connection of its own.
+  // The first reply on a channel, or on a read's own connection, has come this much later than the
+  // round trip and the read's work explain.
   void add_start_delay(const BackendGroup& group, std::int64_t delay_us);
+  // The channel is about to release its connection, and may then be opened again.
+  void on_closing(ReadChannel& channel);
   // Forgets the pools that are not in use. Call it about once a second.
   void sweep(Monotonic now);
 
@@ -61,8 +64,6 @@ private:
     const StateImage* last_settings = nullptr; // only compared
   };
 
-  void on_start_delay(ReadChannel& channel, std::int64_t delay_us) override;
-  void on_closing(ReadChannel& channel) override;
   static std::int64_t budget(const BackendGroup& group, const Lane& lane);
   void note_concurrency(const BackendGroup& group, Lane& lane) const;
   bool takes_reads(const ReadChannel& channel, std::int64_t budget_us) const;
