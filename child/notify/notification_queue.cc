@@ -5,13 +5,10 @@
 namespace weir::child {
 
 void NotificationQueue::add(NotificationPtr notification) {
-  if (overflowed_) return;
+  if (overflowed()) return;
   bytes_ += notification->message.size();
   waiting_.push_back(std::move(notification));
-  if (bytes_ <= limit_) return;
-  overflowed_ = true;
-  waiting_.clear();
-  bytes_ = 0;
+  if (overflowed()) waiting_.clear();
 }
 
 void NotificationQueue::keep_only(const ClientChannels::Names& channels) {

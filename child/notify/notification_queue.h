@@ -24,7 +24,7 @@ public:
 
   bool empty() const { return waiting_.empty(); }
   // There were more than may wait: none is kept any more.
-  bool overflowed() const { return overflowed_; }
+  bool overflowed() const { return bytes_ > limit_; }
   void add(NotificationPtr notification);
   // Those of other channels are forgotten.
   void keep_only(const ClientChannels::Names& channels);
@@ -33,9 +33,8 @@ public:
 
 private:
   std::size_t limit_;
-  std::size_t bytes_ = 0;
+  std::size_t bytes_ = 0; // of waiting_; it stays above the limit after an overflow
   std::deque<NotificationPtr> waiting_;
-  bool overflowed_ = false;
 };
 
 } // namespace weir::child
