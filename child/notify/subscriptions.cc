@@ -9,7 +9,7 @@ void Subscriptions::add(std::string_view channel, Subscriber& who) {
   auto it = channels_.find(channel);
   if (it == channels_.end()) {
     it = channels_.emplace(channel, Channel{}).first;
-    touched_.emplace_back(channel);
+    touched_.emplace(channel);
   }
   auto& subscribers = it->second.subscribers;
   if (std::find(subscribers.begin(), subscribers.end(), &who) == subscribers.end())
@@ -21,23 +21,20 @@ void Subscriptions::remove(std::string_view channel, Subscriber& who) {
   if (it == channels_.end()) return;
   std::erase(it->second.subscribers, &who);
   if (!it->second.subscribers.empty()) return;
-  touched_.push_back(it->first);
+  touched_.insert(it->first);
   channels_.erase(it);
 }
 
 Subscriptions::Changes Subscriptions::take_changes() {
-  std::vector<std::string> touched = std::exchange(touched_, {});
-  std::sort(touched.begin(), touched.end());
-  touched.erase(std::unique(touched.begin(), touched.end()), touched.end());
   Changes changes;
   changes.number = ++number_;
-  for (std::string& channel : touched) {
+  for (const std::string& channel : std::exchange(touched_, {})) {
     const auto it = channels_.find(channel);
     if (it == channels_.end()) {
-      changes.unlisten.push_back(std::move(channel));
+      changes.unlisten.push_back(channel);
     } else if (it->second.told == 0) {
       it->second.told = changes.number;
-      changes.listen.push_back(std::move(channel));
+      changes.listen.push_back(channel);
     }
   }
   return changes;
@@ -62,7 +59,7 @@ void Subscriptions::start_again() {
   for (auto& [name, channel] : channels_) {
     channel.told = 0;
     channel.heard = false;
-    touched_.push_back(name);
+    touched_.insert(name);
   }
 }
 
@@ -73,12 +70,10 @@ const std::vector<Subscriber*>& Subscriptions::of(std::string_view channel) cons
 }
 
 std::vector<Subscriber*> Subscriptions::everybody() const {
-  std::vector<Subscriber*> all;
+  std::set<Subscriber*> all;
   for (const auto& [name, channel] : channels_)
-    all.insert(all.end(), channel.subscribers.begin(), channel.subscribers.end());
-  std::sort(all.begin(), all.end());
-  all.erase(std::unique(all.begin(), all.end()), all.end());
-  return all;
+    all.insert(channel.subscribers.begin(), channel.subscribers.end());
+  return {all.begin(), all.end()};
 }
 
 } // namespace weir::child

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -59,7 +60,7 @@ private:
   };
 
   std::map<std::string, Channel, std::less<>> channels_;
-  std::vector<std::string> touched_;
+  std::set<std::string> touched_;
   std::uint64_t number_ = 0;
 };
 
