@@ -48,7 +48,6 @@ WriteMarks::Id WriteMarks::open(std::uint64_t connection) {
   const Id id = free_.back();
   free_.pop_back();
   Mark& mark = marks_[id];
-  mark.state = State::Open;
   mark.cue = shmem::Cue::AnyWrite;
   mark.connection = connection;
   mark.since = runtime_.loop().now();
@@ -79,14 +78,14 @@ void WriteMarks::close(Id id) {
   for (const std::uint64_t key : mark.keys) release(key, mark.cue);
   mark.keys.clear();
   mark.facts = nullptr;
-  mark.state = State::Free;
+  mark.is_abandoned = false;
   free_.push_back(id);
 }
 
 void WriteMarks::abandon(Id id) {
   Mark& mark = marks_[id];
   recent_.note(mark.keys, monotonic_milliseconds(monotonic_now()));
-  mark.state = State::Abandoned;
+  mark.is_abandoned = true;
   if (!leases_.is_ending(mark.connection)) close(id);
 }
 
@@ -137,7 +136,7 @@ void WriteMarks::narrow(Mark& mark) {
 void WriteMarks::sweep() {
   for (Id id = 0; id < marks_.size(); ++id) {
     Mark& mark = marks_[id];
-    if (mark.state == State::Abandoned && !leases_.is_ending(mark.connection)) {
+    if (mark.is_abandoned && !leases_.is_ending(mark.connection)) {
       abandon(id); // notes what the server process has committed since
     } else if (mark.facts != nullptr && runtime_.loop().now() - mark.since >= kNarrowAfter) {
       narrow(mark);

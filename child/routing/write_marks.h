@@ -50,9 +50,8 @@ public:
                 std::span<const std::uint64_t> written = {}) const;
 
 private:
-  enum class State : std::uint8_t { Free, Open, Abandoned };
   struct Mark {
-    State state = State::Free;
+    bool is_abandoned = false;
     shmem::Cue cue = shmem::Cue::AnyWrite;
     bool keys_are_guessed = false;
     ContextId context = 0;
