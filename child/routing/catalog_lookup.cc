@@ -44,10 +44,6 @@ bool is_left_to_sessions(const BackendServices& services, const std::string& dat
   return services.credentials.service_user().empty() || is_on_host(database);
 }
 
-std::uint32_t fact_time(Monotonic now) {
-  return static_cast<std::uint32_t>(monotonic_milliseconds(now) / 1000);
-}
-
 std::string id_of(const lb::Missing& name) {
   return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
 }

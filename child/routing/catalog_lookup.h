@@ -15,6 +15,11 @@
 
 namespace weir::child {
 
+// The clock of shmem::CatalogFacts, in seconds.
+inline std::uint32_t fact_time(Monotonic now) {
+  return static_cast<std::uint32_t>(monotonic_milliseconds(now) / 1000);
+}
+
 class CatalogLookup {
 public:
   CatalogLookup(const BackendServices& services, ServiceClient& client, WaitQueue& waiters);

@@ -19,11 +19,6 @@ constexpr std::size_t kMaxFactsMemory = 24U << 20U;
 constexpr std::size_t kMaxContexts = 50000; // 10,000 tenants with several paths each
 constexpr std::size_t kMaxLongFacts = 1000;
 
-std::uint32_t whole_seconds(Monotonic now) {
-  return static_cast<std::uint32_t>(
-      std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count());
-}
-
 std::shared_ptr<parser::Entry> entry_of(parser::Statement statement) {
   auto entry = std::make_shared<parser::Entry>();
   entry->facts.statements.push_back(std::move(statement));
@@ -38,9 +33,7 @@ FactsPtr long_entry(parser::StatementFacts facts) {
 }
 
 lb::Target fresh_session_target(const Resolution& resolution, const lb::Policy& policy) {
-  lb::RouteItem item;
-  item.facts = &resolution.facts->facts;
-  item.resolved = &resolution.resolved;
+  const lb::RouteItem item{.facts = &resolution.facts->facts, .resolved = &resolution.resolved};
   lb::SessionRouting session;
   session.reads_back_locals = true;
   return lb::route({&item, 1}, session, policy);
@@ -135,38 +128,32 @@ ContextId Resolver::context(NameContext context) {
   return it->second;
 }
 
-std::size_t Resolver::ContextHash::operator()(const NameContext& context) const {
-  std::size_t hash = std::hash<std::string>()(context.database);
-  for (const std::string& schema : context.search_path)
-    hash = hash * 31 + std::hash<std::string>()(schema);
-  return hash;
-}
-
 lb::ResolveInput Resolver::input(ContextId context) const {
   const NameContext& names = contexts_[context];
   return {names.database, names.search_path, names.search_path_known, names.foreign_encoding};
 }
 
 void Resolver::fill(Resolution& resolution, ContextId context) {
-  catalog_.set_now(whole_seconds(runtime_.loop().now()));
+  const parser::StatementFacts& facts = resolution.facts->facts;
+  catalog_.set_now(fact_time(runtime_.loop().now()));
   catalog_.set_max_age(static_cast<std::uint32_t>(runtime_.config().relcache_expire));
-  resolution.at = whole_seconds(runtime_.loop().now());
+  resolution.at = fact_time(runtime_.loop().now());
   resolution.uses = {watched_[context], {}};
-  resolution.resolved = lb::resolve(resolution.facts->facts, input(context), runtime_.policy(),
+  resolution.resolved = lb::resolve(facts, input(context), runtime_.policy(),
                                     WatchedCatalog(catalog_, lookup_.watch(), resolution.uses));
   CatalogWatch::on_use(resolution.uses, runtime_.loop().now());
-  resolution.effects = lb::effects(resolution.facts->facts, resolution.resolved);
-  resolution.sequences = lb::sequence_use(resolution.facts->facts, resolution.resolved, false);
-  resolution.sequences_told = lb::sequence_use(resolution.facts->facts, resolution.resolved, true);
-  resolution.prepared = lb::prepared_use(resolution.facts->facts, resolution.resolved);
+  resolution.effects = lb::effects(facts, resolution.resolved);
+  resolution.sequences = lb::sequence_use(facts, resolution.resolved, false);
+  resolution.sequences_told = lb::sequence_use(facts, resolution.resolved, true);
+  resolution.prepared = lb::prepared_use(facts, resolution.resolved);
   resolution.reads = read_keys(contexts_[context].database, resolution.resolved);
   resolution.writes = write_keys(contexts_[context].database, resolution.resolved.writes);
   const lb::Target target = fresh_session_target(resolution, runtime_.policy());
   has_seen_folding_ |= resolution.resolved.code.has(parser::Effect::FoldsSetting);
   resolution.plain = plain_target(resolution, target);
   resolution.cacheability =
-      lb::cacheability(resolution.facts->facts, resolution.resolved, resolution.plain.has_value());
-  resolution.own_reason = own_reason(resolution.facts->facts, target);
+      lb::cacheability(facts, resolution.resolved, resolution.plain.has_value());
+  resolution.own_reason = own_reason(facts, target);
   resolution.obstacle = find_obstacle(*this, context, runtime_.policy(), resolution);
   if (!resolution.resolved.missing.empty())
     lookup_.want(contexts_[context].database, resolution.resolved.missing);
@@ -206,11 +193,11 @@ bool Resolver::expired(const Resolution& resolution) const {
   // A name that was not in the catalog may be there by now.
   const auto limit = resolution.resolved.unverified.empty() ? runtime_.config().relcache_expire : 1;
   return limit > 0 &&
-         whole_seconds(runtime_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
+         fact_time(runtime_.loop().now()) - resolution.at >= static_cast<std::uint32_t>(limit);
 }
 
 lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
-  catalog_.set_now(whole_seconds(runtime_.loop().now()));
+  catalog_.set_now(fact_time(runtime_.loop().now()));
   std::vector<lb::Missing> missing;
   const lb::Verified verdict =
       lb::verify(use, input(context), runtime_.policy(), catalog_, &missing);
@@ -220,7 +207,7 @@ lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
 
 std::optional<lb::TableSet> Resolver::tables_behind(const parser::Name& relation,
                                                     ContextId context) {
-  catalog_.set_now(whole_seconds(runtime_.loop().now()));
+  catalog_.set_now(fact_time(runtime_.loop().now()));
   std::vector<lb::Missing> missing;
   auto tables = lb::tables_behind(relation, input(context), runtime_.policy(), catalog_, missing);
   if (!missing.empty()) lookup_.want(contexts_[context].database, missing);
@@ -229,7 +216,7 @@ std::optional<lb::TableSet> Resolver::tables_behind(const parser::Name& relation
 
 bool Resolver::may_have_relation(std::string_view name, ContextId context) {
   const std::string& database = contexts_[context].database;
-  catalog_.set_now(whole_seconds(runtime_.loop().now()));
+  catalog_.set_now(fact_time(runtime_.loop().now()));
   const shmem::CatalogAnswer answer = catalog_.find(database, shmem::FactKind::Relation, name);
   return answer.known == shmem::Known::Unknown || !answer.schemas.empty();
 }

@@ -2,12 +2,14 @@
 // context, remembered until the catalogue's epoch changes: a repeated statement costs two look-ups.
 #pragma once
 
+#include <boost/container_hash/hash.hpp>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "analysis/effects.h"
@@ -39,6 +41,9 @@ struct NameContext {
   bool search_path_known = false;
   bool foreign_encoding = false;
   bool operator==(const NameContext&) const = default;
+  friend std::size_t hash_value(const NameContext& context) {
+    return boost::hash_value(std::tie(context.database, context.search_path));
+  }
 };
 
 struct Resolution {
@@ -121,9 +126,6 @@ private:
       return std::hash<const void*>()(key.facts) * 31 + key.context;
     }
   };
-  struct ContextHash {
-    std::size_t operator()(const NameContext& context) const;
-  };
   void fill(Resolution& resolution, ContextId context);
   bool expired(const Resolution& resolution) const;
 
@@ -135,7 +137,7 @@ private:
   std::map<std::string, FactsPtr> long_facts_; // by kind and names
   std::vector<NameContext> contexts_;
   std::vector<CatalogWatch::Database*> watched_; // by context
-  boost::unordered_flat_map<NameContext, ContextId, ContextHash> context_ids_;
+  boost::unordered_flat_map<NameContext, ContextId> context_ids_;
   boost::unordered_flat_map<Key, std::unique_ptr<Resolution>, KeyHash> resolutions_;
   std::size_t facts_memory_ = 0; // kept alive by resolutions_
   Resolution once_;
