@@ -64,7 +64,7 @@ void parse(std::string_view text, StatementFacts& facts) {
     end = static_cast<std::size_t>(std::max(raw->stmt_location, 0) + std::max(raw->stmt_len, 0));
     Statement statement;
     FactWalker walker(slice(text, raw->stmt_location, raw->stmt_len), statement);
-    walker.run(*raw->stmt);
+    if (const Message* message = message_in(raw->stmt)) walker.run(*message);
     if (walker.too_deep()) return unknown(facts);
     facts.exact_text_only = facts.exact_text_only || walker.exact_text_only();
     facts.statements.push_back(std::move(statement));

@@ -87,7 +87,7 @@ std::optional<Objects> changed_objects(const Message& statement, const Statement
 
 std::string_view template_of(const PgQuery__CreatedbStmt& create) {
   for (std::size_t i = 0; i < create.n_options; ++i) {
-    const PgQuery__DefElem* option = option_of(create.options[i]);
+    const auto* option = as<PgQuery__DefElem>(create.options[i]);
     if (option != nullptr && text_of(option->defname) == "template" && option->arg != nullptr)
       return string_of(option->arg);
   }

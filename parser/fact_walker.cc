@@ -73,7 +73,7 @@ const PgQuery__WithClause* with_clause(const Message& message) {
 Statement analyze_block(const PgQuery__DoStmt& block) {
   PlpgsqlSource source;
   for (std::size_t i = 0; i < block.n_args; ++i) {
-    const PgQuery__DefElem* option = option_of(block.args[i]);
+    const auto* option = as<PgQuery__DefElem>(block.args[i]);
     const std::string_view value = string_of(option->arg);
     if (text_of(option->defname) == "as") {
       source.body = value;
@@ -99,12 +99,7 @@ void add_own_code(const Message& message, Statement& out) {
 
 } // namespace
 
-void FactWalker::run(const PgQuery__Node& node) {
-  for_each_child(
-      node.base, [&](const Message& message) { statement(message); }, [](std::string_view) {});
-}
-
-void FactWalker::statement(const Message& message) {
+void FactWalker::run(const Message& message) {
   read_statement(message, text_, statement_);
   exact_ = !literals_are_data(statement_);
   if (const auto* select = as<PgQuery__SelectStmt>(message))
@@ -276,7 +271,7 @@ void FactWalker::on_query_call(std::string_view function, const PgQuery__FuncCal
   // The second argument of crosstab() is a query or a number.
   const std::size_t queries = function.starts_with("crosstab") ? 2 : 1;
   for (std::size_t i = 0; i < std::min(queries, call.n_args); ++i) {
-    const PgQuery__AConst* constant = constant_of(call.args[i]);
+    const auto* constant = as<PgQuery__AConst>(call.args[i]);
     if (constant == nullptr || constant->val_case == PG_QUERY__A__CONST__VAL_SVAL)
       merge_code(analyze_dynamic_sql(evaluate_text(call.args[i])), statement_);
   }

@@ -16,15 +16,14 @@ public:
   // TEXT: the text of this statement alone. Both outlive the walker.
   FactWalker(std::string_view text, Statement& statement) : text_(text), statement_(statement) {}
 
-  // NODE holds the statement.
-  void run(const PgQuery__Node& node);
+  // MESSAGE is the statement.
+  void run(const Message& message);
 
   // The tree is deeper than kMaxDepth: the facts are not whole.
   bool too_deep() const { return too_deep_; }
   bool exact_text_only() const { return exact_; }
 
 private:
-  void statement(const Message& message);
   // TARGET: if MESSAGE is a relation it is written, not read.
   void visit(const Message& message, bool target);
   void visit_children(const Message& message, bool target);

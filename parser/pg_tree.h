@@ -62,6 +62,7 @@ WEIR_PG_MESSAGE(CreateTableSpaceStmt, create_table_space_stmt);
 WEIR_PG_MESSAGE(CreatedbStmt, createdb_stmt);
 WEIR_PG_MESSAGE(DeallocateStmt, deallocate_stmt);
 WEIR_PG_MESSAGE(DeclareCursorStmt, declare_cursor_stmt);
+WEIR_PG_MESSAGE(DefElem, def_elem);
 WEIR_PG_MESSAGE(DeleteStmt, delete_stmt);
 WEIR_PG_MESSAGE(DiscardStmt, discard_stmt);
 WEIR_PG_MESSAGE(DoStmt, do_stmt);
@@ -79,23 +80,28 @@ WEIR_PG_MESSAGE(IndexStmt, index_stmt);
 WEIR_PG_MESSAGE(InsertStmt, insert_stmt);
 WEIR_PG_MESSAGE(IntoClause, into_clause);
 WEIR_PG_MESSAGE(JoinExpr, join_expr);
+WEIR_PG_MESSAGE(List, list);
 WEIR_PG_MESSAGE(ListenStmt, listen_stmt);
 WEIR_PG_MESSAGE(LockStmt, lock_stmt);
 WEIR_PG_MESSAGE(LockingClause, locking_clause);
 WEIR_PG_MESSAGE(MergeStmt, merge_stmt);
 WEIR_PG_MESSAGE(Node, node);
 WEIR_PG_MESSAGE(NotifyStmt, notify_stmt);
+WEIR_PG_MESSAGE(ParamRef, param_ref);
 WEIR_PG_MESSAGE(PrepareStmt, prepare_stmt);
+WEIR_PG_MESSAGE(RangeFunction, range_function);
 WEIR_PG_MESSAGE(RangeTableSample, range_table_sample);
 WEIR_PG_MESSAGE(RangeVar, range_var);
 WEIR_PG_MESSAGE(ReindexStmt, reindex_stmt);
 WEIR_PG_MESSAGE(RenameStmt, rename_stmt);
+WEIR_PG_MESSAGE(ResTarget, res_target);
 WEIR_PG_MESSAGE(SelectStmt, select_stmt);
 WEIR_PG_MESSAGE(SortBy, sort_by);
 WEIR_PG_MESSAGE(SQLValueFunction, sqlvalue_function);
 WEIR_PG_MESSAGE(SubLink, sub_link);
 WEIR_PG_MESSAGE(TransactionStmt, transaction_stmt);
 WEIR_PG_MESSAGE(TruncateStmt, truncate_stmt);
+WEIR_PG_MESSAGE(TypeCast, type_cast);
 WEIR_PG_MESSAGE(TypeName, type_name);
 WEIR_PG_MESSAGE(UnlistenStmt, unlisten_stmt);
 WEIR_PG_MESSAGE(UpdateStmt, update_stmt);
@@ -113,6 +119,16 @@ template <typename T> inline constexpr const MessageType* kType = TypeOf<T>::val
 // MESSAGE as a T; null if it is something else.
 template <typename T> const T* as(const Message& message) {
   return message.descriptor == kType<T> ? reinterpret_cast<const T*>(&message) : nullptr;
+}
+
+// The message in NODE; null if there is none. Each alternative of a node points to a message.
+inline const Message* message_in(const PgQuery__Node* node) {
+  return node != nullptr ? reinterpret_cast<const Message*>(node->alias) : nullptr;
+}
+
+template <typename T> const T* as(const PgQuery__Node* node) {
+  const Message* message = message_in(node);
+  return message != nullptr ? as<T>(*message) : nullptr;
 }
 
 template <typename T> bool is(const Message& message) {
@@ -134,23 +150,12 @@ inline std::string_view string_of(const PgQuery__Node* node) {
   return text_of(node->string->sval);
 }
 
-// NODE as a constant; null if it is something else.
-inline const PgQuery__AConst* constant_of(const PgQuery__Node* node) {
-  return node != nullptr && node->node_case == PG_QUERY__NODE__NODE_A_CONST ? node->a_const
-                                                                            : nullptr;
-}
-
 inline bool has_returning(const PgQuery__InsertStmt& insert) {
 #if PG_VERSION_NUM >= 180000
   return insert.returning_clause != nullptr;
 #else
   return insert.n_returning_list > 0;
 #endif
-}
-
-inline const PgQuery__DefElem* option_of(const PgQuery__Node* node) {
-  return node != nullptr && node->node_case == PG_QUERY__NODE__NODE_DEF_ELEM ? node->def_elem
-                                                                             : nullptr;
 }
 
 } // namespace weir::parser

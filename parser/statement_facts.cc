@@ -7,7 +7,6 @@
 #include "parser/pg_version.h"
 #include "parser/settings/set_facts.h"
 #include "parser/statement_kind.h"
-#include "parser/walk.h"
 
 namespace weir::parser {
 namespace {
@@ -57,7 +56,7 @@ bool detaches_concurrently(const PgQuery__AlterTableStmt& alter) {
 
 bool moves_tablespace(const PgQuery__AlterDatabaseStmt& alter) {
   return std::any_of(alter.options, alter.options + alter.n_options, [](const PgQuery__Node* node) {
-    const PgQuery__DefElem* option = option_of(node);
+    const auto* option = as<PgQuery__DefElem>(node);
     return option != nullptr && text_of(option->defname) == "tablespace";
   });
 }
@@ -103,25 +102,20 @@ void read_name_or_all(const char* name, Statement& out) {
 }
 
 void read_copy(const PgQuery__CopyStmt& copy, Statement& out) {
-  const bool reads =
-      copy.query == nullptr || copy.query->node_case == PG_QUERY__NODE__NODE_SELECT_STMT;
+  const bool reads = copy.query == nullptr || as<PgQuery__SelectStmt>(copy.query) != nullptr;
   const bool to_client =
       copy.is_from == 0 && copy.is_program == 0 && text_of(copy.filename).empty();
   if (reads && to_client) out.kind = StatementKind::CopyOut;
 }
 
 StatementKind kind_of(const PgQuery__Node* node) {
-  StatementKind kind = StatementKind::Unknown;
-  if (node != nullptr)
-    for_each_child(
-        node->base, [&](const Message& message) { kind = statement_kind(name_of(message)); },
-        [](std::string_view) {});
-  return kind;
+  const Message* message = message_in(node);
+  return message != nullptr ? statement_kind(name_of(*message)) : StatementKind::Unknown;
 }
 
 void read_explain(const PgQuery__ExplainStmt& explain, Statement& out) {
   const auto tells_settings = [](const PgQuery__Node* node) {
-    const PgQuery__DefElem* option = option_of(node);
+    const auto* option = as<PgQuery__DefElem>(node);
     return option != nullptr && lower(text_of(option->defname)) == "settings";
   };
   if (std::none_of(explain.options, explain.options + explain.n_options, tells_settings))

@@ -122,7 +122,7 @@ SqlTexts evaluate_variable(const PgQuery__ColumnRef& column, const TextVariables
 
 SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int depth) {
   if (node == nullptr || ++depth > kMaxDepth) return {};
-  if (const PgQuery__AConst* constant = constant_of(node))
+  if (const auto* constant = as<PgQuery__AConst>(node))
     return constant->val_case == PG_QUERY__A__CONST__VAL_SVAL
                ? SqlTexts(std::string(text_of(constant->sval->sval)))
                : SqlTexts();
@@ -265,11 +265,9 @@ SqlTexts evaluate_text(std::string_view expression, const TextVariables& variabl
   if (nests_too_deep(expression)) return {};
   const PgTree tree("SELECT " + std::string(expression));
   if (tree.get() == nullptr || tree.get()->n_stmts != 1) return {};
-  const PgQuery__Node* statement = tree.get()->stmts[0]->stmt;
-  if (statement->node_case != PG_QUERY__NODE__NODE_SELECT_STMT) return {};
-  const PgQuery__SelectStmt& select = *statement->select_stmt;
-  if (select.n_target_list != 1 || select.n_from_clause > 0) return {};
-  return evaluate_text(select.target_list[0]->res_target->val, variables);
+  const auto* select = as<PgQuery__SelectStmt>(tree.get()->stmts[0]->stmt);
+  if (select == nullptr || select->n_target_list != 1 || select->n_from_clause > 0) return {};
+  return evaluate_text(select->target_list[0]->res_target->val, variables);
 }
 
 Statement analyze_dynamic_sql(const SqlTexts& sql) {

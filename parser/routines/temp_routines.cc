@@ -19,14 +19,13 @@ Statement analyze_temp_routine(const PgQuery__CreateFunctionStmt& create) {
   std::string_view language;
   std::string_view body;
   for (const PgQuery__Node* node : std::span(create.options, create.n_options)) {
-    const PgQuery__DefElem* option = option_of(node);
+    const auto* option = as<PgQuery__DefElem>(node);
     if (option == nullptr || option->arg == nullptr) continue;
     const std::string_view name = text_of(option->defname);
     if (name == "set") return unknown_code();
     if (name == "language") language = string_of(option->arg);
-    const bool is_list = option->arg->node_case == PG_QUERY__NODE__NODE_LIST;
-    if (name == "as" && is_list && option->arg->list->n_items == 1)
-      body = string_of(option->arg->list->items[0]);
+    const auto* list = as<PgQuery__List>(option->arg);
+    if (name == "as" && list != nullptr && list->n_items == 1) body = string_of(list->items[0]);
   }
   if (body.empty()) return unknown_code();
   if (language == "sql") return analyze_sql(body);
@@ -43,10 +42,9 @@ Statement analyze_temp_routine(const PgQuery__CreateFunctionStmt& create) {
 } // namespace
 
 void TempRoutines::add(const PgQuery__Node& node, StatementFacts& facts) {
-  if (node.node_case == PG_QUERY__NODE__NODE_CREATE_FUNCTION_STMT)
-    return on_create(*node.create_function_stmt, facts);
+  if (const auto* create = as<PgQuery__CreateFunctionStmt>(&node)) return on_create(*create, facts);
   if (routines_.empty()) return;
-  if (node.node_case == PG_QUERY__NODE__NODE_DROP_STMT) return on_drop(*node.drop_stmt, facts);
+  if (const auto* drop = as<PgQuery__DropStmt>(&node)) return on_drop(*drop, facts);
   if (facts.statements.back().kind == StatementKind::Select) inline_calls(facts.statements.back());
 }
 

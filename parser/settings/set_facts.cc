@@ -31,7 +31,8 @@ Isolation isolation_of(std::string_view level) {
 }
 
 // The text of a constant as SET would take it; false: NULL, a bit string or none.
-bool literal_text(const PgQuery__AConst* constant, std::string& out) {
+bool literal_text(const PgQuery__Node* node, std::string& out) {
+  const auto* constant = as<PgQuery__AConst>(node);
   if (constant == nullptr || constant->isnull != 0) return false;
   switch (constant->val_case) {
   case PG_QUERY__A__CONST__VAL_SVAL: out = text_of(constant->sval->sval); return true;
@@ -76,7 +77,7 @@ void read_set_transaction(const PgQuery__VariableSetStmt& set, std::string_view 
   if (name == "transaction snapshot") return;
   std::string value;
   const bool plain = set.kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE && set.n_args == 1 &&
-                     literal_text(constant_of(set.args[0]), value);
+                     literal_text(set.args[0], value);
   if (!plain || !set_mode(name, lower(value), out.transaction)) out.opaque_effects = true;
 }
 
@@ -93,11 +94,9 @@ std::string sql_quoted(std::string_view text) {
   return out;
 }
 
-const PgQuery__FuncCall* call_of(const PgQuery__Node* target) {
-  if (target == nullptr || target->node_case != PG_QUERY__NODE__NODE_RES_TARGET) return nullptr;
-  const PgQuery__Node* value = target->res_target->val;
-  return value != nullptr && value->node_case == PG_QUERY__NODE__NODE_FUNC_CALL ? value->func_call
-                                                                                : nullptr;
+const PgQuery__FuncCall* call_of(const PgQuery__Node* node) {
+  const auto* target = as<PgQuery__ResTarget>(node);
+  return target != nullptr ? as<PgQuery__FuncCall>(target->val) : nullptr;
 }
 
 bool is_set_config(const PgQuery__FuncCall& call) {
@@ -112,23 +111,24 @@ bool is_set_config(const PgQuery__FuncCall& call) {
 }
 
 const PgQuery__Node* without_cast(const PgQuery__Node* node) {
-  if (node->node_case != PG_QUERY__NODE__NODE_TYPE_CAST) return node;
-  const PgQuery__TypeName& type = *node->type_cast->type_name;
+  const auto* cast = as<PgQuery__TypeCast>(node);
+  if (cast == nullptr) return node;
+  const PgQuery__TypeName& type = *cast->type_name;
   const std::string_view name = string_of(type.names[type.n_names - 1]);
   const bool keeps_value = type.n_typmods == 0 && (name == "text" || name == "varchar" ||
                                                    name == "bool" || name == "boolean");
-  return keeps_value ? node->type_cast->arg : node;
+  return keeps_value ? cast->arg : node;
 }
 
 std::optional<SetConfigCall::Argument> read_argument(const PgQuery__Node* node) {
   node = without_cast(node);
-  if (node->node_case == PG_QUERY__NODE__NODE_PARAM_REF && node->param_ref->number > 0)
-    return SetConfigCall::Argument{node->param_ref->number, {}};
-  const PgQuery__AConst* constant = constant_of(node);
+  if (const auto* parameter = as<PgQuery__ParamRef>(node); parameter && parameter->number > 0)
+    return SetConfigCall::Argument{parameter->number, {}};
+  const auto* constant = as<PgQuery__AConst>(node);
   std::string text;
   if (constant != nullptr && constant->isnull != 0) return SetConfigCall::Argument{};
-  if (!literal_text(constant, text) || (constant->val_case != PG_QUERY__A__CONST__VAL_SVAL &&
-                                        constant->val_case != PG_QUERY__A__CONST__VAL_BOOLVAL))
+  if (!literal_text(node, text) || (constant->val_case != PG_QUERY__A__CONST__VAL_SVAL &&
+                                    constant->val_case != PG_QUERY__A__CONST__VAL_BOOLVAL))
     return std::nullopt;
   return SetConfigCall::Argument{0, std::move(text)};
 }
@@ -189,7 +189,7 @@ std::optional<SetChange> change_of(const SetConfigCall& call) {
 bool path_text(const PgQuery__VariableSetStmt& set, std::string& out) {
   for (std::size_t i = 0; i < set.n_args; ++i) {
     std::string schema;
-    if (!literal_text(constant_of(set.args[i]), schema)) return false;
+    if (!literal_text(set.args[i], schema)) return false;
     const bool simple = std::all_of(schema.begin(), schema.end(), [](char c) {
       return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' || c == '$';
     });
@@ -240,9 +240,9 @@ bool is_same_on_all_nodes(std::string_view parameter) {
 
 void read_modes(std::size_t count, PgQuery__Node* const* options, TransactionModes& modes) {
   for (std::size_t i = 0; i < count; ++i) {
-    const PgQuery__DefElem* option = option_of(options[i]);
+    const auto* option = as<PgQuery__DefElem>(options[i]);
     std::string value;
-    if (option == nullptr || !literal_text(constant_of(option->arg), value)) continue;
+    if (option == nullptr || !literal_text(option->arg, value)) continue;
     set_mode(text_of(option->defname), lower(value), modes);
   }
 }
@@ -263,10 +263,9 @@ void read_set(const PgQuery__VariableSetStmt& set, std::string_view text, Statem
   change.parameter = name == "session characteristics" ? "session_characteristics" : name;
   switch (set.kind) {
   case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE:
-    change.has_literal =
-        name == "search_path"
-            ? path_text(set, change.literal)
-            : set.n_args == 1 && literal_text(constant_of(set.args[0]), change.literal);
+    change.has_literal = name == "search_path"
+                             ? path_text(set, change.literal)
+                             : set.n_args == 1 && literal_text(set.args[0], change.literal);
     break;
   case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_DEFAULT: change.to_default = true; break;
   case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI:

@@ -7,59 +7,53 @@ namespace {
 
 // alias->>index
 bool is_element(const PgQuery__Node* node, std::string_view alias, int index) {
-  if (node->node_case != PG_QUERY__NODE__NODE_A_EXPR) return false;
-  const PgQuery__AExpr& expression = *node->a_expr;
-  if (expression.kind != PG_QUERY__A__EXPR__KIND__AEXPR_OP || expression.n_name != 1 ||
-      string_of(expression.name[0]) != "->>")
+  const auto* expression = as<PgQuery__AExpr>(node);
+  if (expression == nullptr || expression->kind != PG_QUERY__A__EXPR__KIND__AEXPR_OP ||
+      expression->n_name != 1 || string_of(expression->name[0]) != "->>")
     return false;
-  if (expression.lexpr == nullptr || expression.lexpr->node_case != PG_QUERY__NODE__NODE_COLUMN_REF)
-    return false;
-  const PgQuery__ColumnRef& column = *expression.lexpr->column_ref;
-  const PgQuery__AConst* constant = constant_of(expression.rexpr);
+  const auto* column = as<PgQuery__ColumnRef>(expression->lexpr);
+  const auto* constant = as<PgQuery__AConst>(expression->rexpr);
   const bool has_index = constant != nullptr &&
                          constant->val_case == PG_QUERY__A__CONST__VAL_IVAL &&
                          constant->ival->ival == index;
-  return has_index && column.n_fields == 1 && string_of(column.fields[0]) == alias;
+  return has_index && column && column->n_fields == 1 && string_of(column->fields[0]) == alias;
 }
 
 // The argument of json_array_elements(), if that is the whole FROM item.
 const PgQuery__Node* expanded_array(const PgQuery__RangeFunction& range) {
-  if (range.n_functions != 1 || range.ordinality != 0 ||
-      range.functions[0]->node_case != PG_QUERY__NODE__NODE_LIST)
-    return nullptr;
-  const PgQuery__List& function = *range.functions[0]->list;
-  if (function.n_items == 0 || function.items[0]->node_case != PG_QUERY__NODE__NODE_FUNC_CALL)
-    return nullptr;
-  const PgQuery__FuncCall& call = *function.items[0]->func_call;
-  const bool is_builtin = call.n_funcname == 1 || string_of(call.funcname[0]) == "pg_catalog";
-  const std::string_view name = string_of(call.funcname[call.n_funcname - 1]);
+  if (range.n_functions != 1 || range.ordinality != 0) return nullptr;
+  const auto* function = as<PgQuery__List>(range.functions[0]);
+  if (function == nullptr || function->n_items == 0) return nullptr;
+  const auto* call = as<PgQuery__FuncCall>(function->items[0]);
+  if (call == nullptr) return nullptr;
+  const bool is_builtin = call->n_funcname == 1 || string_of(call->funcname[0]) == "pg_catalog";
+  const std::string_view name = string_of(call->funcname[call->n_funcname - 1]);
   const bool expands = name == "json_array_elements" || name == "jsonb_array_elements";
-  return is_builtin && expands && call.n_args == 1 ? call.args[0] : nullptr;
+  return is_builtin && expands && call->n_args == 1 ? call->args[0] : nullptr;
 }
 
 const PgQuery__Node* without_json_cast(const PgQuery__Node* node) {
-  if (node->node_case != PG_QUERY__NODE__NODE_TYPE_CAST) return node;
-  const PgQuery__TypeName& type = *node->type_cast->type_name;
-  const std::string_view name = string_of(type.names[type.n_names - 1]);
-  return name == "json" || name == "jsonb" ? node->type_cast->arg : node;
+  const auto* cast = as<PgQuery__TypeCast>(node);
+  if (cast == nullptr) return node;
+  const std::string_view name = string_of(cast->type_name->names[cast->type_name->n_names - 1]);
+  return name == "json" || name == "jsonb" ? cast->arg : node;
 }
 
 } // namespace
 
 std::optional<int> setting_list_parameter(const PgQuery__FuncCall& call,
                                           const PgQuery__Node& from) {
-  if (from.node_case != PG_QUERY__NODE__NODE_RANGE_FUNCTION) return std::nullopt;
-  const PgQuery__Alias* alias = from.range_function->alias;
-  const PgQuery__Node* array = expanded_array(*from.range_function);
-  if (alias == nullptr || array == nullptr) return std::nullopt;
+  const auto* range = as<PgQuery__RangeFunction>(&from);
+  const PgQuery__Node* array = range != nullptr ? expanded_array(*range) : nullptr;
+  if (array == nullptr || range->alias == nullptr) return std::nullopt;
+  const PgQuery__Alias* alias = range->alias;
   const std::string_view element =
       alias->n_colnames == 0 ? text_of(alias->aliasname) : string_of(alias->colnames[0]);
   if (!is_element(call.args[0], element, 0) || !is_element(call.args[1], element, 1))
     return std::nullopt;
-  array = without_json_cast(array);
-  if (array->node_case != PG_QUERY__NODE__NODE_PARAM_REF || array->param_ref->number <= 0)
-    return std::nullopt;
-  return array->param_ref->number;
+  const auto* parameter = as<PgQuery__ParamRef>(without_json_cast(array));
+  if (parameter == nullptr || parameter->number <= 0) return std::nullopt;
+  return parameter->number;
 }
 
 std::optional<std::vector<SetConfigCall>> read_setting_list(std::string_view json) {

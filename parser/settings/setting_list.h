@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "parser/facts.h"
-#include "parser/walk.h"
+#include "parser/pg_tree.h"
 
 namespace weir::parser {
 
