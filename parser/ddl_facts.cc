@@ -153,11 +153,9 @@ const PgQuery__RangeVar* relation_made(const Message& statement) {
 
 // A view of a temporary table becomes temporary by itself; other kinds are what they say.
 bool cannot_touch_temp(const Message& statement) {
-  return is<PgQuery__CreateStmt>(statement) || is<PgQuery__CreateTableAsStmt>(statement) ||
-         is<PgQuery__CreateSeqStmt>(statement) || is<PgQuery__SelectStmt>(statement) ||
-         is<PgQuery__DropStmt>(statement) || is<PgQuery__IndexStmt>(statement) ||
-         is<PgQuery__TruncateStmt>(statement) || is<PgQuery__CommentStmt>(statement) ||
-         is<PgQuery__GrantStmt>(statement);
+  return is<PgQuery__CreateStmt, PgQuery__CreateTableAsStmt, PgQuery__CreateSeqStmt,
+            PgQuery__SelectStmt, PgQuery__DropStmt, PgQuery__IndexStmt, PgQuery__TruncateStmt,
+            PgQuery__CommentStmt, PgQuery__GrantStmt>(statement);
 }
 
 bool drops_unqualified_relations(const Message& statement) {

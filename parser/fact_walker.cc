@@ -52,8 +52,8 @@ bool literals_are_data(const Statement& statement) {
 }
 
 bool is_modification(const Message& message) {
-  return is<PgQuery__InsertStmt>(message) || is<PgQuery__UpdateStmt>(message) ||
-         is<PgQuery__DeleteStmt>(message) || is<PgQuery__MergeStmt>(message);
+  return is<PgQuery__InsertStmt, PgQuery__UpdateStmt, PgQuery__DeleteStmt, PgQuery__MergeStmt>(
+      message);
 }
 
 // The WITH clause of MESSAGE, whatever statement that is; null if it has none.
@@ -162,13 +162,12 @@ bool FactWalker::writes(const Message& parent, const Message& child, bool parent
   if (is<PgQuery__Node>(parent)) return parent_is_target;
   // REINDEX, CLUSTER, REFRESH: no trigger runs, and what they name may be an index.
   if (statement_.kind == StatementKind::OtherWrite) return false;
-  if (is<PgQuery__TruncateStmt>(parent) || is<PgQuery__LockStmt>(parent))
-    return true; // lists of nodes
+  if (is<PgQuery__TruncateStmt, PgQuery__LockStmt>(parent)) return true; // lists of nodes
   if (!is<PgQuery__RangeVar>(child)) return false;
   if (const auto* copy = as<PgQuery__CopyStmt>(parent)) return copy->is_from != 0;
   // What FROM names is wrapped in nodes: a relation that is a field of a statement itself is what
   // that works on.
-  return is<PgQuery__IntoClause>(parent) || is<PgQuery__VacuumRelation>(parent) ||
+  return is<PgQuery__IntoClause, PgQuery__VacuumRelation>(parent) ||
          name_of(parent).ends_with("Stmt");
 }
 

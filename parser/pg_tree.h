@@ -131,8 +131,8 @@ template <typename T> const T* as(const PgQuery__Node* node) {
   return message != nullptr ? as<T>(*message) : nullptr;
 }
 
-template <typename T> bool is(const Message& message) {
-  return as<T>(message) != nullptr;
+template <typename... AnyOf> bool is(const Message& message) {
+  return ((message.descriptor == kType<AnyOf>) || ...);
 }
 
 inline std::string_view name_of(const Message& message) {

@@ -12,6 +12,7 @@ namespace weir::parser {
 namespace {
 
 void read_transaction(const PgQuery__TransactionStmt& transaction, Statement& out) {
+  using enum StatementKind;
   out.identifier = text_of(transaction.savepoint_name);
   out.transaction.chain = transaction.chain != 0;
   read_modes(transaction.n_options, transaction.options, out.transaction);
@@ -19,29 +20,21 @@ void read_transaction(const PgQuery__TransactionStmt& transaction, Statement& ou
   case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_START:
     out.identifier = "start transaction"; // its tag is another one
     [[fallthrough]];
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN: out.kind = StatementKind::Begin; break;
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT: out.kind = StatementKind::Commit; break;
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK:
-    out.kind = StatementKind::Rollback;
-    break;
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_SAVEPOINT:
-    out.kind = StatementKind::Savepoint;
-    break;
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_RELEASE:
-    out.kind = StatementKind::Release;
-    break;
-  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO:
-    out.kind = StatementKind::RollbackTo;
-    break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN: out.kind = Begin; break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT: out.kind = Commit; break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK: out.kind = Rollback; break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_SAVEPOINT: out.kind = Savepoint; break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_RELEASE: out.kind = Release; break;
+  case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO: out.kind = RollbackTo; break;
   case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT_PREPARED:
   case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_PREPARED:
     out.no_transaction_block = true;
     [[fallthrough]];
   case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_PREPARE:
-    out.kind = StatementKind::TwoPhase;
+    out.kind = TwoPhase;
     out.identifier = text_of(transaction.gid);
     break;
-  default: out.kind = StatementKind::Unknown;
+  default: out.kind = Unknown;
   }
 }
 
@@ -74,14 +67,10 @@ bool refuses_block(const Message& statement) {
   if (const auto* discard = as<PgQuery__DiscardStmt>(statement)) {
     return discard->target == PG_QUERY__DISCARD_MODE__DISCARD_ALL;
   }
-  return is<PgQuery__CreatedbStmt>(statement) || is<PgQuery__DropdbStmt>(statement) ||
-         is<PgQuery__CreateTableSpaceStmt>(statement) ||
-         is<PgQuery__DropTableSpaceStmt>(statement) || is<PgQuery__AlterSystemStmt>(statement) ||
-         is<PgQuery__ClusterStmt>(statement) || is<PgQuery__ReindexStmt>(statement) ||
-         is<PgQuery__CreateSubscriptionStmt>(statement) ||
-         is<PgQuery__AlterSubscriptionStmt>(statement) ||
-         is<PgQuery__DropSubscriptionStmt>(statement) || is<PgQuery__CallStmt>(statement) ||
-         is<PgQuery__DoStmt>(statement);
+  return is<PgQuery__CreatedbStmt, PgQuery__DropdbStmt, PgQuery__CreateTableSpaceStmt,
+            PgQuery__DropTableSpaceStmt, PgQuery__AlterSystemStmt, PgQuery__ClusterStmt,
+            PgQuery__ReindexStmt, PgQuery__CreateSubscriptionStmt, PgQuery__AlterSubscriptionStmt,
+            PgQuery__DropSubscriptionStmt, PgQuery__CallStmt, PgQuery__DoStmt>(statement);
 }
 
 void read_discard(const PgQuery__DiscardStmt& discard, Statement& out) {
@@ -177,17 +166,13 @@ void read_statement(const Message& statement, std::string_view text, Statement& 
     read_names(statement, out);
   }
   // They go over the rows of what they name, and run its checks, defaults or triggers.
-  if (is<PgQuery__AlterTableStmt>(statement) || is<PgQuery__TruncateStmt>(statement))
+  if (is<PgQuery__AlterTableStmt, PgQuery__TruncateStmt>(statement))
     out.body = StatementKind::Update;
-  if (name_of(statement) == "AlterDomainStmt") // those of tables that it does not name
+  if (is<PgQuery__AlterDomainStmt>(statement)) // those of tables that it does not name
     out.opaque_effects = true;
-  switch (out.kind) {
-  case StatementKind::Do:
-  case StatementKind::Call:
-  case StatementKind::Load:
-  case StatementKind::Unknown: out.opaque_effects = true; break;
-  default: break;
-  }
+  using enum StatementKind;
+  out.opaque_effects |=
+      out.kind == Do || out.kind == Call || out.kind == Load || out.kind == Unknown;
 }
 
 } // namespace weir::parser
