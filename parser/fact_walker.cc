@@ -259,10 +259,8 @@ void FactWalker::on_function(const PgQuery__FuncCall& call) {
     add_set_config_effects(call, statement_.code);
   }
   if (runs_query_text(name.name)) on_query_call(name.name, call);
-  if (const auto setting = replayed_setting_read_by(call))
-    return statement_.code.add(CustomSettings{.read = setting_bit(*setting)});
-  if (reads_computed_setting(call)) statement_.code.add(CustomSettings{.read = kAllSettings});
-  add_once(statement_.functions, std::move(name));
+  const bool reads_replayed_setting = add_setting_read_by(call, statement_.code);
+  if (!reads_replayed_setting) add_once(statement_.functions, std::move(name));
 }
 
 void FactWalker::on_query_call(std::string_view function, const PgQuery__FuncCall& call) {

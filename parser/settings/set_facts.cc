@@ -365,19 +365,14 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
   code.add_computed_name(is_passed ? Effect::SetsPassedName : Effect::SetsUnknownName);
 }
 
-std::optional<std::string> replayed_setting_read_by(const PgQuery__FuncCall& call) {
-  if (!is_current_setting(call)) return std::nullopt;
-  const auto argument = read_argument(call.args[0]);
-  if (!argument || !argument->value) return std::nullopt;
-  std::string name = lower(*argument->value);
-  const bool is_replayed = name.find('.') != std::string::npos || is_same_on_all_nodes(name);
-  return is_replayed ? std::optional(std::move(name)) : std::nullopt;
-}
-
-bool reads_computed_setting(const PgQuery__FuncCall& call) {
+bool add_setting_read_by(const PgQuery__FuncCall& call, CodeEffects& code) {
   if (!is_current_setting(call)) return false;
   const auto argument = read_argument(call.args[0]);
-  return !argument || argument->parameter != 0;
+  if (!argument || argument->parameter != 0) code.add(CustomSettings{.read = kAllSettings});
+  if (!argument || !argument->value) return false;
+  const std::string name = lower(*argument->value);
+  code.add(CustomSettings{.read = setting_bit(name)});
+  return name.find('.') != std::string::npos || is_same_on_all_nodes(name);
 }
 
 } // namespace weir::parser

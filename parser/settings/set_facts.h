@@ -26,10 +26,8 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
 // What any other call of set_config() may do.
 void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code);
 
-// The name in a call of current_setting(), if it is a custom parameter or a built-in one such as
-// TimeZone that has the session's value on every node.
-std::optional<std::string> replayed_setting_read_by(const PgQuery__FuncCall& call);
-// It is a call of current_setting() whose name is bound or computed.
-bool reads_computed_setting(const PgQuery__FuncCall& call);
+// Adds what a call of current_setting() reads; a bound or computed name may be any. True if it is a
+// custom parameter, or a built-in one such as TimeZone that has the session's value on every node.
+bool add_setting_read_by(const PgQuery__FuncCall& call, CodeEffects& code);
 
 } // namespace weir::parser
