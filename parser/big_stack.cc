@@ -36,25 +36,6 @@ private:
   bool guarded_;
 };
 
-class Attributes {
-public:
-  Attributes() : valid_(pthread_attr_init(&attributes_) == 0) {}
-  ~Attributes() {
-    if (valid_) pthread_attr_destroy(&attributes_);
-  }
-  Attributes(const Attributes&) = delete;
-  Attributes& operator=(const Attributes&) = delete;
-
-  bool set_stack(const Stack& stack) {
-    return valid_ && pthread_attr_setstack(&attributes_, stack.bottom(), stack.size()) == 0;
-  }
-  const pthread_attr_t* get() const { return &attributes_; }
-
-private:
-  pthread_attr_t attributes_{};
-  bool valid_;
-};
-
 void* entry(void* work) {
   (*static_cast<const std::function<void()>*>(work))();
   return nullptr;
@@ -64,8 +45,8 @@ void* entry(void* work) {
 
 bool run_on_stack(std::size_t size, const std::function<void()>& work) {
   const Stack stack(size);
-  Attributes attributes;
-  if (!stack.valid() || !attributes.set_stack(stack)) return false;
+  pthread_attr_t attributes{};
+  if (!stack.valid() || pthread_attr_init(&attributes) != 0) return false;
   // Signals are for the thread that runs the event loop: the new one inherits a mask that lets none
   // through.
   sigset_t all;
@@ -73,8 +54,10 @@ bool run_on_stack(std::size_t size, const std::function<void()>& work) {
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
   pthread_t thread{};
-  const bool started = pthread_create(&thread, attributes.get(), entry,
-                                      const_cast<std::function<void()>*>(&work)) == 0;
+  const bool started =
+      pthread_attr_setstack(&attributes, stack.bottom(), stack.size()) == 0 &&
+      pthread_create(&thread, &attributes, entry, const_cast<std::function<void()>*>(&work)) == 0;
+  pthread_attr_destroy(&attributes);
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (started) pthread_join(thread, nullptr);
   return started;
