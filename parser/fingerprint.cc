@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
 #include "parser/hints.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
@@ -134,14 +135,9 @@ private:
   // FLOAT(24) and FLOAT(25) are different types.
   bool is_float_precision() const {
     constexpr std::string_view kFloat = "float";
-    std::string_view before(out_begin_, out_);
-    const auto trim = [&before] {
-      while (!before.empty() && is_space(before.back())) before.remove_suffix(1);
-    };
-    trim();
+    std::string_view before = trim_spaces({out_begin_, out_});
     if (!before.ends_with('(')) return false;
-    before.remove_suffix(1);
-    trim();
+    before = trim_spaces(before.substr(0, before.size() - 1));
     return before.size() >= kFloat.size() &&
            is_same_word(before.substr(before.size() - kFloat.size()), kFloat);
   }
@@ -174,10 +170,7 @@ private:
   bool string() {
     // A string behind a string continues it (across lines); U& in front gives backslashes a
     // meaning.
-    const char* before = out_;
-    while (before != out_begin_ && is_space(before[-1])) --before;
-    if (before != out_begin_ && before[-1] == '\'') return false;
-    if (unicode_prefix()) return false;
+    if (trim_spaces({out_begin_, out_}).ends_with('\'') || unicode_prefix()) return false;
     const char* start = ++at_;
     std::size_t doubled = 0;
     while (true) {

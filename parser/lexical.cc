@@ -1,5 +1,7 @@
 #include "parser/lexical.h"
 
+#include <algorithm>
+
 #include "common/base/ascii.h"
 
 namespace weir::parser {
@@ -7,6 +9,12 @@ namespace {
 
 bool is_one_of(char c, std::string_view set) {
   return set.find(c) != std::string_view::npos;
+}
+
+// The index of the first character from I on that is not of that class.
+template <bool (*kIsOfClass)(char)> std::size_t end_of_run(std::string_view text, std::size_t i) {
+  while (i < text.size() && kIsOfClass(text[i])) ++i;
+  return i;
 }
 
 // Length of the $tag$ at the start of TEXT; 0: it is none.
@@ -32,10 +40,7 @@ std::size_t continuation_length(std::string_view text) {
 
 std::size_t comment_length(std::string_view text, bool& closed) {
   closed = true;
-  if (text.starts_with("--")) {
-    const std::size_t end = text.find_first_of("\r\n");
-    return end == std::string_view::npos ? text.size() : end;
-  }
+  if (text.starts_with("--")) return std::min(text.find_first_of("\r\n"), text.size());
   if (!text.starts_with("/*")) return 0;
   std::size_t depth = 1;
   std::size_t i = 2;
@@ -88,32 +93,24 @@ Token Lexer::word() {
     if (text_[2] == '\'') return quoted(TokenKind::String, 2, false);
     if (text_[2] == '"') return quoted(TokenKind::Name, 2, false);
   }
-  std::size_t i = 1;
-  while (i < text_.size() && is_word_part(text_[i])) ++i;
-  return take(TokenKind::Word, i);
+  return take(TokenKind::Word, end_of_run<is_word_part>(text_, 1));
 }
 
 Token Lexer::number() {
-  const auto digits = [this](std::size_t i) {
-    while (i < text_.size() && is_digit(text_[i])) ++i;
-    return i;
-  };
-  std::size_t i = digits(1);
-  if (i < text_.size() && text_[i] == '.') i = digits(i + 1);
+  std::size_t i = end_of_run<is_digit>(text_, 1);
+  if (i < text_.size() && text_[i] == '.') i = end_of_run<is_digit>(text_, i + 1);
   if (i < text_.size() && is_one_of(text_[i], "eE")) {
     std::size_t exponent = i + 1;
     if (exponent < text_.size() && is_one_of(text_[exponent], "+-")) ++exponent;
-    if (exponent < text_.size() && is_digit(text_[exponent])) i = digits(exponent);
+    if (exponent < text_.size() && is_digit(text_[exponent]))
+      i = end_of_run<is_digit>(text_, exponent);
   }
   return take(TokenKind::Number, i);
 }
 
 Token Lexer::dollar() {
-  if (text_.size() > 1 && is_digit(text_[1])) {
-    std::size_t i = 1;
-    while (i < text_.size() && is_digit(text_[i])) ++i;
-    return take(TokenKind::Parameter, i);
-  }
+  if (text_.size() > 1 && is_digit(text_[1]))
+    return take(TokenKind::Parameter, end_of_run<is_digit>(text_, 1));
   const std::size_t tag = dollar_tag(text_);
   if (tag == 0) return take(TokenKind::Symbol, 1);
   const std::size_t end = text_.find(text_.substr(0, tag), tag);
@@ -125,11 +122,7 @@ Token Lexer::next() {
   if (text_.empty()) return {};
   const char c = text_[0];
   if (is_word_start(c)) return word();
-  if (is_space(c)) {
-    std::size_t i = 1;
-    while (i < text_.size() && is_space(text_[i])) ++i;
-    return take(TokenKind::Blank, i);
-  }
+  if (is_space(c)) return take(TokenKind::Blank, end_of_run<is_space>(text_, 1));
   if (is_digit(c)) return number();
   if (c == '\'') return quoted(TokenKind::String, 0, false);
   if (c == '"') return quoted(TokenKind::Name, 0, false);
