@@ -71,10 +71,7 @@ void parse(std::string_view text, StatementFacts& facts) {
     routines.add(*raw->stmt, facts);
   }
   routines.finish(facts);
-  if (facts.statements.empty()) {
-    facts.statements.emplace_back();
-    facts.statements.back().kind = StatementKind::Empty;
-  }
+  if (facts.statements.empty()) facts.statements.emplace_back().kind = StatementKind::Empty;
 }
 
 } // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "common/base/random.h"
 #include "parser/classify.h"
@@ -149,10 +150,7 @@ FactsCache::FactsCache(std::size_t max_entries, std::size_t max_bytes)
 
 bool FactsCache::seen_before(std::string_view text) {
   const std::uint64_t hash = hash_(text);
-  std::uint64_t& slot = sighted_[hash % sighted_.size()];
-  if (slot == hash) return true;
-  slot = hash;
-  return false;
+  return std::exchange(sighted_[hash % sighted_.size()], hash) == hash;
 }
 
 std::shared_ptr<const Entry> FactsCache::get_by_pattern(std::string_view text) {

@@ -66,7 +66,7 @@ public:
 
   explicit Guesser(std::string_view text, Level level = Level::Outer) : level_(level) {
     Lexer lexer(text);
-    for (Token token = lexer.next(); token.kind != TokenKind::End; token = lexer.next())
+    for (Token token = lexer.next_code(); token.kind != TokenKind::End; token = lexer.next_code())
       add_token(token);
   }
 
@@ -94,15 +94,13 @@ private:
   }
 
   void add_token(const Token& token) {
-    using enum TokenKind;
-    if (token.kind == Blank || token.kind == Comment) return;
     std::string text(token.text);
     if (token.kind == TokenKind::Word) text = lower(text);
     if (token.kind == TokenKind::Name && !text.starts_with('"')) // U&"..."
       out_.code.add(CodeEffects::unknown_sql());
     if (token.kind == TokenKind::Name)
       text = boost::replace_all_copy(text.substr(1, text.size() - 2), "\"\"", "\"");
-    if (token.kind == String) out_.now_like |= has_date_word(text);
+    if (token.kind == TokenKind::String) out_.now_like |= has_date_word(text);
     if (contains_temp(text)) out_.code.add(Effect::NeedsPrimary, Effect::ChangesSession);
     if (token.kind == TokenKind::Word && (text == "temp" || text == "temporary"))
       out_.code.add(Effect::CreatesTemp);

@@ -1,7 +1,5 @@
 #include "parser/hints.h"
 
-#include <algorithm>
-
 #include "common/base/ascii.h"
 #include "common/base/number.h"
 #include "common/base/text.h"
@@ -14,20 +12,15 @@ namespace {
 Hint read_hint(std::string_view comment) {
   constexpr std::string_view kPrefix = "pgweir:";
   constexpr std::string_view kNode = "node=";
-  Hint hint;
   comment = trim_spaces(comment);
-  if (is_same_word(comment, "no load balance")) hint.kind = Hint::Kind::NoLoadBalance;
-  if (!is_same_word(comment.substr(0, kPrefix.size()), kPrefix)) return hint;
+  if (is_same_word(comment, "no load balance")) return {Hint::Kind::NoLoadBalance};
+  if (!is_same_word(comment.substr(0, kPrefix.size()), kPrefix)) return {};
   const std::string_view what = trim_spaces(comment.substr(kPrefix.size()));
-  if (is_same_word(what, "primary")) hint.kind = Hint::Kind::Primary;
-  if (is_same_word(what, "standby")) hint.kind = Hint::Kind::Standby;
-  if (is_same_word(what.substr(0, kNode.size()), kNode)) {
-    if (const auto node = number_between(what.substr(kNode.size()), 0, kMaxHintNode)) {
-      hint.kind = Hint::Kind::Node;
-      hint.node = *node;
-    }
-  }
-  return hint;
+  if (is_same_word(what, "primary")) return {Hint::Kind::Primary};
+  if (is_same_word(what, "standby")) return {Hint::Kind::Standby};
+  if (!is_same_word(what.substr(0, kNode.size()), kNode)) return {};
+  const auto node = number_between(what.substr(kNode.size()), 0, kMaxHintNode);
+  return node ? Hint{Hint::Kind::Node, *node} : Hint{};
 }
 
 } // namespace

@@ -142,9 +142,7 @@ StatementFacts LongText::finish() {
     facts_.statements.emplace_back();
     if (!unknown_) facts_.statements.back().kind = StatementKind::Empty;
   }
-  if (facts_.runs.size() == facts_.statements.size() && facts_.runs.size() == 1 &&
-      facts_.runs.front().count == 1)
-    facts_.runs.clear();
+  if (facts_.runs.size() == 1 && facts_.runs.front().count == 1) facts_.runs.clear();
   facts_.exact_text_only = true;
   return std::move(facts_);
 }

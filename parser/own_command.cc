@@ -188,8 +188,7 @@ bool is_plain(std::string_view text) {
 } // namespace
 
 bool begins_own_command(std::string_view text) {
-  const std::string first = Reader(text).word();
-  return is_own_verb(first);
+  return is_own_verb(Reader(text).word());
 }
 
 std::optional<Statement> read_own_command(std::string_view text, bool plain_only) {
