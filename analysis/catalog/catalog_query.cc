@@ -134,10 +134,10 @@ void read_function(const CatalogRow& row, std::string_view traits, const ObjectL
       .is_volatile = traits[1] == 'v' && traits[0] != 'a',
       .is_immutable = traits[1] == 'i' || traits[0] == 'a',
       .listed_as_safe = policy.is_session_safe(object.schema, object.name)};
-  const FunctionEffects effects = function_effects(function);
-  object.body = effects.body;
+  object.body = function_effects(function);
   if (!object.body.functions.empty()) object.source = source;
-  object.reads_anywhere = effects.reads_anywhere;
+  // A guessed list of tables is never complete (rule 46).
+  object.reads_anywhere = function.listed_as_safe || object.body.guessed;
   object.is_immutable = traits[1] == 'i' && traits[0] != 'a';
   const auto mentions = [text = lower(source)](std::string_view word) {
     return text.find(word) != text.npos;
@@ -146,7 +146,7 @@ void read_function(const CatalogRow& row, std::string_view traits, const ObjectL
       "current_setting", "pg_settings",    "current_user", "current_role",
       "session_user",    "current_schema", "system_user"};
   object.reads_setting = std::ranges::any_of(kSettingWords, mentions);
-  object.varies = may_vary(function) || effects.body.guessed;
+  object.varies = may_vary(function) || object.body.guessed;
   if (traits[0] == 'p') object.body.code.add(Effect::NeedsPrimary);
 }
 

@@ -65,10 +65,9 @@ bool only_computes(std::string_view library, std::string_view function) {
          (library == "tablefunc" && function == "normal_rand");
 }
 
-FunctionEffects c_function_effects(const FunctionDefinition& function) {
+CodeEffects c_function_effects(const FunctionDefinition& function) {
   const std::string_view library = library_name(function.source.body);
-  FunctionEffects effects;
-  CodeEffects& code = effects.body.code;
+  CodeEffects code;
   if (function.is_volatile && !only_computes(library, function.name)) code.add(NeedsPrimary);
   if (parser::runs_query_text(function.name)) {
     code.add(NeedsPrimary); // the caller's analysis covers the query
@@ -87,23 +86,23 @@ FunctionEffects c_function_effects(const FunctionDefinition& function) {
     code = CodeEffects::unknown_language();
     if (outlives_reset(function.name)) code.add(SetsHiddenState);
   }
-  return effects;
+  return code;
 }
 
 } // namespace
 
-FunctionEffects function_effects(const FunctionDefinition& function) {
-  FunctionEffects effects;
-  CodeEffects& code = effects.body.code;
+parser::Statement function_effects(const FunctionDefinition& function) {
+  parser::Statement body;
+  CodeEffects& code = body.code;
   if (function.language == "sql") {
-    effects.body = parser::analyze_sql(function.source.body, function.source.arguments);
+    body = parser::analyze_sql(function.source.body, function.source.arguments);
   } else if (function.language == "plpgsql") {
-    effects.body = parser::analyze_plpgsql(function.source);
+    body = parser::analyze_plpgsql(function.source);
     // If outside DDL adds a write, a standby would skip it without an error.
     if (function.is_volatile && parser::catches_refused_write(function.source.body))
       code.add(NeedsPrimary);
   } else if (function.language == "c") {
-    if (!function.listed_as_safe) return c_function_effects(function);
+    if (!function.listed_as_safe) code = c_function_effects(function);
   } else if (function.language != "internal") {
     code = CodeEffects::unknown_language();
     code.add(parser::settings_in_strings(function.source.body));
@@ -111,13 +110,11 @@ FunctionEffects function_effects(const FunctionDefinition& function) {
     code = builtin_effects(function.source.body, false);
     code.add(NeedsPrimary);
   }
-  if (effects.body.guessed && function.is_volatile) code.add(NeedsPrimary);
-  // A guessed list of tables is never complete (rule 46).
-  effects.reads_anywhere = function.listed_as_safe || effects.body.guessed;
-  if (!function.listed_as_safe) return effects;
+  if (body.guessed && function.is_volatile) code.add(NeedsPrimary);
+  if (!function.listed_as_safe) return body;
   code = excused(code);
   if (function.is_volatile) code.add(NeedsPrimary, WritesAnywhere, CallsNextval);
-  return effects;
+  return body;
 }
 
 CodeEffects excused(const CodeEffects& code) {

@@ -14,14 +14,9 @@ struct FunctionDefinition {
   bool listed_as_safe = false; // in session_safe_function_list
 };
 
-struct FunctionEffects {
-  parser::Statement body;
-  bool reads_anywhere = false;
-};
-
 // The body of an SQL or PL/pgSQL function decides, whatever its declared volatility. A C function
 // is trusted if it is not volatile or comes from a known library.
-FunctionEffects function_effects(const FunctionDefinition& function);
+parser::Statement function_effects(const FunctionDefinition& function);
 
 // Of code that session_safe_function_list covers: only what the analysis has seen (rule 46).
 parser::CodeEffects excused(const parser::CodeEffects& code);
