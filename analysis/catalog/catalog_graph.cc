@@ -54,7 +54,7 @@ public:
     names_.insert(name.name);
     std::map<std::string, Roots> schemas = find_roots();
     const std::size_t max_steps = kMaxSteps + kExtraStepsPerSchema * schemas.size();
-    for (auto schema = schemas.begin(); schema != schemas.end() && steps_ <= max_steps;) {
+    for (auto schema = schemas.begin(); schema != schemas.end() && fact_.steps <= max_steps;) {
       add_schema(schema->first, describe(schema->second));
       schema = schemas.erase(schema);
     }
@@ -67,7 +67,6 @@ public:
     const shmem::SchemaFact together = schemas.empty() ? shmem::SchemaFact{} : describe(rest);
     for (const auto& [schema, roots] : schemas)
       add_schema(schema, roots.builtin ? describe(roots) : together);
-    fact_.steps = steps_;
     // ObjectKind::AnyRelation depends on everything, which an empty list means.
     if (!any_relation_) fact_.dependencies.assign(names_.begin(), names_.end());
     if (missing_.empty()) fact_.versions = encode_versions(versions());
@@ -140,7 +139,7 @@ private:
     missing_.merge(reached.missing);
     names_.merge(reached.names);
     requests_.insert(reached.requests.begin(), reached.requests.end());
-    steps_ += reached.steps;
+    fact_.steps += reached.steps;
     any_relation_ |= reached.code.has(parser::Effect::AnyRelation);
     return reached;
   }
@@ -203,7 +202,6 @@ private:
   std::set<std::string> names_;
   std::set<CatalogRequest> requests_;  // whose answers the fact is derived from
   std::set<CatalogRequest> for_reads_; // those that a read on a standby relies on
-  std::size_t steps_ = 0;
   bool any_relation_ = false;
 };
 
@@ -246,9 +244,7 @@ void CatalogGraph::add(std::vector<CatalogObject> objects, std::span<const std::
   for (const CatalogRequest& request : std::exchange(requests_, {})) catalog_.answers[request];
   for (CatalogObject& object : objects) {
     const ObjectId id = object.id;
-    const auto answer = catalog_.answers.find(
-        object.requested_name ? CatalogRequest{{id.kind, 0}, *object.requested_name}
-                              : CatalogRequest{id});
+    const auto answer = catalog_.answers.find(object.request);
     if (answer == catalog_.answers.end()) continue;
     answer->second.push_back(id);
     catalog_.by_id.try_emplace(id, std::move(object));

@@ -157,7 +157,7 @@ std::optional<CatalogObject> read_object(const CatalogRow& row, const ObjectList
   if (!id) return std::nullopt;
   CatalogObject object;
   object.id = *id;
-  object.requested_name = row[Asked];
+  object.request = row[Asked] ? CatalogRequest{{id->kind, 0}, *row[Asked]} : CatalogRequest{*id};
   object.name = *row[ObjectName];
   object.schema = *row[Schema];
   object.builtin = id->oid < kFirstUserOid && id->kind != ObjectKind::EventTriggers &&

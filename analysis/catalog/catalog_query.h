@@ -41,7 +41,7 @@ struct CatalogRequest {
 
 struct CatalogObject {
   ObjectId id;
-  std::optional<std::string> requested_name;
+  CatalogRequest request; // the one that it answers
   std::string name;
   std::string schema;
   bool builtin = false;

@@ -76,8 +76,7 @@ private:
   const CatalogObject* find(ObjectId id) {
     const auto object = catalog_.by_id.find(id);
     if (object != catalog_.by_id.end()) {
-      const std::optional<std::string>& name = object->second.requested_name;
-      out_.requests.insert(name ? CatalogRequest{{id.kind, 0}, *name} : CatalogRequest{id});
+      out_.requests.insert(object->second.request);
       return &object->second;
     }
     // If the request was answered, the object has been dropped meanwhile.
