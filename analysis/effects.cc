@@ -179,8 +179,7 @@ Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
   const auto unclassified = [](const Statement& statement) {
     return statement.kind == StatementKind::Unknown;
   };
-  out.catalog_by_tag = out.changes_catalog &&
-                       std::all_of(facts.statements.begin(), facts.statements.end(), unclassified);
+  out.catalog_by_tag = out.changes_catalog && std::ranges::all_of(facts.statements, unclassified);
   out.only_drops = facts.statements.size() == 1 && out.changed_objects &&
                    facts.statements.front().temp_use == parser::TempUse::Drops;
   if (resolved.user_functions) out.opaque_state = true;
@@ -194,17 +193,17 @@ Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
 bool counts_as_write(const parser::StatementFacts& facts, const Resolved& resolved) {
   if ((resolved.user_functions && resolved.only_locals.empty()) || resolved.writing_code)
     return true;
-  return std::any_of(facts.statements.begin(), facts.statements.end(),
-                     [](const Statement& statement) { return writes(statement, statement.kind); });
+  return std::ranges::any_of(facts.statements, [](const Statement& statement) {
+    return writes(statement, statement.kind);
+  });
 }
 
 bool execution_counts_as_write(const parser::StatementFacts& facts, const Resolved& resolved) {
   if (resolved.user_functions || resolved.writing_code) return true;
-  return std::any_of(
-      facts.statements.begin(), facts.statements.end(), [](const Statement& statement) {
-        return writes(statement,
-                      statement.kind == StatementKind::Prepare ? statement.body : statement.kind);
-      });
+  return std::ranges::any_of(facts.statements, [](const Statement& statement) {
+    return writes(statement,
+                  statement.kind == StatementKind::Prepare ? statement.body : statement.kind);
+  });
 }
 
 bool tag_may_change_catalog(std::string_view tag) {

@@ -37,7 +37,7 @@ Result<ObjectRelations> ObjectRelations::compile(const std::vector<std::string>&
       problems += "\"" + text + "\" is not of the form object:dependent";
       continue;
     }
-    relations.objects_[dependent] = true;
+    relations.objects_.insert(dependent);
     relations.dependents_[std::move(object)].push_back(std::move(dependent));
   }
   if (problems.empty()) return relations;
@@ -45,9 +45,9 @@ Result<ObjectRelations> ObjectRelations::compile(const std::vector<std::string>&
                          "invalid dml_adaptive_object_relationship_list", std::move(problems)));
 }
 
-const std::vector<std::string>* ObjectRelations::dependents(std::string_view name) const {
+std::span<const std::string> ObjectRelations::dependents(std::string_view name) const {
   const auto it = dependents_.find(name);
-  return it != dependents_.end() ? &it->second : nullptr;
+  return it != dependents_.end() ? it->second : std::span<const std::string>();
 }
 
 } // namespace weir::lb

@@ -3,6 +3,8 @@
 
 #include <functional>
 #include <map>
+#include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,16 +29,14 @@ public:
 
   bool empty() const { return dependents_.empty(); }
   // NAME as adaptive_name gives it.
-  bool is_object(std::string_view name) const {
-    return dependents_.find(name) != dependents_.end();
-  }
-  bool is_dependent(std::string_view name) const { return objects_.find(name) != objects_.end(); }
-  // Those of NAME itself, not theirs in turn; null: none.
-  const std::vector<std::string>* dependents(std::string_view name) const;
+  bool is_object(std::string_view name) const { return dependents_.contains(name); }
+  bool is_dependent(std::string_view name) const { return objects_.contains(name); }
+  // Those of NAME itself, not theirs in turn.
+  std::span<const std::string> dependents(std::string_view name) const;
 
 private:
   std::map<std::string, std::vector<std::string>, std::less<>> dependents_;
-  std::map<std::string, bool, std::less<>> objects_; // every dependent
+  std::set<std::string, std::less<>> objects_; // every dependent
 };
 
 } // namespace weir::lb

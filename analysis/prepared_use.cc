@@ -30,14 +30,12 @@ bool tells_what_it_runs(StatementKind kind) {
 } // namespace
 
 PreparedUse prepared_use(const parser::StatementFacts& facts, const Resolved& resolved) {
-  if (std::any_of(facts.statements.begin(), facts.statements.end(), names_view))
-    return PreparedUse::Shown;
-  const bool told =
-      std::all_of(facts.statements.begin(), facts.statements.end(), [](const Statement& statement) {
-        return ((statement.guessed && !statement.opaque_effects) ||
-                tells_what_it_runs(statement.kind)) &&
-               !statement.code.has(parser::Effect::ListsStatements);
-      });
+  if (std::ranges::any_of(facts.statements, names_view)) return PreparedUse::Shown;
+  const bool told = std::ranges::all_of(facts.statements, [](const Statement& statement) {
+    return ((statement.guessed && !statement.opaque_effects) ||
+            tells_what_it_runs(statement.kind)) &&
+           !statement.code.has(parser::Effect::ListsStatements);
+  });
   return told && !resolved.shows_session ? PreparedUse::None : PreparedUse::Code;
 }
 

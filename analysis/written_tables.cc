@@ -67,10 +67,8 @@ void add_with_dependents(const std::string& name, const ObjectRelations& relatio
   // The list may be a circle: a name that is there already ends it.
   if (written.has(name)) return;
   written.add(name);
-  if (const auto* dependents = relations.dependents(name)) {
-    for (const std::string& dependent : *dependents)
-      add_with_dependents(dependent, relations, written);
-  }
+  for (const std::string& dependent : relations.dependents(name))
+    add_with_dependents(dependent, relations, written);
 }
 
 } // namespace
@@ -96,15 +94,13 @@ bool reads_written(const parser::StatementFacts& facts, const Resolved& resolved
                    const TableSet& written) {
   if (written.empty()) return false;
   if (written.all() || resolved.reads_beyond) return true;
-  return std::any_of(facts.statements.begin(), facts.statements.end(),
-                     [&](const Statement& statement) {
-                       const auto has = [&](const std::vector<Name>& names, bool function) {
-                         return std::any_of(names.begin(), names.end(), [&](const Name& name) {
-                           return written.has(adaptive_name(name.name, function));
-                         });
-                       };
-                       return has(statement.relations, false) || has(statement.functions, true);
-                     });
+  const auto has = [&](const std::vector<Name>& names, bool function) {
+    return std::ranges::any_of(
+        names, [&](const Name& name) { return written.has(adaptive_name(name.name, function)); });
+  };
+  return std::ranges::any_of(facts.statements, [&](const Statement& statement) {
+    return has(statement.relations, false) || has(statement.functions, true);
+  });
 }
 
 } // namespace weir::lb
