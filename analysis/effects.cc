@@ -48,27 +48,19 @@ void add_discard(const Statement& statement, Effects& out) {
 }
 
 void add_named(const Statement& statement, Effects& out) {
-  const std::string_view name = statement.identifier;
-  const auto add = [&](NamedChange one, NamedChange all) {
-    if (statement.all) {
-      out.named.push_back({all, {}});
-    } else {
-      out.named.push_back({one, name});
-    }
+  using enum NamedChange;
+  const auto add = [&](NamedChange one) { out.named.push_back({one, statement.identifier}); };
+  const auto add_or_all = [&](NamedChange one, NamedChange all) {
+    statement.all ? out.named.push_back({all, {}}) : add(one);
   };
   switch (statement.kind) {
-  case StatementKind::DeclareCursor:
-    out.named.push_back(
-        {statement.with_hold ? NamedChange::OpenHoldCursor : NamedChange::OpenCursor, name});
-    break;
-  case StatementKind::CloseCursor:
-    add(NamedChange::CloseCursor, NamedChange::CloseAllCursors);
-    break;
-  case StatementKind::Prepare: out.named.push_back({NamedChange::Prepare, name}); break;
-  case StatementKind::Deallocate: add(NamedChange::Deallocate, NamedChange::DeallocateAll); break;
-  case StatementKind::Listen: out.named.push_back({NamedChange::Listen, name}); break;
-  case StatementKind::Unlisten: add(NamedChange::Unlisten, NamedChange::UnlistenAll); break;
-  case StatementKind::Discard: add_discard(statement, out); break;
+  case StatementKind::DeclareCursor: return add(statement.with_hold ? OpenHoldCursor : OpenCursor);
+  case StatementKind::CloseCursor: return add_or_all(CloseCursor, CloseAllCursors);
+  case StatementKind::Prepare: return add(Prepare);
+  case StatementKind::Deallocate: return add_or_all(Deallocate, DeallocateAll);
+  case StatementKind::Listen: return add(Listen);
+  case StatementKind::Unlisten: return add_or_all(Unlisten, UnlistenAll);
+  case StatementKind::Discard: return add_discard(statement, out);
   default: break;
   }
 }
