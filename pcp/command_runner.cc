@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <csignal>
 #include <utility>
 #include <vector>
@@ -24,37 +25,33 @@
 namespace weir::pcp {
 namespace {
 
+using shmem::NodeAction;
+
 tl::unexpected<Error> command_refused(std::string message, std::string detail) {
   return fail(make_error(sqlstate::kInternalError, std::move(message), std::move(detail)));
 }
 
 struct NodeCommand {
-  shmem::NodeAction action;
+  Command command;
+  NodeAction action;
   std::string_view refusal;
 };
 
-std::optional<NodeCommand> node_command(const Request& request) {
-  const bool switchover = request.letter == 's';
-  switch (request.command) {
-  case Command::AttachNode:
-    return NodeCommand{shmem::NodeAction::Attach, "process attach node request failed"};
-  case Command::DetachNode:
-    return NodeCommand{shmem::NodeAction::Detach, "process detach node request failed"};
-  case Command::DetachGracefully:
-    return NodeCommand{shmem::NodeAction::DetachGracefully, "process detach node request failed"};
-  case Command::PromoteNode:
-  case Command::PromoteGracefully:
-    return NodeCommand{switchover ? shmem::NodeAction::PromoteAndSwitchover
-                                  : shmem::NodeAction::Promote,
-                       "invalid promote request"};
-  case Command::RecoverNode:
-    return NodeCommand{shmem::NodeAction::Recover, "process recovery request failed"};
-  default: return std::nullopt;
-  }
+constexpr NodeCommand kNodeCommands[] = {
+    {Command::AttachNode, NodeAction::Attach, "process attach node request failed"},
+    {Command::DetachNode, NodeAction::Detach, "process detach node request failed"},
+    {Command::DetachGracefully, NodeAction::DetachGracefully, "process detach node request failed"},
+    {Command::PromoteNode, NodeAction::Promote, "invalid promote request"},
+    {Command::PromoteGracefully, NodeAction::Promote, "invalid promote request"},
+    {Command::RecoverNode, NodeAction::Recover, "process recovery request failed"}};
+
+const NodeCommand* node_command(const Request& request) {
+  const auto* found = std::ranges::find(kNodeCommands, request.command, &NodeCommand::command);
+  return found != std::end(kNodeCommands) ? found : nullptr;
 }
 
 Error refusal_of(const Request& request, std::string reason) {
-  const auto command = node_command(request);
+  const NodeCommand* command = node_command(request);
   return make_error(
       sqlstate::kInternalError,
       std::string(command ? command->refusal : "the request may not have reached every member"),
@@ -110,14 +107,14 @@ int CommandRunner::cluster_signal(const Request& request) const {
 }
 
 CommandRunner::Outcome CommandRunner::run(const Request& request, const std::string& user) {
-  using shmem::NodeAction;
   if (const int signal = cluster_signal(request); signal != 0)
     return ask_parent(request, user, NodeAction::SignalPeers, signal);
-  const auto command = node_command(request);
-  if (!command) return run_here(request);
-  const bool replaces = command->action == NodeAction::PromoteAndSwitchover && nodes().primary < 0;
-  return ask_parent(request, user, replaces ? NodeAction::PromoteStandby : command->action,
-                    request.id);
+  const NodeCommand* command = node_command(request);
+  if (command == nullptr) return run_here(request);
+  NodeAction action = command->action;
+  if (action == NodeAction::Promote && request.letter == 's') // --switchover
+    action = nodes().primary < 0 ? NodeAction::PromoteStandby : NodeAction::PromoteAndSwitchover;
+  return ask_parent(request, user, action, request.id);
 }
 
 CommandRunner::Outcome CommandRunner::run_here(const Request& request) {
