@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "common/admin/show_pools.h"
-#include "common/admin/show_text.h"
 #include "common/base/byte_writer.h"
 #include "common/base/sqlstate.h"
 
@@ -23,8 +22,8 @@ std::string_view at(const admin::Row& row, std::size_t column) {
   return column < row.size() && row[column] ? std::string_view(*row[column]) : std::string_view();
 }
 
-void add_array_size(std::string& out, Command command, std::size_t size) {
-  add_packet(out, answer_letter(command), {"ArraySize", std::to_string(size)});
+std::string array_size_packet(Command command, std::size_t size) {
+  return text_packet(answer_letter(command), {"ArraySize", std::to_string(size)});
 }
 
 std::string_view status_number(std::string_view word) {
@@ -46,10 +45,6 @@ std::string_view short_description(std::string_view text) {
   return text.size() <= kLongest ? text : text.substr(0, text.rfind(' ', kLongest));
 }
 
-tl::unexpected<Error> refused(std::string_view what, std::string detail) {
-  return fail(make_error(sqlstate::kInternalError, std::string(what), std::move(detail)));
-}
-
 } // namespace
 
 AnswerForm answer_form(std::string_view release) {
@@ -58,24 +53,29 @@ AnswerForm answer_form(std::string_view release) {
                                                : std::size_t{17}};
 }
 
-void add_done(std::string& out, Command command, const std::vector<std::string_view>& more) {
+std::string done_answer(Command command, const std::vector<std::string_view>& more) {
   std::vector<std::string_view> texts{kComplete};
   texts.insert(texts.end(), more.begin(), more.end());
-  add_packet(out, answer_letter(command), texts);
+  return text_packet(answer_letter(command), texts);
 }
 
-Status add_node_info(std::string& out, const shmem::NodeView& nodes,
-                     std::span<const admin::NodeFacts> facts, const NodeQuestion& question,
-                     const AnswerForm& form) {
+std::string refusal_answer(std::string_view message, std::string detail) {
+  return error_packet(
+      make_error(sqlstate::kInternalError, std::string(message), std::move(detail)));
+}
+
+std::string node_info_answer(const shmem::NodeView& nodes, std::span<const admin::NodeFacts> facts,
+                             const NodeQuestion& question, const AnswerForm& form) {
   if (question.id < -1 || question.id >= nodes.count)
-    return refused("informing node info failed", fmt::format("invalid node ID : {}", question.id));
+    return refusal_answer("informing node info failed",
+                          fmt::format("invalid node ID : {}", question.id));
   const admin::Rowset shown = admin::show_nodes(nodes, facts, -1, question.streaming);
   double total = 0;
   for (int id = 0; id < nodes.count; ++id)
     total += nodes.nodes[static_cast<std::size_t>(id)].weight;
   const std::size_t first = question.id < 0 ? 0 : static_cast<std::size_t>(question.id);
   const std::size_t last = question.id < 0 ? shown.rows.size() : first + 1;
-  add_array_size(out, Command::NodeInfo, last - first);
+  std::string out = array_size_packet(Command::NodeInfo, last - first);
   for (std::size_t id = first; id < last; ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const admin::Row& row = shown.rows[id];
@@ -104,32 +104,30 @@ Status add_node_info(std::string& out, const shmem::NodeView& nodes,
     if (form.tells_delay_unit) texts.push_back(by_time ? "1" : "0");
     texts.insert(texts.end(), {delay_text, known.observation.replication_state.view(),
                                known.observation.sync_state.view(), changed});
-    add_packet(out, answer_letter(Command::NodeInfo), texts);
+    out += text_packet(answer_letter(Command::NodeInfo), texts);
   }
-  add_done(out, Command::NodeInfo);
-  return {};
+  return out + done_answer(Command::NodeInfo);
 }
 
-Status add_health_checks(std::string& out, const admin::Rowset& rows, std::int32_t id) {
+std::string health_check_answer(const admin::Rowset& rows, std::int32_t id) {
   if (id < 0 || static_cast<std::size_t>(id) >= rows.rows.size())
-    return refused("informing health check stats info failed",
-                   fmt::format("invalid node ID {}", id));
+    return refusal_answer("informing health check stats info failed",
+                          fmt::format("invalid node ID {}", id));
   const admin::Row& row = rows.rows[static_cast<std::size_t>(id)];
   std::vector<std::string_view> texts;
   for (std::size_t column = 0; column < row.size(); ++column) texts.push_back(at(row, column));
-  add_done(out, Command::HealthCheckStats, texts);
-  return {};
+  return done_answer(Command::HealthCheckStats, texts);
 }
 
-void add_process_count(std::string& out, std::span<const admin::ProcessFacts> processes) {
+std::string process_count_answer(std::span<const admin::ProcessFacts> processes) {
   std::vector<std::string> numbers{std::to_string(processes.size())};
   for (const admin::ProcessFacts& process : processes)
     numbers.push_back(std::to_string(process.pid));
-  add_done(out, Command::ProcessCount, {numbers.begin(), numbers.end()});
+  return done_answer(Command::ProcessCount, {numbers.begin(), numbers.end()});
 }
 
-Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes,
-                        std::int32_t pid, const AnswerForm& form) {
+std::string process_info_answer(std::span<const admin::ProcessFacts> processes, std::int32_t pid,
+                                const AnswerForm& form) {
   std::vector<admin::Row> rows;
   for (const admin::ProcessFacts& process : processes) {
     if (pid != 0 && process.pid != pid) continue;
@@ -138,26 +136,26 @@ Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> p
     std::move(pools.rows.begin(), pools.rows.end(), std::back_inserter(rows));
   }
   if (pid != 0 && rows.empty())
-    return refused("informing process info failed", fmt::format("invalid process ID : {}", pid));
-  add_array_size(out, Command::ProcessInfo, rows.size());
+    return refusal_answer("informing process info failed",
+                          fmt::format("invalid process ID : {}", pid));
+  std::string out = array_size_packet(Command::ProcessInfo, rows.size());
   for (const admin::Row& row : rows) {
     std::vector<std::string_view> texts{"ProcessInfo"};
     for (std::size_t column = 0; column < form.process_columns; ++column)
       texts.push_back(at(row, column));
-    add_packet(out, answer_letter(Command::ProcessInfo), texts);
+    out += text_packet(answer_letter(Command::ProcessInfo), texts);
   }
-  add_done(out, Command::ProcessInfo);
-  return {};
+  return out + done_answer(Command::ProcessInfo);
 }
 
-void add_pool_status(std::string& out, std::span<const admin::StatusItem> items) {
+std::string pool_status_answer(std::span<const admin::StatusItem> items) {
   std::string head("ArraySize\0", 10); // here the number is no text
   ByteWriter(head).u32(static_cast<std::uint32_t>(items.size()));
-  add_raw_packet(out, answer_letter(Command::PoolStatus), head);
+  std::string out = raw_packet(answer_letter(Command::PoolStatus), head);
   for (const admin::StatusItem& item : items)
-    add_packet(out, answer_letter(Command::PoolStatus),
-               {"ProcessConfig", item.item, item.value, short_description(item.description)});
-  add_done(out, Command::PoolStatus);
+    out += text_packet(answer_letter(Command::PoolStatus), {"ProcessConfig", item.item, item.value,
+                                                            short_description(item.description)});
+  return out + done_answer(Command::PoolStatus);
 }
 
 } // namespace weir::pcp

@@ -12,7 +12,6 @@
 #include "common/admin/show_nodes.h"
 #include "common/admin/show_processes.h"
 #include "common/admin/show_status.h"
-#include "common/base/result.h"
 #include "common/shmem/views/node_view.h"
 #include "pcp/messages/pcp_protocol.h"
 
@@ -27,7 +26,9 @@ struct AnswerForm {
 AnswerForm answer_form(std::string_view release);
 
 // Nothing but that COMMAND was done; MORE texts behind that.
-void add_done(std::string& out, Command command, const std::vector<std::string_view>& more = {});
+std::string done_answer(Command command, const std::vector<std::string_view>& more = {});
+// The error packet for a command that failed. The answers below are one if their ID is unknown.
+std::string refusal_answer(std::string_view message, std::string detail);
 
 struct NodeQuestion {
   std::int32_t id = -1; // -1: all
@@ -35,16 +36,15 @@ struct NodeQuestion {
   bool delay_by_time = false;
 };
 // FACTS by node id. A delay that is not known is 0: the clients know no other word.
-Status add_node_info(std::string& out, const shmem::NodeView& nodes,
-                     std::span<const admin::NodeFacts> facts, const NodeQuestion& question,
-                     const AnswerForm& form);
+std::string node_info_answer(const shmem::NodeView& nodes, std::span<const admin::NodeFacts> facts,
+                             const NodeQuestion& question, const AnswerForm& form);
 // ROWS: of SHOW POOL_HEALTH_CHECK_STATS, by node id.
-Status add_health_checks(std::string& out, const admin::Rowset& rows, std::int32_t id);
-void add_process_count(std::string& out, std::span<const admin::ProcessFacts> processes);
+std::string health_check_answer(const admin::Rowset& rows, std::int32_t id);
+std::string process_count_answer(std::span<const admin::ProcessFacts> processes);
 // The server connections of the child with PID, 0: of all. A child that has none is one row without
 // a database.
-Status add_process_info(std::string& out, std::span<const admin::ProcessFacts> processes,
-                        std::int32_t pid, const AnswerForm& form);
-void add_pool_status(std::string& out, std::span<const admin::StatusItem> items);
+std::string process_info_answer(std::span<const admin::ProcessFacts> processes, std::int32_t pid,
+                                const AnswerForm& form);
+std::string pool_status_answer(std::span<const admin::StatusItem> items);
 
 } // namespace weir::pcp

@@ -9,9 +9,7 @@
 
 #include "common/admin/process_facts.h"
 #include "common/admin/show_health_checks.h"
-#include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/base/sqlstate.h"
 #include "common/config/effective.h"
 #include "common/config/log_settings.h"
 #include "common/security/inputs.h"
@@ -26,10 +24,6 @@ namespace weir::pcp {
 namespace {
 
 using shmem::NodeAction;
-
-tl::unexpected<Error> command_refused(std::string message, std::string detail) {
-  return fail(make_error(sqlstate::kInternalError, std::move(message), std::move(detail)));
-}
 
 struct NodeCommand {
   Command command;
@@ -50,12 +44,11 @@ const NodeCommand* node_command(const Request& request) {
   return found != std::end(kNodeCommands) ? found : nullptr;
 }
 
-Error refusal_of(const Request& request, std::string reason) {
+std::string refusal_of(const Request& request, std::string reason) {
   const NodeCommand* command = node_command(request);
-  return make_error(
-      sqlstate::kInternalError,
-      std::string(command ? command->refusal : "the request may not have reached every member"),
-      std::move(reason));
+  return refusal_answer(command ? command->refusal
+                                : "the request may not have reached every member",
+                        std::move(reason));
 }
 
 int stop_signal(char mode) {
@@ -118,89 +111,66 @@ CommandRunner::Outcome CommandRunner::run(const Request& request, const std::str
 }
 
 CommandRunner::Outcome CommandRunner::run_here(const Request& request) {
-  Outcome outcome;
-  const Status done = answer(request, outcome);
-  if (!done) {
-    outcome = {};
-    add_error(outcome.answer, done.error());
-  }
-  return outcome;
-}
-
-Status CommandRunner::answer(const Request& request, Outcome& outcome) {
-  std::string& out = outcome.answer;
   switch (request.command) {
-  case Command::NodeCount:
-    add_done(out, request.command, {std::to_string(nodes().count)});
-    return {};
-  case Command::NodeInfo: return node_info(request, out);
+  case Command::NodeCount: return {done_answer(request.command, {std::to_string(nodes().count)})};
+  case Command::NodeInfo: return {node_info(request)};
   case Command::HealthCheckStats: {
     const shmem::NodeView& view = nodes();
     const auto counts = context_.mapping->observations().checks(view.count);
-    return add_health_checks(out, admin::show_health_checks(view, counts, streaming()), request.id);
+    return {health_check_answer(admin::show_health_checks(view, counts, streaming()), request.id)};
   }
   case Command::ProcessCount:
-    add_process_count(out, admin::process_facts(*context_.mapping));
-    return {};
+    return {process_count_answer(admin::process_facts(*context_.mapping))};
   case Command::ProcessInfo:
-    return add_process_info(out, admin::process_facts(*context_.mapping), request.id, reply_form());
+    return {process_info_answer(admin::process_facts(*context_.mapping), request.id, reply_form())};
   case Command::PoolStatus: {
     const auto delays = context_.mapping->observations().delays(nodes().count);
-    add_pool_status(out, admin::status_items(*config_, nodes(), delays));
-    return {};
+    return {pool_status_answer(admin::status_items(*config_, nodes(), delays))};
   }
   case Command::Stop:
   case Command::StopCluster:
-    outcome.signal = stop_signal(request.letter);
-    if (outcome.signal == 0)
-      return command_refused("process stop request failed",
-                             "the mode must be s (smart), f (fast) or i (immediate)");
-    break;
-  case Command::ReloadConfig:
-    outcome.awaits = context_.reloads->next_attempt();
-    outcome.signal = SIGHUP;
-    return {};
-  case Command::SetParameter: break;
+    if (stop_signal(request.letter) == 0)
+      return {refusal_answer("process stop request failed",
+                             "the mode must be s (smart), f (fast) or i (immediate)")};
+    return {.answer = done_answer(request.command), .signal = stop_signal(request.letter)};
+  case Command::ReloadConfig: return {.awaits = context_.reloads->next_attempt(), .signal = SIGHUP};
+  case Command::SetParameter: return {done_answer(request.command)};
   case Command::RotateLog:
     if (!config_->logging_collector && config_->logfile.empty())
-      return command_refused("process log rotation request failed",
-                             "logging_collector is disabled");
-    outcome.signal = SIGUSR1;
-    break;
+      return {
+          refusal_answer("process log rotation request failed", "logging_collector is disabled")};
+    return {.answer = done_answer(request.command), .signal = SIGUSR1};
   case Command::InvalidateCache:
     if (!config::caches_results(*config_))
-      return command_refused("process query cache invalidation request failed",
-                             "query cache is not enabled");
+      return {refusal_answer("process query cache invalidation request failed",
+                             "query cache is not enabled")};
     ++context_.mapping->status().cache_generation;
-    break;
-  case Command::WatchdogInfo: {
-    if (!config_->use_watchdog)
-      return command_refused("PCP: informing watchdog info failed", "watchdog is not enabled");
-    shmem::WatchdogWord word;
-    context_.mapping->watchdog().watchdog.read(word);
-    const std::string text = watchdog_json(*config_, word, request.id);
-    if (text.empty())
-      return command_refused("PCP: informing watchdog info failed",
-                             fmt::format("invalid watchdog node ID: {}", request.id));
-    add_done(out, request.command, {text});
-    return {};
+    return {done_answer(request.command)};
+  case Command::WatchdogInfo: return {watchdog_info(request)};
+  default: return {refusal_answer("invalid PCP packet", "this command is not valid at this point")};
   }
-  default: return command_refused("invalid PCP packet", "this command is not valid at this point");
-  }
-  add_done(out, request.command);
-  return {};
 }
 
-Status CommandRunner::node_info(const Request& request, std::string& out) {
+std::string CommandRunner::watchdog_info(const Request& request) const {
+  constexpr std::string_view kFailed = "PCP: informing watchdog info failed";
+  if (!config_->use_watchdog) return refusal_answer(kFailed, "watchdog is not enabled");
+  shmem::WatchdogWord word;
+  context_.mapping->watchdog().watchdog.read(word);
+  const std::string text = watchdog_json(*config_, word, request.id);
+  if (text.empty())
+    return refusal_answer(kFailed, fmt::format("invalid watchdog node ID: {}", request.id));
+  return done_answer(request.command, {text});
+}
+
+std::string CommandRunner::node_info(const Request& request) {
   const shmem::NodeView& view = nodes();
   std::vector<admin::NodeFacts> facts(static_cast<std::size_t>(view.count));
   for (std::size_t id = 0; id < facts.size(); ++id) {
     context_.mapping->observations().read(static_cast<int>(id), facts[id].observation);
     context_.mapping->observations().read_delay(static_cast<int>(id), facts[id].delay);
   }
-  return add_node_info(out, view, facts,
-                       {request.id, streaming(), config_->delay_threshold_by_time > 0},
-                       reply_form());
+  return node_info_answer(
+      view, facts, {request.id, streaming(), config_->delay_threshold_by_time > 0}, reply_form());
 }
 
 // A client of another release prints shifted fields without an error, so the log gives the hint.
@@ -222,41 +192,30 @@ CommandRunner::Outcome CommandRunner::ask_parent(const Request& request, const s
   Outcome outcome;
   outcome.awaits = context_.mapping->node_requests().ask(asked);
   if (!outcome.awaits)
-    add_error(outcome.answer, refusal_of(request, "too many requests are pending; try again"));
+    outcome.answer = refusal_of(request, "too many requests are pending; try again");
   context_.wake_parent();
   return outcome;
 }
 
 std::optional<CommandRunner::Outcome> CommandRunner::resume(const Request& request, Ticket ticket) {
-  Outcome next;
   if (const auto* attempt = std::get_if<std::uint64_t>(&ticket)) {
     const std::optional<Status> reloaded = context_.reloads->outcome_of(*attempt);
     if (!reloaded) return std::nullopt;
-    if (reloaded->has_value()) {
-      add_done(next.answer, Command::ReloadConfig);
-    } else {
-      add_error(next.answer,
-                make_error(sqlstate::kInternalError, "process reload config request failed",
-                           reloaded->error().message + "; nothing is changed"));
-    }
-    return next;
+    if (reloaded->has_value()) return Outcome{done_answer(Command::ReloadConfig)};
+    return Outcome{refusal_answer("process reload config request failed",
+                                  reloaded->error().message + "; nothing is changed")};
   }
   const auto decided =
       context_.mapping->node_requests().outcome(std::get<shmem::NodeRequestDesk::Ticket>(ticket));
   if (!decided) return std::nullopt;
   const std::string reason(decided->reason.view());
-  if (cluster_signal(request) != 0) {
-    // This member obeys even if the others could not be told.
-    next = run_here(request);
-    if (decided->accepted) return next;
-    next = {{}, std::nullopt, next.signal};
-    add_error(next.answer, refusal_of(request, reason + ". It was carried out on this member"));
-  } else if (decided->accepted) {
-    add_done(next.answer, request.command);
-  } else {
-    add_error(next.answer, refusal_of(request, reason));
-  }
-  return next;
+  if (cluster_signal(request) == 0)
+    return Outcome{decided->accepted ? done_answer(request.command) : refusal_of(request, reason)};
+  // This member obeys even if the others could not be told.
+  Outcome here = run_here(request);
+  if (decided->accepted) return here;
+  return Outcome{.answer = refusal_of(request, reason + ". It was carried out on this member"),
+                 .signal = here.signal};
 }
 
 void CommandRunner::signal_parent(int signal) const {

@@ -7,7 +7,6 @@
 #include <string>
 #include <variant>
 
-#include "common/base/result.h"
 #include "common/config/config.h"
 #include "common/process/role_context.h"
 #include "common/shmem/node_request.h"
@@ -31,9 +30,9 @@ public:
   // Of a node request, or the number of a reload attempt.
   using Ticket = std::variant<std::uint64_t, shmem::NodeRequestDesk::Ticket>;
   struct Outcome {
-    std::string answer; // packets
+    std::string answer{}; // packets
     // the parent's answer instead: call resume()
-    std::optional<Ticket> awaits;
+    std::optional<Ticket> awaits{};
     int signal = 0; // for the parent, when the answer is on its way
   };
   // USER: who asks, for the log. A request that is about logging in is not for here.
@@ -43,12 +42,12 @@ public:
   void signal_parent(int signal) const;
 
 private:
-  Status answer(const Request& request, Outcome& outcome);
   Outcome run_here(const Request& request);
   Outcome ask_parent(const Request& request, const std::string& user, shmem::NodeAction action,
                      int node);
   int cluster_signal(const Request& request) const;
-  Status node_info(const Request& request, std::string& out);
+  std::string node_info(const Request& request);
+  std::string watchdog_info(const Request& request) const;
   AnswerForm reply_form();
   const shmem::NodeView& nodes();
   bool streaming() const { return config_->backend_clustering_mode == "streaming_replication"; }

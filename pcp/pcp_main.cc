@@ -98,9 +98,9 @@ private:
 
   // As much as goes out at once: nobody is waited for.
   static void refuse(int fd) {
-    std::string out;
-    add_error(out, make_fatal(sqlstate::kTooManyConnections, "too many PCP connections",
-                              "all PCP connections are running a command; try again"));
+    const std::string out =
+        error_packet(make_fatal(sqlstate::kTooManyConnections, "too many PCP connections",
+                                "all PCP connections are running a command; try again"));
     static_cast<void>(::send(fd, out.data(), out.size(), MSG_NOSIGNAL | MSG_DONTWAIT));
   }
 

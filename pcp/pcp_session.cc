@@ -122,18 +122,14 @@ void PcpSession::handle(const Packet& packet) {
                        : "unknown packet type");
   }
   if (request->command == Command::Disconnect) return end();
-  if (request->command == Command::AskSalt) return send_salt();
+  if (request->command == Command::AskSalt) {
+    salt_ = new_salt();
+    return send(raw_packet(answer_letter(Command::AskSalt), salt_));
+  }
   if (request->command == Command::Login) return handle_login(*request);
   if (state_ != State::Ready)
     return dismiss("authentication failed for new PCP connection", "connection not authorized");
   if (request->command != Command::Nothing) run(*request);
-}
-
-void PcpSession::send_salt() {
-  salt_ = new_salt();
-  std::string out;
-  add_raw_packet(out, answer_letter(Command::AskSalt), salt_);
-  send(out);
 }
 
 void PcpSession::handle_login(const Request& request) {
@@ -150,9 +146,7 @@ void PcpSession::handle_login(const Request& request) {
   state_ = State::Ready;
   if (commands_.config().log_pcp_processes)
     log::info("PCP: user \"{}\" has logged in from {}", user_, peer_);
-  std::string out;
-  add_packet(out, answer_letter(Command::Login), {"AuthenticationOK"});
-  send(out);
+  send(text_packet(answer_letter(Command::Login), {"AuthenticationOK"}));
 }
 
 bool PcpSession::knows_password(const Request& login) const {
@@ -194,10 +188,8 @@ void PcpSession::send(std::string_view packets) {
 }
 
 void PcpSession::dismiss(std::string message, std::string detail) {
-  std::string out;
-  add_error(out, make_fatal(sqlstate::kInternalError, std::move(message), std::move(detail)));
   state_ = State::Closing;
-  send(out);
+  send(error_packet(make_fatal(sqlstate::kInternalError, std::move(message), std::move(detail))));
   if (stream_.pending() == 0) end();
 }
 

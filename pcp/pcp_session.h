@@ -50,7 +50,6 @@ private:
 
   void process();
   void handle(const Packet& packet);
-  void send_salt();
   void handle_login(const Request& request);
   void run(const Request& request);
   void carry_out(const CommandRunner::Outcome& outcome);

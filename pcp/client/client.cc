@@ -13,7 +13,6 @@
 #include <utility>
 
 #include "common/base/address.h"
-#include "common/base/byte_reader.h"
 #include "common/base/sqlstate.h"
 #include "pcp/messages/credentials.h"
 
@@ -81,8 +80,7 @@ Status Client::login(const std::string& user, std::string_view password) {
   if (!digest)
     return broken("PCP authentication requires MD5, which OpenSSL does not allow on this machine");
   WEIR_TRY(send({.command = Command::Login, .first = user, .second = *digest}));
-  const auto answer = receive();
-  if (!answer) return fail(answer.error());
+  WEIR_TRY(receive());
   return {};
 }
 
@@ -110,8 +108,7 @@ void Client::leave() {
 }
 
 Status Client::send(const Request& request) {
-  std::string out;
-  add_request(out, request);
+  const std::string out = request_packet(request);
   if (debug_) std::fprintf(stderr, "DEBUG: send: tos=\"%c\", len=%zu\n", out[0], out.size() - 1);
   for (std::size_t done = 0; done < out.size();) {
     const ssize_t sent = ::send(fd_.get(), out.data() + done, out.size() - done, MSG_NOSIGNAL);

@@ -93,7 +93,7 @@ std::optional<Request> parse_request(const Packet& packet) {
   return request;
 }
 
-void add_request(std::string& out, const Request& request) {
+std::string request_packet(const Request& request) {
   const Row& row = row_of(request.command);
   std::string body;
   ByteWriter writer(body);
@@ -106,25 +106,26 @@ void add_request(std::string& out, const Request& request) {
     break;
   case Arguments::Pair: writer.cstring(request.first).cstring(request.second); break;
   }
-  add_raw_packet(out, row.letter, body);
+  return raw_packet(row.letter, body);
 }
 
 char answer_letter(Command command) {
   return row_of(command).answer;
 }
 
-void add_raw_packet(std::string& out, char letter, std::string_view body) {
-  out.push_back(letter);
+std::string raw_packet(char letter, std::string_view body) {
+  std::string out(1, letter);
   ByteWriter(out).u32(static_cast<std::uint32_t>(kShortest + body.size())).raw(body);
+  return out;
 }
 
-void add_packet(std::string& out, char letter, const std::vector<std::string_view>& texts) {
+std::string text_packet(char letter, const std::vector<std::string_view>& texts) {
   std::string body;
   for (const std::string_view text : texts) ByteWriter(body).cstring(text);
-  add_raw_packet(out, letter, body);
+  return raw_packet(letter, body);
 }
 
-void add_error(std::string& out, const Error& error) {
+std::string error_packet(const Error& error) {
   std::string body;
   ByteWriter writer(body);
   writer.u8('S').cstring(severity_text(error.severity)).u8('C').cstring(error.sqlstate);
@@ -132,7 +133,7 @@ void add_error(std::string& out, const Error& error) {
   if (!error.detail.empty()) writer.u8('D').cstring(sendable(error.detail));
   if (!error.hint.empty()) writer.u8('H').cstring(sendable(error.hint));
   writer.u8(0);
-  add_raw_packet(out, 'E', body);
+  return raw_packet('E', body);
 }
 
 std::vector<std::string_view> texts_of(Bytes body) {

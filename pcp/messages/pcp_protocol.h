@@ -57,14 +57,14 @@ struct Request {
 };
 // Nothing: no such command, or its body is malformed.
 std::optional<Request> parse_request(const Packet& packet);
-void add_request(std::string& out, const Request& request);
+std::string request_packet(const Request& request);
 char answer_letter(Command command);
 
-void add_raw_packet(std::string& out, char letter, std::string_view body);
+std::string raw_packet(char letter, std::string_view body);
 // A packet of TEXTS.
-void add_packet(std::string& out, char letter, const std::vector<std::string_view>& texts);
+std::string text_packet(char letter, const std::vector<std::string_view>& texts);
 // Old clients look for the letters S, D and M where a text begins: no text is sent that begins so.
-void add_error(std::string& out, const Error& error);
+std::string error_packet(const Error& error);
 
 // The texts of a body; what stands behind its last NUL is left out.
 std::vector<std::string_view> texts_of(Bytes body);

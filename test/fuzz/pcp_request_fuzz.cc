@@ -19,8 +19,7 @@ void one_packet(const pcp::Packet& packet) {
   const auto request = pcp::parse_request(packet);
   if (!request) return;
   // What was understood can be said again, and means the same.
-  std::string again;
-  pcp::add_request(again, *request);
+  const std::string again = pcp::request_packet(*request);
   const auto next = pcp::next_packet(as_bytes(again), pcp::kLongestRequest + 2);
   require(next.kind == pcp::NextPacket::Kind::Whole && next.size == again.size());
   const auto parsed = pcp::parse_request(next.packet);

@@ -27,6 +27,14 @@ Packets packets(const std::string& out) {
   return all;
 }
 
+// The detail of an answer that is one error packet and nothing else.
+std::string refusal_detail(const std::string& out) {
+  const NextPacket next = next_packet(as_bytes(out), kLongestAnswer);
+  EXPECT_EQ(next.packet.letter, 'E');
+  EXPECT_EQ(next.size, out.size());
+  return parse_error(next.packet.body).detail;
+}
+
 shmem::NodeView two_nodes() {
   shmem::NodeView view;
   view.count = 2;
@@ -56,8 +64,8 @@ std::vector<admin::NodeFacts> two_facts() {
 }
 
 TEST(PcpAnswers, nodes) {
-  std::string out;
-  ASSERT_TRUE(add_node_info(out, two_nodes(), two_facts(), {-1, true, true}, answer_form("4.3")));
+  std::string out =
+      node_info_answer(two_nodes(), two_facts(), {-1, true, true}, answer_form("4.3"));
   EXPECT_EQ(packets(out),
             (Packets{{"i", "ArraySize", "2"},
                      {"i", "NodeInfo", "127.0.0.1", "11002", "2", "0", "up", "536870911.750000",
@@ -65,24 +73,23 @@ TEST(PcpAnswers, nodes) {
                      {"i", "NodeInfo", "127.0.0.1", "11003", "2", "0", "up", "1610612735.250000",
                       "3", "standby", "120", "streaming", "async", "1796003991"},
                      {"i", "CommandComplete"}}));
-  out.clear();
-  ASSERT_TRUE(add_node_info(out, two_nodes(), two_facts(), {1, true, true}, answer_form("4.4")));
+  out = node_info_answer(two_nodes(), two_facts(), {1, true, true}, answer_form("4.4"));
   EXPECT_EQ(packets(out)[0], (std::vector<std::string>{"i", "ArraySize", "1"}));
   EXPECT_EQ(packets(out)[1],
             (std::vector<std::string>{"i", "NodeInfo", "127.0.0.1", "11003", "2", "0", "up",
                                       "1610612735.250000", "3", "standby", "1", "2500000",
                                       "streaming", "async", "1796003991"}));
-  for (const int id : {2, -2, 128})
-    EXPECT_FALSE(
-        add_node_info(out, two_nodes(), two_facts(), {id, true, false}, answer_form("4.3")))
-        << id;
+  for (const int id : {2, -2, 128}) {
+    out = node_info_answer(two_nodes(), two_facts(), {id, true, false}, answer_form("4.3"));
+    EXPECT_EQ(refusal_detail(out), "invalid node ID : " + std::to_string(id));
+  }
 }
 
 TEST(PcpAnswers, a_delay_that_is_not_known_is_none) {
   std::vector<admin::NodeFacts> facts = two_facts();
   facts[1].delay = {};
-  std::string out;
-  ASSERT_TRUE(add_node_info(out, two_nodes(), facts, {1, true, false}, answer_form("4.3")));
+  const std::string out =
+      node_info_answer(two_nodes(), facts, {1, true, false}, answer_form("4.3"));
   EXPECT_EQ(packets(out)[1][10], "0");
 }
 
@@ -92,13 +99,11 @@ TEST(PcpAnswers, processes) {
   processes[1].pid = 200;
   processes[0].backends.resize(1);
   processes[0].backends[0].database.assign("app");
-  std::string out;
-  add_process_count(out, processes);
+  std::string out = process_count_answer(processes);
   EXPECT_EQ(packets(out), (Packets{{"n", "CommandComplete", "2", "100", "200"}}));
   for (const auto& [release, columns] :
        {std::pair{"4.3", 17U}, {"4.4", 17U}, {"4.5", 18U}, {"4.6", 18U}, {"4.7", 21U}}) {
-    out.clear();
-    ASSERT_TRUE(add_process_info(out, processes, 0, answer_form(release)));
+    out = process_info_answer(processes, 0, answer_form(release));
     const Packets all = packets(out);
     ASSERT_EQ(all.size(), 4U);
     EXPECT_EQ(all[1].size(), columns + 2);
@@ -106,33 +111,29 @@ TEST(PcpAnswers, processes) {
     EXPECT_EQ(all[2].size(), columns + 2);
     EXPECT_EQ(all[2][2], "200");
   }
-  out.clear();
-  ASSERT_TRUE(add_process_info(out, processes, 200, answer_form("4.3")));
+  out = process_info_answer(processes, 200, answer_form("4.3"));
   EXPECT_EQ(packets(out).size(), 3U);
-  EXPECT_EQ(add_process_info(out, processes, 300, answer_form("4.3")).error().detail,
+  EXPECT_EQ(refusal_detail(process_info_answer(processes, 300, answer_form("4.3"))),
             "invalid process ID : 300");
 }
 
 TEST(PcpAnswers, status_and_health) {
-  std::string out;
   const std::vector<admin::StatusItem> items{{"port", "9999", "port of it"}};
-  add_pool_status(out, items);
+  std::string out = pool_status_answer(items);
   EXPECT_EQ(out.substr(0, 19), std::string("b\0\0\0\x12"
                                            "ArraySize\0\0\0\0\1",
                                            19));
   EXPECT_EQ(packets(out)[1],
             (std::vector<std::string>{"b", "ProcessConfig", "port", "9999", "port of it"}));
-  out.clear();
   const std::string words = std::string(78, 'x') + " yy"; // 81 characters
   const std::vector<admin::StatusItem> wordy{{"port", "9999", words}};
-  add_pool_status(out, wordy);
+  out = pool_status_answer(wordy);
   EXPECT_EQ(packets(out)[1][4], std::string(78, 'x')) << "clients keep 80 characters";
   const admin::Rowset rows{{}, {{"0", "host"}, {"1", std::nullopt}}};
-  out.clear();
-  ASSERT_TRUE(add_health_checks(out, rows, 1));
+  out = health_check_answer(rows, 1);
   EXPECT_EQ(packets(out), (Packets{{"h", "CommandComplete", "1", ""}}));
-  EXPECT_FALSE(add_health_checks(out, rows, 2));
-  EXPECT_FALSE(add_health_checks(out, rows, -1));
+  EXPECT_EQ(refusal_detail(health_check_answer(rows, 2)), "invalid node ID 2");
+  EXPECT_EQ(refusal_detail(health_check_answer(rows, -1)), "invalid node ID -1");
 }
 
 } // namespace

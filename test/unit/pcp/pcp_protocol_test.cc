@@ -16,9 +16,7 @@ NextPacket next(std::string_view bytes, std::uint32_t longest = kLongestRequest)
 
 std::string request_bytes(Command command, std::int32_t id = 0, char letter = '\0',
                           std::string first = {}, std::string second = {}) {
-  std::string out;
-  add_request(out, {command, id, letter, std::move(first), std::move(second)});
-  return out;
+  return request_packet({command, id, letter, std::move(first), std::move(second)});
 }
 
 // As the clients of Pgpool-II 4.3.5 send them.
@@ -67,8 +65,7 @@ TEST(PcpProtocol, malformed_requests) {
 }
 
 TEST(PcpProtocol, errors) {
-  std::string out;
-  add_error(out, make_fatal("XX000", "Some text", "Details", "Mend it"));
+  const std::string out = error_packet(make_fatal("XX000", "Some text", "Details", "Mend it"));
   EXPECT_EQ(out, "E\0\0\0\x30SFATAL\0CXX000\0Msome text\0Ddetails\0Hmend it\0\0"s);
   const Error error = parse_error(next(out, kLongestAnswer).packet.body);
   EXPECT_EQ(error.severity, Severity::Fatal);

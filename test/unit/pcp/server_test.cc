@@ -165,11 +165,7 @@ protected:
     ASSERT_TRUE(count);
     EXPECT_EQ(count->last, std::vector<std::string>{"1"});
   }
-  std::string bytes_of(Command command) const {
-    std::string out;
-    add_request(out, request(command));
-    return out;
-  }
+  std::string bytes_of(Command command) const { return request_packet(request(command)); }
   int signalled() const {
     const Deadline deadline;
     while (*signal_ == 0 && !deadline.over()) usleep(1000);
@@ -340,9 +336,7 @@ TEST_F(PcpServerTest, who_does_not_read_gets_no_more_answers) {
   Request login = request(Command::Login);
   login.first = "op";
   login.second = *login_digest(*password_hash("secret"), "op", salt);
-  std::string out;
-  add_request(out, login);
-  glutton.send(out);
+  glutton.send(request_packet(login));
   EXPECT_NE(glutton.read(22).find("AuthenticationOK"), std::string::npos);
   std::string many;
   for (int i = 0; i < 100; ++i) many += bytes_of(Command::PoolStatus);
