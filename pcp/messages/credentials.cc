@@ -9,15 +9,7 @@
 namespace weir::pcp {
 namespace {
 
-constexpr std::size_t kHashLength = 32;
 constexpr std::size_t kPrefix = 3; // "md5", which PCP leaves out
-
-std::optional<std::string> lower_hash(std::string_view text) {
-  if (text.size() != kHashLength) return std::nullopt;
-  std::string hash = lower(text);
-  if (hash.find_first_not_of("0123456789abcdef") != std::string::npos) return std::nullopt;
-  return hash;
-}
 
 std::optional<std::string> without_prefix(const std::optional<std::string>& hash) {
   return hash ? std::optional(hash->substr(kPrefix)) : std::nullopt;
@@ -31,7 +23,8 @@ std::optional<std::string> stored_hash(std::string_view text, std::string_view u
     const std::size_t colon = line.rfind(':');
     if (line.starts_with('#') || colon == std::string_view::npos || line.substr(0, colon) != user)
       continue;
-    return lower_hash(line.substr(colon + 1));
+    const std::string hash = lower(line.substr(colon + 1));
+    return auth::is_md5_hash("md5" + hash) ? std::optional(hash) : std::nullopt;
   }
   return std::nullopt;
 }
