@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <optional>
 
 #include "common/base/number.h"
 #include "common/base/version.h"
@@ -22,6 +21,8 @@ struct Tool {
   Command command;
   std::string_view options;
   std::string_view title;
+
+  bool has_option(char key) const { return options.find(key) != std::string_view::npos; }
 };
 constexpr Tool kTools[] = {
 #define TOOL(name, command, options, title) {name, Command::command, options, title},
@@ -86,8 +87,7 @@ pcp_promote_node \-h localhost \-U admin \-s 1
 std::vector<Option> options_of(const Tool& tool) {
   std::vector<Option> options;
   for (const Option& option : kOptions) {
-    if (option.key == 'C' || tool.options.find(option.key) != std::string_view::npos)
-      options.push_back(option);
+    if (option.key == 'C' || tool.has_option(option.key)) options.push_back(option);
   }
   return options;
 }
@@ -98,12 +98,9 @@ std::string option_text(const Option& option) {
 }
 
 std::string plain_argument(const Tool& tool) {
-  for (const char key : tool.options) {
-    if (key == 'n') return " [node-id]";
-    if (key == 'i') return " [watchdog-id]";
-    if (key == 'P') return " [process-id]";
-  }
-  return "";
+  if (tool.has_option('n')) return " [node-id]";
+  if (tool.has_option('i')) return " [watchdog-id]";
+  return tool.has_option('P') ? " [process-id]" : "";
 }
 
 std::string help_of(const Tool& tool) {
@@ -119,12 +116,12 @@ class Reader {
 public:
   Reader(const Tool& tool, ClientOptions& options) : tool_(tool), options_(options) {}
 
-  void take(char key, char letter, std::string_view value) {
+  void take(const Option& option, std::string_view value) {
     Request& request = options_.request;
-    switch (key) {
+    switch (option.key == 'C' ? option.letter : option.key) {
     case 'n':
     case 'i':
-    case 'P': take_id(key, value); break;
+    case 'P': take_id(option.key, value); break;
     case 'a': options_.all = true; break;
     case 'g':
       request.command = request.command == Command::PromoteNode ? Command::PromoteGracefully
@@ -144,7 +141,18 @@ public:
             "Invalid command scope \"{}\", must be either \"cluster\" or \"local\"", value));
       scope_ = value[0];
       break;
-    default: take_common(letter, value);
+    case 'U': options_.user = value; break;
+    case 'h': options_.host = value; break;
+    case 'p':
+      options_.port = number_between(value, 1, 65535).value_or(0);
+      if (options_.port == 0)
+        wrong(fmt::format("Invalid port number \"{}\", must be between 1 and 65535", value));
+      break;
+    case 'w': options_.never_ask = true; break;
+    case 'W': options_.always_ask = true; break;
+    case 'd': options_.debug = true; break;
+    case 'v': options_.verbose = true; break;
+    default: break;
     }
   }
 
@@ -168,8 +176,7 @@ public:
 
   void finish() {
     Request& request = options_.request;
-    const bool one_node =
-        tool_.options.find('n') != std::string_view::npos && request.command != Command::NodeInfo;
+    const bool one_node = tool_.has_option('n') && request.command != Command::NodeInfo;
     if (one_node && !has_id_ && errors.empty()) wrong("missing node-id");
     const bool all =
         request.command == Command::NodeInfo || request.command == Command::WatchdogInfo;
@@ -189,22 +196,6 @@ private:
     });
   }
   void wrong(const std::string& text) { errors += fmt::format("{}: {}\n", tool_.name, text); }
-  void take_common(char letter, std::string_view value) {
-    switch (letter) {
-    case 'U': options_.user = value; break;
-    case 'h': options_.host = value; break;
-    case 'p':
-      options_.port = number_between(value, 1, 65535).value_or(0);
-      if (options_.port == 0)
-        wrong(fmt::format("Invalid port number \"{}\", must be between 1 and 65535", value));
-      break;
-    case 'w': options_.never_ask = true; break;
-    case 'W': options_.always_ask = true; break;
-    case 'd': options_.debug = true; break;
-    case 'v': options_.verbose = true; break;
-    default: break;
-    }
-  }
 
   const Tool& tool_;
   ClientOptions& options_;
@@ -289,8 +280,7 @@ ParsedLine parse_line(const std::vector<std::string>& arguments) {
           try_help(*tool);
       return line;
     }
-    const auto row = std::ranges::find(known, found, &Option::letter);
-    reader.take(row->key, row->letter, optarg != nullptr ? optarg : "");
+    reader.take(*std::ranges::find(known, found, &Option::letter), optarg != nullptr ? optarg : "");
   }
   for (int i = optind; i < count; ++i) reader.take_word(argv[static_cast<std::size_t>(i)]);
   reader.finish();
@@ -316,7 +306,7 @@ std::string client_manual() {
   for (const Option& option : kOptions) {
     std::string only;
     for (const Tool& tool : kTools) {
-      if (option.key != 'C' && tool.options.find(option.key) != std::string_view::npos)
+      if (tool.has_option(option.key))
         only += (only.empty() ? ".br\nOnly for " : ", ") + std::string(tool.name);
     }
     out += fmt::format(".TP\n.B {}\n{}\n{}", roff(option_text(option)), roff(option.help),
