@@ -48,11 +48,6 @@ std::string filter_for(std::string filter, std::string_view user) {
   return filter;
 }
 
-int library_scope(LdapOptions::Scope scope) {
-  if (scope == LdapOptions::Scope::Base) return LDAP_SCOPE_BASE;
-  return scope == LdapOptions::Scope::OneLevel ? LDAP_SCOPE_ONELEVEL : LDAP_SCOPE_SUBTREE;
-}
-
 // Shuts a socket down at a deadline, unless it is destroyed first. libldap's own timeouts do not
 // cover the TLS handshake.
 class SocketDeadline {
@@ -194,7 +189,7 @@ private:
     LDAP* const handle = handle_.get();
     LDAPMessage* reply = nullptr;
     const int code = libldap().search_ext_s(
-        handle, options_.base_dn.c_str(), library_scope(options_.scope), filter.c_str(),
+        handle, options_.base_dn.c_str(), static_cast<int>(options_.scope), filter.c_str(),
         attributes.data(), 0, nullptr, nullptr, nullptr, /*sizelimit=*/2, &reply);
     const std::unique_ptr<LDAPMessage, decltype(&ldap_msgfree)> owner(reply, libldap().msgfree);
     const int count = libldap().count_entries(handle, reply);

@@ -12,7 +12,7 @@
 namespace weir::auth {
 
 struct LdapOptions {
-  enum class Scope { Base, OneLevel, Subtree };
+  enum class Scope { Base, OneLevel, Subtree }; // numbered as in RFC 4511 and libldap
 
   std::vector<std::string> urls; // "ldap[s]://host:port", tried in order
   bool start_tls = false;

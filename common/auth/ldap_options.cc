@@ -66,12 +66,9 @@ Status expand_url(Values& values, LdapOptions& out) {
   }
   values.emplace("ldapport", std::to_string(url->lud_port));
   if (url->lud_dn == nullptr || *url->lud_dn == '\0') return {};
-  switch (url->lud_scope) {
-  case LDAP_SCOPE_BASE: out.scope = LdapOptions::Scope::Base; break;
-  case LDAP_SCOPE_ONELEVEL: out.scope = LdapOptions::Scope::OneLevel; break;
-  case LDAP_SCOPE_SUBTREE: out.scope = LdapOptions::Scope::Subtree; break;
-  default: return invalid_setting("the scope in ldapurl must be base, one or sub");
-  }
+  if (url->lud_scope < LDAP_SCOPE_BASE || url->lud_scope > LDAP_SCOPE_SUBTREE)
+    return invalid_setting("the scope in ldapurl must be base, one or sub");
+  out.scope = static_cast<LdapOptions::Scope>(url->lud_scope);
   return {};
 }
 
