@@ -52,23 +52,16 @@ std::string filter_for(std::string filter, std::string_view user) {
 // cover the TLS handshake.
 class SocketDeadline {
 public:
-  SocketDeadline(UniqueFd socket, SteadyClock::time_point deadline)
-      : thread_([fd = std::move(socket), cancelled = cancel_.get_future(), deadline] {
-          if (cancelled.wait_until(deadline) == std::future_status::timeout)
-            ::shutdown(fd.get(), SHUT_RDWR);
-        }) {}
-  ~SocketDeadline() {
-    cancel_.set_value();
-    thread_.join();
+  SocketDeadline(UniqueFd socket, SteadyClock::time_point deadline) {
+    thread_ = std::jthread([fd = std::move(socket), cancelled = cancel_.get_future(), deadline] {
+      if (cancelled.wait_until(deadline) == std::future_status::timeout)
+        ::shutdown(fd.get(), SHUT_RDWR);
+    });
   }
-  SocketDeadline(const SocketDeadline&) = delete;
-  SocketDeadline(SocketDeadline&&) = delete;
-  SocketDeadline& operator=(const SocketDeadline&) = delete;
-  SocketDeadline& operator=(SocketDeadline&&) = delete;
 
 private:
-  std::promise<void> cancel_;
-  std::thread thread_;
+  std::jthread thread_;
+  std::promise<void> cancel_; // last: destroying it ends the wait, before thread_ is joined
 };
 
 // One authentication attempt on one server.
