@@ -15,9 +15,7 @@ namespace {
 using Outcome = ClientAuthStep::Outcome;
 
 ClientAuthStep refuse(Error error) {
-  ClientAuthStep step;
-  step.error = std::move(error);
-  return step;
+  return {.outcome = Outcome::Refuse, .error = std::move(error)};
 }
 
 ClientAuthStep violation(std::string message) {
@@ -26,16 +24,12 @@ ClientAuthStep violation(std::string message) {
 
 // SEND goes out before AuthenticationOk.
 ClientAuthStep accept(std::string send = {}) {
-  ClientAuthStep step;
-  step.outcome = Outcome::Accept;
-  step.send = std::move(send);
-  wire::encode_authentication_ok(step.send);
-  return step;
+  wire::encode_authentication_ok(send);
+  return {Outcome::Accept, std::move(send)};
 }
 
 ClientAuthStep challenge(std::string_view data) {
-  ClientAuthStep step;
-  step.outcome = Outcome::More;
+  ClientAuthStep step{Outcome::More};
   wire::encode_authentication_sasl_continue(step.send, data);
   return step;
 }
@@ -117,9 +111,7 @@ ClientAuthStep ClientAuth::cleartext(const std::string& text) {
   if (secret_ && !takes(text)) return wrong_password();
   // Without a secret of its own pgweir lets a server judge the password; AuthenticationOk comes
   // after that.
-  ClientAuthStep step;
-  if (secret_) step = accept();
-  step.outcome = Outcome::Accept;
+  ClientAuthStep step = secret_ ? accept() : ClientAuthStep{Outcome::Accept};
   step.clear_text = text;
   return step;
 }

@@ -30,10 +30,10 @@ struct ClientAuthStep {
   enum class Outcome { More, Accept, Refuse } outcome = Outcome::Refuse;
   // More: the next request. Accept: AuthenticationOk, after what must go out before it; empty if a
   // server is yet to judge clear_text.
-  std::string send;
-  Error error;            // Refuse; FATAL
-  std::string clear_text; // Accept with Method::Cleartext: the password
-  std::string client_key; // Accept with ScramSha256 against a stored verifier
+  std::string send{};
+  Error error{};            // Refuse; FATAL
+  std::string clear_text{}; // Accept with Method::Cleartext: the password
+  std::string client_key{}; // Accept with ScramSha256 against a stored verifier
 };
 
 class ClientAuth {
