@@ -6,14 +6,12 @@
 #include <memory>
 #include <optional>
 
-#include "common/auth/scram.h"
+#include "common/base/base64.h"
 #include "common/base/sqlstate.h"
 #include "common/base/text_lines.h"
 
 namespace weir::auth {
 namespace {
-
-constexpr std::string_view kSha1 = "SHA1";
 
 tl::unexpected<Error> undecryptable(std::string detail) {
   return fail(
@@ -30,9 +28,8 @@ std::optional<std::string> run_cipher(Direction direction, std::string_view inpu
   const auto octets = [](std::string_view text) {
     return reinterpret_cast<const unsigned char*>(text.data());
   };
-  const EVP_MD* digest = EVP_get_digestbyname(kSha1.data());
-  if (digest == nullptr || EVP_BytesToKey(EVP_aes_256_cbc(), digest, nullptr, octets(key_text),
-                                          static_cast<int>(key_text.size()), 1, key, vector) == 0) {
+  if (EVP_BytesToKey(EVP_aes_256_cbc(), EVP_sha1(), nullptr, octets(key_text),
+                     static_cast<int>(key_text.size()), 1, key, vector) == 0) {
     return std::nullopt;
   }
   const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> context(

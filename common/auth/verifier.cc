@@ -42,28 +42,23 @@ Secret Secret::from_plain(std::string_view password) {
 }
 
 Secret Secret::from_stored(std::string_view text) {
+  Secret secret;
   if (is_md5_hash(text)) {
-    Secret secret;
     secret.kind_ = Kind::Md5;
     secret.text_ = text;
-    return secret;
-  }
-  if (auto verifier = parse_scram_verifier(text)) {
-    Secret secret;
+  } else if (auto verifier = parse_scram_verifier(text)) {
     secret.kind_ = Kind::Scram;
     secret.scram_ = std::move(*verifier);
-    return secret;
+  } else {
+    const bool prefixed = text.starts_with(kTextPrefix) && text.size() > kTextPrefix.size();
+    secret.text_ = prefixed ? text.substr(kTextPrefix.size()) : text;
   }
-  if (text.starts_with(kTextPrefix) && text.size() > kTextPrefix.size())
-    text.remove_prefix(kTextPrefix.size());
-  return from_plain(text);
+  return secret;
 }
 
 Result<Secret> Secret::parse(std::string_view text, std::string_view key) {
   if (!text.starts_with(kAesPrefix)) return from_stored(text);
-  const Result<std::string> password = decrypt_aes_password(text.substr(kAesPrefix.size()), key);
-  if (!password) return fail(password.error());
-  return from_plain(*password);
+  return decrypt_aes_password(text.substr(kAesPrefix.size()), key).map(&from_plain);
 }
 
 } // namespace weir::auth
