@@ -4,13 +4,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <span>
 #include <utility>
 
 #include "common/base/bytes.h"
-#include "common/base/sqlstate.h"
 
 namespace weir::security {
 namespace {
