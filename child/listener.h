@@ -24,9 +24,9 @@ public:
   Listener(const LoginServices& services, SessionTable& sessions,
            std::function<void()> before_accept);
   void start();
-  // For good: this process closes its copies of the sockets.
   // The Unix sockets stay open, for the console.
   void stop_tcp();
+  // For good: this process closes its copies of the sockets.
   void stop();
   // The load has changed: perhaps this child may accept again.
   void reconsider();

@@ -31,8 +31,8 @@ public:
   // The largest password message that take() accepts now; 0 if none is expected.
   std::size_t expected_size() const { return exchange_ != nullptr ? message_limit_ : 0; }
   void take(Bytes body);
-  // Releases everything. No callback follows.
   bool awaits_server() const { return check_ != nullptr; }
+  // Releases everything. No callback follows.
   void abandon();
 
 private:
