@@ -58,15 +58,6 @@ std::optional<PairFacts> decode_facts(const std::optional<shmem::LoginFacts::Rec
 
 } // namespace
 
-PairFacts facts_of_pair(const LoginInfo& info) {
-  return {info.from_primary,          info.parameters,
-          info.defaults_known,        info.search_path,
-          info.serializable_default,  info.unusual_isolation,
-          info.foreign_role_settings, info.checked_change,
-          info.fingerprint,           info.timeouts,
-          info.repeatable_default,    info.read_only_default};
-}
-
 LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
   auto& slot = logins_[target];
   if (slot == nullptr) {
@@ -140,7 +131,7 @@ void LoginCache::share(LoginInfo& info) {
         shared_facts_key(runtime_, info, info.checked_change, startup_set),
         {info.oldest_change, encode_facts(facts)}, info.shared_at);
   };
-  store({}, facts_of_pair(info));
+  store({}, info);
   PairFacts of_set;
   for (const auto& [startup_set, reported] : info.startup_sets) {
     of_set.parameters = reported;
@@ -198,7 +189,6 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
   info.unusual_isolation = facts.unusual_isolation;
   info.repeatable_default = facts.repeatable_default;
   info.read_only_default = facts.read_only_default;
-  info.foreign_role_settings = facts.foreign_role_settings;
 }
 
 bool LoginCache::has_user(const std::string& user) const {

@@ -13,7 +13,9 @@
 
 namespace weir::child {
 
-PairFacts facts_of_pair(const LoginInfo& info);
+inline const PairFacts& facts_of_pair(const LoginInfo& info) {
+  return info;
+}
 
 class LoginCache {
 public:

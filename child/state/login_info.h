@@ -28,10 +28,31 @@ inline bool describes_server(std::string_view name) {
   return name == "in_hot_standby" || name == "server_version";
 }
 
+// The part of a LoginInfo that children send to each other; see session_snapshot.cc.
+struct PairFacts {
+  bool from_primary = false;
+  ParameterList parameters; // ParameterStatus of a fresh connection, in the server's order
+
+  // Asked once, after the first login.
+  bool defaults_known = false;
+  std::vector<std::string> search_path; // "$user" replaced
+  bool serializable_default = true;     // default_transaction_isolation is SERIALIZABLE
+  bool unusual_isolation = true;        // default_transaction_* are not READ COMMITTED, READ WRITE
+  bool repeatable_default = false;      // default_transaction_isolation is REPEATABLE READ
+  bool read_only_default = false;       // default_transaction_read_only is on
+  TimeoutDefaults timeouts;
+  bool foreign_role_settings = false; // unused, but it has a field number in the encoding
+  // (login_defaults.h) All that was learnt holds as of so many changes of logins.
+  std::uint64_t checked_change = 0;
+  std::string fingerprint; // as the primary told it then; empty: it is not known
+  bool operator==(const PairFacts&) const = default;
+};
+
 struct BackendGroup;
 class ServerGroup;
 
-struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_counter> {
+struct LoginInfo : PairFacts,
+                   boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_counter> {
   DatabaseTarget target;
   Monotonic shared_at{};             // see LoginCache::share()
   Monotonic used_at{};               // see LoginCache::expire()
@@ -40,25 +61,10 @@ struct LoginInfo : boost::intrusive_ref_counter<LoginInfo, boost::thread_unsafe_
   config::RoutePtr route;
   TimeLimits limits;                          // of the route
   std::shared_ptr<const ServerGroup> servers; // the last to which the route has led
-  bool from_primary = false;
-  ParameterList parameters; // ParameterStatus of a fresh connection, in the server's order
   // What the server makes of startup parameters that clients sent, by their encoded list: the
   // values it then reports.
   std::map<std::string, ParameterList> startup_sets;
-
-  // Asked once, after the first login.
-  bool defaults_known = false;
-  Monotonic defaults_asked_at{};        // when a login has begun to ask for them
-  std::vector<std::string> search_path; // "$user" replaced
-  bool serializable_default = true;     // default_transaction_isolation is SERIALIZABLE
-  bool unusual_isolation = true;        // default_transaction_* are not READ COMMITTED, READ WRITE
-  bool repeatable_default = false;      // default_transaction_isolation is REPEATABLE READ
-  bool read_only_default = false;       // default_transaction_read_only is on
-  TimeoutDefaults timeouts;
-  bool foreign_role_settings = false;
-  // (login_defaults.h) All that was learnt holds as of so many changes of logins.
-  std::uint64_t checked_change = 0;
-  std::string fingerprint;         // as the primary told it then; empty: it is not known
+  Monotonic defaults_asked_at{};   // when a login has begun to ask for the defaults
   bool check_again = false;        // a standby has told another one
   std::uint64_t oldest_change = 0; // connections that were opened before it have other defaults
 

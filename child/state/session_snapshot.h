@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "child/protocol/prepared.h"
@@ -16,23 +15,6 @@
 #include "common/config/section_settings.h"
 
 namespace weir::child {
-
-// What is known of a (database, user), for a process that may not know it: see LoginInfo.
-struct PairFacts {
-  bool from_primary = false;
-  ParameterList parameters;
-  bool defaults_known = false;
-  std::vector<std::string> search_path;
-  bool serializable_default = true;
-  bool unusual_isolation = true;
-  bool foreign_role_settings = false;
-  std::uint64_t checked_change = 0;
-  std::string fingerprint;
-  TimeoutDefaults timeouts = {};
-  bool repeatable_default = false;
-  bool read_only_default = false;
-  bool operator==(const PairFacts&) const = default;
-};
 
 struct SessionSnapshot {
   struct Statement {
@@ -44,9 +26,6 @@ struct SessionSnapshot {
     ResultShape shape = 0;
     bool operator==(const Statement&) const = default;
   };
-  using Parameters = std::vector<std::pair<std::string, std::string>>;
-
-  using Pair = PairFacts;
 
   // Who it is: see ClientIdentity and BackendKey.
   std::string user;
@@ -56,7 +35,7 @@ struct SessionSnapshot {
   std::int32_t peer_port = 0;
   std::string server_database;
   std::string server_user;
-  Parameters fixed;
+  ParameterList fixed;
 
   std::int64_t connected_epoch = 0; // seconds
   std::uint32_t cancel_pid = 0;
@@ -71,7 +50,7 @@ struct SessionSnapshot {
   std::string client_key;
 
   SessionState::Saved state;
-  Parameters told; // ParameterStatus beyond what every client of the pair is told
+  ParameterList told; // ParameterStatus beyond what every client of the pair is told
   std::vector<Statement> statements;
   std::uint64_t generation = 0; // of the statement that was prepared last
 
@@ -80,9 +59,9 @@ struct SessionSnapshot {
 
   bool transactions_kept = false;
   bool reads_kept = false;
-  bool asks_sequences = false; // it has called currval() or lastval()
-  std::optional<Pair> pair;
-  std::int64_t last_write = 0; // monotonic milliseconds
+  bool asks_sequences = false;   // it has called currval() or lastval()
+  std::optional<PairFacts> pair; // for a process that may not know the database and user
+  std::int64_t last_write = 0;   // monotonic milliseconds
   std::uint64_t serial = 0;
   bool check_deferred = false;          // see ClientContext
   std::uint64_t nextval_connection = 0; // see SequenceTracker
