@@ -5,7 +5,6 @@
 
 #include "child/backend/internal_query.h"
 #include "child/login/startup_request.h"
-#include "child/state/search_path.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
@@ -180,25 +179,19 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
 
 void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>& row,
                                   std::uint64_t changes) {
-  std::optional<LoginDefaults> defaults = read_defaults(row);
-  if (!defaults) return;
-  note_fingerprint(std::move(defaults->fingerprint), changes);
-  info_->search_path = split_path(defaults->search_path, identity_.key.user);
-  info_->serializable_default = defaults->serializable;
-  info_->unusual_isolation = defaults->unusual_isolation;
-  info_->repeatable_default = defaults->repeatable;
-  info_->read_only_default = defaults->read_only;
-  info_->timeouts = std::move(defaults->timeouts);
-  if (defaults->has_login_trigger)
+  std::optional<LoginFindings> found = read_defaults(row, identity_.key.user, *info_);
+  if (!found) return;
+  note_fingerprint(std::move(found->fingerprint), changes);
+  if (found->has_login_trigger)
     log::warning(
         "database \"{}\" has a login event trigger; it runs for each server connection, not "
         "for each client, and what it sets is lost when the connection is reset",
         identity_.key.database);
-  if (defaults->major_version > parser::kGrammarVersion &&
+  if (found->major_version > parser::kGrammarVersion &&
       !services_.runtime.context().mapping->status().warned_of_newer_server.exchange(true))
     log::warning("the server runs PostgreSQL {}, but this build parses the SQL of PostgreSQL {}; "
                  "statements with newer syntax run on the primary",
-                 defaults->major_version, parser::kGrammarVersion);
+                 found->major_version, parser::kGrammarVersion);
 }
 
 // The fingerprint is current only on a connection to the primary that was opened after `changes`.

@@ -1,5 +1,7 @@
 #include "child/state/login_defaults.h"
 
+#include "child/state/search_path.h"
+#include "child/state/server_timeouts.h"
 #include "common/base/ascii.h"
 #include "common/base/server_defaults.h"
 #include "common/base/sql_literal.h"
@@ -59,23 +61,20 @@ std::string defaults_query(std::string_view user, DefaultsScope scope) {
   return query;
 }
 
-std::optional<LoginDefaults> read_defaults(const std::vector<std::optional<std::string>>& row) {
+std::optional<LoginFindings> read_defaults(const std::vector<std::optional<std::string>>& row,
+                                           const std::string& user, PairFacts& pair) {
   constexpr std::size_t kFirstTimeout = 7;
   if (row.size() != kFirstTimeout + kTimeoutParameters.size()) return std::nullopt;
-  LoginDefaults defaults{
-      .search_path = row[0].value_or(""),
-      .serializable = row[1] == "serializable",
-      .unusual_isolation = row[1] != "read committed" || row[2] != "off" || row[3] != "off",
-      .repeatable = row[1] == "repeatable read",
-      .read_only = row[2] == "on",
-      .fingerprint = row[4].value_or(""),
-      .major_version =
-          static_cast<int>(std::strtol(row[5].value_or("").c_str(), nullptr, 10) / 10000),
-      .has_login_trigger = row[6] == "t",
-      .timeouts = {}};
+  pair.search_path = split_path(row[0].value_or(""), user);
+  pair.serializable_default = row[1] == "serializable";
+  pair.unusual_isolation = row[1] != "read committed" || row[2] != "off" || row[3] != "off";
+  pair.repeatable_default = row[1] == "repeatable read";
+  pair.read_only_default = row[2] == "on";
+  pair.timeouts.clear();
   for (std::size_t i = kFirstTimeout; i < row.size(); ++i)
-    defaults.timeouts.push_back(row[i].value_or(""));
-  return defaults;
+    pair.timeouts.push_back(row[i].value_or(""));
+  const long version = std::strtol(row[5].value_or("").c_str(), nullptr, 10);
+  return LoginFindings{row[4].value_or(""), static_cast<int>(version / 10000), row[6] == "t"};
 }
 
 } // namespace weir::child

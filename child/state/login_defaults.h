@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "child/state/server_timeouts.h"
+#include "child/state/login_info.h"
 
 namespace weir::child {
 
@@ -30,21 +30,17 @@ LoginChange login_change_of(std::string_view command_tag);
 std::string ask_fingerprint(std::string_view user);
 std::string_view role_part(std::string_view fingerprint);
 
-// What a new connection of a database and user has.
-struct LoginDefaults {
-  std::string search_path;
-  bool serializable = false;
-  bool unusual_isolation = false; // not READ COMMITTED, READ WRITE, NOT DEFERRABLE
-  bool repeatable = false;
-  bool read_only = false;
+// What defaults_query() finds beside the defaults of a new connection.
+struct LoginFindings {
   std::string fingerprint;
   int major_version = 0;
   bool has_login_trigger = false;
-  TimeoutDefaults timeouts;
 };
 // SettingsOnly reads no catalog table, so it gives no fingerprint and finds no login trigger.
 enum class DefaultsScope : std::uint8_t { All, SettingsOnly };
 std::string defaults_query(std::string_view user, DefaultsScope scope = DefaultsScope::All);
-std::optional<LoginDefaults> read_defaults(const std::vector<std::optional<std::string>>& row);
+// Stores the defaults of `user` in `pair`. A malformed row changes nothing and returns nothing.
+std::optional<LoginFindings> read_defaults(const std::vector<std::optional<std::string>>& row,
+                                           const std::string& user, PairFacts& pair);
 
 } // namespace weir::child
