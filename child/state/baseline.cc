@@ -11,11 +11,6 @@ bool is_among(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::find(names, name) != names.end();
 }
 
-const std::string* value_in(const SessionState::Parameters& values, const std::string& name) {
-  const auto found = std::ranges::find_if(values, [&](auto& one) { return one.first == name; });
-  return found != values.end() ? &found->second : nullptr;
-}
-
 bool is_overridden(const SessionState& state, const std::string& name) {
   const SessionState::Current now = state.current(name);
   const bool ends_role = name == "role" && state.has_set("session_authorization");
@@ -42,12 +37,12 @@ bool Baseline::covers(const std::string& parameter) const {
   if (kind != Kind::Recorded) return kind == Kind::Login;
   const bool is_custom = parameter.find('.') != std::string::npos;
   return !is_among(privileged, parameter) &&
-         (!is_custom || is_among(asked, parameter) || value_in(values, parameter) != nullptr);
+         (!is_custom || is_among(asked, parameter) || SessionState::value_in(values, parameter));
 }
 
 bool Baseline::may_have(const std::string& parameter) const {
-  const bool ends_role = is_identity(parameter) && value_in(values, "role") != nullptr;
-  return !covers(parameter) || value_in(values, parameter) != nullptr || ends_role;
+  const bool ends_role = is_identity(parameter) && SessionState::value_in(values, "role");
+  return !covers(parameter) || SessionState::value_in(values, parameter) || ends_role;
 }
 
 void Baseline::apply_to(Replay& replay) const {

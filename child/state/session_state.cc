@@ -84,12 +84,16 @@ const SessionState::Entry* SessionState::find(const std::vector<Entry>& entries,
   return it != entries.end() ? &*it : nullptr;
 }
 
-const std::string* SessionState::startup_value(std::string_view parameter) const {
-  if (in_packets_) return nullptr;
-  for (const auto& [name, value] : startup_) {
-    if (name == parameter) return &value;
-  }
-  return nullptr;
+const SessionState::Entry* SessionState::find_set(const std::vector<Entry>& entries,
+                                                  std::string_view parameter) {
+  const Entry* entry = find(entries, parameter);
+  return entry != nullptr && !entry->is_reset ? entry : nullptr;
+}
+
+std::optional<std::string_view> SessionState::value_in(const Parameters& values,
+                                                       std::string_view name) {
+  const auto it = std::ranges::find(values, name, &Parameters::value_type::first);
+  return it != values.end() ? std::optional<std::string_view>(it->second) : std::nullopt;
 }
 
 bool SessionState::takes_back_startup(const parser::Statement& statement) const {
@@ -98,7 +102,7 @@ bool SessionState::takes_back_startup(const parser::Statement& statement) const 
   if (statement.kind == parser::StatementKind::Discard) return statement.all;
   return std::ranges::any_of(statement.sets, [this](const parser::SetChange& change) {
     return change.action == parser::SetAction::ResetAll ||
-           (back_to_default(change) && startup_value(change.parameter) != nullptr);
+           (back_to_default(change) && startup_value(change.parameter));
   });
 }
 
@@ -123,8 +127,7 @@ SessionState::Current SessionState::current(std::string_view parameter) const {
   if (local != locals_.rend() && local->what != Local::What::OfSession) {
     if (local->what == Local::What::Unclear) return {false, std::nullopt};
     if (local->what == Local::What::Value) return {true, local->value};
-    const std::string* startup = startup_value(parameter);
-    return {true, startup != nullptr ? std::optional<std::string_view>(*startup) : std::nullopt};
+    return {true, startup_value(parameter)};
   }
   const auto value = literal(parameter);
   return {value || !has_set(parameter), value};
@@ -134,9 +137,8 @@ void SessionState::apply(const parser::SetChange& change, std::string_view encod
   if (change.scope == parser::SetScope::Local) {
     has_local_ = true;
     note_local(change);
-    const std::string* value =
-        back_to_default(change) && block_.is_open() ? startup_value(change.parameter) : nullptr;
-    if (value != nullptr) local_again_.emplace_back(change.parameter, *value);
+    const auto value = back_to_default(change) ? startup_value(change.parameter) : std::nullopt;
+    if (value && block_.is_open()) local_again_.emplace_back(change.parameter, *value);
     return;
   }
   if (change.action == parser::SetAction::ResetAll) {
@@ -161,7 +163,7 @@ void SessionState::apply(const parser::SetChange& change, std::string_view encod
   entry.stamp = ++version_;
   // RESET and SET ... TO DEFAULT go back to the client's own startup value, which the server does
   // not know.
-  if (entry.is_reset && startup_value(entry.parameter) != nullptr) startup_again_ = true;
+  if (entry.is_reset && startup_value(entry.parameter)) startup_again_ = true;
   entries_.push_back(std::move(entry));
 }
 
@@ -213,7 +215,7 @@ void SessionState::restore(std::vector<Entry> entries) {
   }
   bool changed = !undone.empty();
   for (Entry& was : entries) {
-    const Entry* now = find(was.parameter);
+    const Entry* now = find(entries_, was.parameter);
     if (now == nullptr || now->stamp != was.stamp) {
       was.stamp = version_ + 1;
       changed = true;
@@ -264,10 +266,9 @@ void SessionState::begin_block(const parser::TransactionModes& modes, bool inher
 
 // As it must be done on a server that does not know the startup values.
 void SessionState::note_set(const parser::SetChange& change) {
-  const std::string* value = back_to_default(change) ? startup_value(change.parameter) : nullptr;
-  block_.add(value != nullptr
-                 ? set_text(change.parameter, *value, change.scope == parser::SetScope::Local)
-                 : change.replay);
+  const auto value = back_to_default(change) ? startup_value(change.parameter) : std::nullopt;
+  block_.add(value ? set_text(change.parameter, *value, change.scope == parser::SetScope::Local)
+                   : change.replay);
   if (change.action != parser::SetAction::ResetAll || in_packets_) return;
   for (const auto& [name, startup] : startup_) block_.add(set_text(name, startup, false));
 }
@@ -385,22 +386,22 @@ void SessionState::require_left_out() {
 StateVersion SessionState::adopt(const std::vector<Found>& found, std::string_view encoding) {
   for (const Found& one : found) {
     if (one.parameter.starts_with("transaction_")) continue; // of a transaction that is over
-    const Entry* entry = find(one.parameter);
-    const bool set = entry != nullptr && !entry->is_reset;
-    const std::string* startup = startup_value(one.parameter);
+    const Entry* entry = find_set(entries_, one.parameter);
+    const bool set = entry != nullptr;
+    const auto startup = startup_value(one.parameter);
     parser::SetChange change;
     change.parameter = one.parameter;
     if (!one.value) {
-      if (!set && startup != nullptr) startup_again_ = true;
+      if (!set && startup) startup_again_ = true;
       if (!set) continue;
       change.action = parser::SetAction::Reset;
       change.replay = reset_text(one.parameter);
     } else {
-      const bool as_recorded = set ? entry->has_literal && entry->literal == *one.value
-                                   : startup != nullptr && *startup == *one.value;
+      const bool as_recorded =
+          set ? entry->has_literal && entry->literal == *one.value : startup == *one.value;
       // One of an application ("app.x") that was reset, or only asked for.
-      const bool nothing = !set && startup == nullptr && one.value->empty() &&
-                           one.parameter.find('.') != std::string::npos;
+      const bool nothing =
+          !set && !startup && one.value->empty() && one.parameter.find('.') != std::string::npos;
       if (as_recorded || nothing) continue;
       change.literal = *one.value;
       change.has_literal = true;
@@ -449,9 +450,8 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   if (work && has_identity && !everything) replay.reset_identity = true;
   if (startup) {
     for (const auto& parameter : startup_) {
-      const Entry* entry = find(wanted, parameter.first);
       // overridden: below, or the backend has that already
-      if (entry != nullptr && !entry->is_reset) continue;
+      if (find_set(wanted, parameter.first) != nullptr) continue;
       if (is_ascii(parameter.second)) {
         replay.parameters.push_back(parameter);
       } else {
@@ -462,8 +462,7 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   std::ranges::stable_sort(others, {}, &Entry::stamp);
   for (const Entry* entry : others) {
     // Back to the startup value, which the server does not know.
-    if (const std::string* value = startup_value(entry->parameter);
-        entry->is_reset && value != nullptr) {
+    if (const auto value = startup_value(entry->parameter); entry->is_reset && value) {
       if (!startup) replay.parameters.emplace_back(entry->parameter, *value);
       continue;
     }
@@ -471,8 +470,8 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   }
   if (work || replay.discard_all) {
     for (std::string_view identity_name : {"session_authorization", "role"}) {
-      const Entry* entry = find(wanted, identity_name);
-      if (entry != nullptr && !entry->is_reset) replay.statements.push_back(entry->replay);
+      if (const Entry* entry = find_set(wanted, identity_name))
+        replay.statements.push_back(entry->replay);
     }
   }
   return replay;
@@ -481,12 +480,9 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
 StateImage SessionState::image(bool before_block) const {
   const std::vector<Entry>& wanted = before_block && base_ ? *base_ : entries_;
   StateImage image;
-  if (!in_packets_) {
-    for (const auto& [name, value] : startup_) {
-      const Entry* entry = find(wanted, name);
-      if (entry == nullptr || entry->is_reset)
-        image.settings.push_back({name, startup_text(name, value)});
-    }
+  for (const auto& [name, value] : startup_) {
+    if (!in_packets_ && find_set(wanted, name) == nullptr)
+      image.settings.push_back({name, startup_text(name, value)});
   }
   std::vector<const Entry*> set;
   for (const Entry& entry : wanted) {
@@ -523,14 +519,9 @@ void SessionState::leave_out(const OverruledState& overruled) {
 }
 
 std::optional<std::string_view> SessionState::literal(std::string_view parameter) const {
-  if (const Entry* entry = find(parameter); entry != nullptr && !entry->is_reset) {
-    if (entry->has_literal) return entry->literal;
-    return std::nullopt;
-  }
-  for (const auto& startup : startup_) {
-    if (startup.first == parameter) return startup.second;
-  }
-  return std::nullopt;
+  const Entry* entry = find_set(entries_, parameter);
+  if (entry == nullptr) return value_in(startup_, parameter);
+  return entry->has_literal ? std::optional<std::string_view>(entry->literal) : std::nullopt;
 }
 
 std::vector<std::string> SessionState::known_parameters() const {

@@ -53,6 +53,7 @@ std::string reset_text(const std::string& parameter);
 class SessionState {
 public:
   using Parameters = std::vector<std::pair<std::string, std::string>>;
+  static std::optional<std::string_view> value_in(const Parameters& values, std::string_view name);
 
   // One parameter that the session has set, or reset.
   struct Entry {
@@ -176,8 +177,7 @@ public:
   }
   // The session has set it, and not back.
   bool has_set(std::string_view parameter) const {
-    const Entry* entry = find(parameter);
-    return entry != nullptr && !entry->is_reset;
+    return find_set(entries_, parameter) != nullptr;
   }
   // The session's latest change is this SET statement.
   bool ends_with(std::string_view replay) const {
@@ -221,11 +221,14 @@ private:
     std::size_t memory = 0; // of this one and all earlier ones
   };
 
-  const Entry* find(std::string_view parameter) const { return find(entries_, parameter); }
   static const Entry* find(const std::vector<Entry>& entries, std::string_view parameter);
+  // Null also if the parameter has been reset.
+  static const Entry* find_set(const std::vector<Entry>& entries, std::string_view parameter);
   // The session has startup values that its servers do not know.
   bool replays_startup() const { return !startup_.empty() && !in_packets_; }
-  const std::string* startup_value(std::string_view parameter) const;
+  std::optional<std::string_view> startup_value(std::string_view parameter) const {
+    return in_packets_ ? std::nullopt : value_in(startup_, parameter);
+  }
   void apply(const parser::SetChange& change, std::string_view encoding);
   void apply_characteristics(const parser::TransactionModes& modes);
   void reset_everything(bool discard);
