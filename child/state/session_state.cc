@@ -426,28 +426,23 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
   const std::vector<Entry>& wanted = before_block && base_ ? *base_ : entries_;
   Replay replay;
   if (applied == version_) return replay;
-  const bool had_state = applied != 0;
-  replay.discard_all = had_state && applied < discard_stamp_;
+  replay.discard_all = applied != 0 && applied < discard_stamp_;
   const bool everything = applied == 0 || replay.discard_all;
-  replay.reset_all = had_state && !replay.discard_all && applied < reset_stamp_;
-  bool parameters_follow = false;
-  bool has_identity = false;
+  replay.reset_all = !everything && applied < reset_stamp_;
+  const bool startup =
+      replays_startup() && (everything || replay.reset_all || applied < startup_stamp_);
+  bool work = startup;
   std::vector<const Entry*> others;
   for (const Entry& entry : wanted) {
     const bool needed = everything ? !entry.is_reset : (entry.stamp > applied || replay.reset_all);
-    if (is_identity(entry.parameter)) {
-      if (needed) parameters_follow = true;
-      has_identity = true;
-    } else if (needed) {
-      others.push_back(&entry);
-    }
+    work |= needed;
+    if (needed && !is_identity(entry.parameter)) others.push_back(&entry);
   }
-  const bool startup =
-      replays_startup() && (everything || replay.reset_all || applied < startup_stamp_);
-  const bool work = startup || !others.empty() || parameters_follow;
+  if (!work) return replay;
   // Parameters are set with the rights of the login role: go back to it first, and into the role
   // again at the end.
-  if (work && has_identity && !everything) replay.reset_identity = true;
+  replay.reset_identity =
+      !everything && std::ranges::any_of(wanted, is_identity, &Entry::parameter);
   if (startup) {
     for (const auto& parameter : startup_) {
       // overridden: below, or the backend has that already
@@ -468,11 +463,8 @@ Replay SessionState::difference(StateVersion applied, bool before_block) const {
     }
     replay.statements.push_back(entry->is_reset ? reset_text(entry->parameter) : entry->replay);
   }
-  if (work || replay.discard_all) {
-    for (std::string_view identity_name : {"session_authorization", "role"}) {
-      if (const Entry* entry = find_set(wanted, identity_name))
-        replay.statements.push_back(entry->replay);
-    }
+  for (const std::string_view name : {"session_authorization", "role"}) {
+    if (const Entry* entry = find_set(wanted, name)) replay.statements.push_back(entry->replay);
   }
   return replay;
 }
