@@ -106,17 +106,22 @@ bool SessionState::takes_back_startup(const parser::Statement& statement) const 
   });
 }
 
-void SessionState::note_local(const parser::SetChange& change) {
+void SessionState::apply_local(const parser::SetChange& change) {
   using What = Local::What;
+  has_local_ = true;
   const bool to_default = back_to_default(change);
   add_local({to_default           ? What::Default
              : change.has_literal ? What::Value
                                   : What::Unclear,
              change.parameter, to_default ? std::string() : change.literal});
   if (change.parameter == "session_authorization") add_local({What::Default, "role", {}});
+  const auto value = to_default ? startup_value(change.parameter) : std::nullopt;
+  if (value && block_.is_open()) local_again_.emplace_back(change.parameter, *value);
 }
 
-void SessionState::overrule_locals(std::string_view parameter) {
+// Precedes a change for the session, which overrules SET LOCAL. Without a name: of all parameters.
+void SessionState::begin_change(std::string_view parameter) {
+  if (!base_) base_ = entries_;
   if (!locals_.empty()) add_local({Local::What::OfSession, std::string(parameter), {}});
 }
 
@@ -134,33 +139,21 @@ SessionState::Current SessionState::current(std::string_view parameter) const {
 }
 
 void SessionState::apply(const parser::SetChange& change, std::string_view encoding) {
-  if (change.scope == parser::SetScope::Local) {
-    has_local_ = true;
-    note_local(change);
-    const auto value = back_to_default(change) ? startup_value(change.parameter) : std::nullopt;
-    if (value && block_.is_open()) local_again_.emplace_back(change.parameter, *value);
-    return;
-  }
-  if (change.action == parser::SetAction::ResetAll) {
-    reset_everything(false);
-    return;
-  }
-  if (!base_) base_ = entries_;
-  overrule_locals(change.parameter);
+  if (change.scope == parser::SetScope::Local) return apply_local(change);
+  if (change.action == parser::SetAction::ResetAll) return reset_everything(false);
+  begin_change(change.parameter);
   std::erase_if(entries_, [&](const Entry& entry) { return entry.parameter == change.parameter; });
   // SET SESSION AUTHORIZATION resets the role.
-  if (change.parameter == "session_authorization") {
+  if (change.parameter == "session_authorization")
     std::erase_if(entries_, [](const Entry& entry) { return entry.parameter == "role"; });
-  }
-  Entry entry;
-  entry.parameter = change.parameter;
   const bool as_typed = encoding.empty() || !change.has_literal || is_ascii(change.replay);
-  entry.replay =
-      as_typed ? change.replay : set_text_of_bytes(change.parameter, change.literal, encoding);
-  entry.literal = change.literal;
-  entry.has_literal = change.has_literal && change.action == parser::SetAction::Value;
-  entry.is_reset = back_to_default(change);
-  entry.stamp = ++version_;
+  Entry entry{.parameter = change.parameter,
+              .replay = as_typed ? change.replay
+                                 : set_text_of_bytes(change.parameter, change.literal, encoding),
+              .literal = change.literal,
+              .has_literal = change.has_literal && change.action == parser::SetAction::Value,
+              .is_reset = back_to_default(change),
+              .stamp = ++version_};
   // RESET and SET ... TO DEFAULT go back to the client's own startup value, which the server does
   // not know.
   if (entry.is_reset && startup_value(entry.parameter)) startup_again_ = true;
@@ -193,8 +186,7 @@ void SessionState::apply_characteristics(const parser::TransactionModes& modes) 
 }
 
 void SessionState::reset_everything(bool discard) {
-  if (!base_) base_ = entries_;
-  overrule_locals({});
+  begin_change({});
   // RESET ALL leaves role and authorization alone; DISCARD ALL resets them too.
   std::erase_if(entries_,
                 [&](const Entry& entry) { return discard || !is_identity(entry.parameter); });

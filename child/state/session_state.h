@@ -238,9 +238,9 @@ private:
   void add_savepoint(const std::string& name);
   void note_set(const parser::SetChange& change);
   void require_left_out();
-  void note_local(const parser::SetChange& change);
+  void apply_local(const parser::SetChange& change);
   void add_local(Local local);
-  void overrule_locals(std::string_view parameter);
+  void begin_change(std::string_view parameter);
 
   Parameters startup_;
   std::vector<Entry> entries_;
