@@ -163,22 +163,16 @@ void SessionState::apply(const parser::SetChange& change, std::string_view encod
 // SET SESSION CHARACTERISTICS is kept as what it sets: the same parameters can be set and reset by
 // their names.
 void SessionState::apply_characteristics(const parser::TransactionModes& modes) {
-  using Level = parser::TransactionModes::Isolation;
-  const auto set = [this](const char* parameter, const char* value) {
-    parser::SetChange change;
-    change.parameter = parameter;
-    change.literal = value;
-    change.has_literal = true;
-    change.replay = std::string("SET ") + parameter + " = '" + value + "'";
-    apply(change, {});
+  const auto set = [this](const std::string& parameter, const std::string& value) {
+    const std::string replay = "SET " + parameter + " = '" + value + "'";
+    apply({.parameter = parameter, .replay = replay, .literal = value, .has_literal = true}, {});
   };
-  if (modes.isolation == Level::ReadUncommitted)
-    set("default_transaction_isolation", "read uncommitted");
-  if (modes.isolation == Level::ReadCommitted)
-    set("default_transaction_isolation", "read committed");
-  if (modes.isolation == Level::RepeatableRead)
-    set("default_transaction_isolation", "repeatable read");
-  if (modes.isolation == Level::Serializable) set("default_transaction_isolation", "serializable");
+  using enum parser::TransactionModes::Isolation;
+  const std::string level = "default_transaction_isolation";
+  if (modes.isolation == ReadUncommitted) set(level, "read uncommitted");
+  if (modes.isolation == ReadCommitted) set(level, "read committed");
+  if (modes.isolation == RepeatableRead) set(level, "repeatable read");
+  if (modes.isolation == Serializable) set(level, "serializable");
   if (modes.read_only != parser::Tristate::Unset)
     set("default_transaction_read_only", modes.read_only == parser::Tristate::Yes ? "on" : "off");
   if (modes.deferrable != parser::Tristate::Unset)
