@@ -263,7 +263,10 @@ bool SessionState::has_savepoint(std::string_view name) const {
   return std::ranges::find(savepoints_, name, &Savepoint::name) != savepoints_.end();
 }
 
-void SessionState::end_block() {
+void SessionState::end_transaction(bool committed) {
+  if (!committed && base_) restore(std::move(*base_));
+  base_.reset();
+  locals_.clear();
   block_.end();
   savepoints_.clear();
 }
@@ -279,11 +282,7 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     if (statement.kind == StatementKind::TwoPhase && completion != "PREPARE TRANSACTION" &&
         completion != "ROLLBACK")
       break;
-    const bool committed = completion == "COMMIT" || completion == "PREPARE TRANSACTION";
-    if (!committed && base_) restore(*std::exchange(base_, std::nullopt));
-    base_.reset();
-    locals_.clear();
-    end_block();
+    end_transaction(completion == "COMMIT" || completion == "PREPARE TRANSACTION");
     if (statement.transaction.chain) begin_block(block_.chained_modes(), true);
     break;
   }
@@ -342,10 +341,7 @@ StateVersion SessionState::on_ready(char status, bool failed) {
   if (status == 'E') block_.fail();
   if (status != 'I') return version_;
   has_local_ = false;
-  locals_.clear();
-  if (failed && base_) restore(*base_);
-  base_.reset();
-  end_block();
+  end_transaction(!failed);
   const StateVersion reached = version_;
   if (std::exchange(startup_again_, false)) startup_stamp_ = ++version_;
   if (leaves_out()) {

@@ -234,7 +234,7 @@ private:
   void reset_everything(bool discard);
   void restore(std::vector<Entry> entries);
   void begin_block(const parser::TransactionModes& modes, bool inherited);
-  void end_block();
+  void end_transaction(bool committed);
   void add_savepoint(const std::string& name);
   void note_set(const parser::SetChange& change);
   void require_left_out();
