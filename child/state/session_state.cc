@@ -259,10 +259,6 @@ void SessionState::note_set(const parser::SetChange& change) {
   for (const auto& [name, startup] : startup_) block_.add(set_text(name, startup, false));
 }
 
-bool SessionState::has_savepoint(std::string_view name) const {
-  return std::ranges::find(savepoints_, name, &Savepoint::name) != savepoints_.end();
-}
-
 void SessionState::end_transaction(bool committed) {
   if (!committed && base_) restore(std::move(*base_));
   base_.reset();
@@ -288,8 +284,7 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
   }
   case StatementKind::Savepoint: add_savepoint(statement.identifier); break;
   case StatementKind::Release: {
-    const auto it = std::ranges::find(savepoints_.rbegin(), savepoints_.rend(),
-                                      statement.identifier, &Savepoint::name);
+    const auto it = latest_savepoint(statement.identifier);
     // Drivers that wrap each statement in a savepoint must not reach the memory limit.
     if (it != savepoints_.rend() && it->block_size == block_.texts().size()) {
       block_.truncate(it->block_size - 1);
@@ -300,8 +295,7 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     break;
   }
   case StatementKind::RollbackTo: {
-    const auto it = std::ranges::find(savepoints_.rbegin(), savepoints_.rend(),
-                                      statement.identifier, &Savepoint::name);
+    const auto it = latest_savepoint(statement.identifier);
     if (it == savepoints_.rend()) break;
     restore(*it->entries);
     block_.roll_back(it->block_size, it->modes);

@@ -199,7 +199,9 @@ public:
     savepoints_.clear();
   }
   bool has_savepoints() const { return !savepoints_.empty(); }
-  bool has_savepoint(std::string_view name) const;
+  bool has_savepoint(std::string_view name) const {
+    return latest_savepoint(name) != savepoints_.rend();
+  }
   // What the settings and the transaction count against max_client_state_size, in bytes.
   std::size_t memory() const;
 
@@ -228,6 +230,9 @@ private:
   bool replays_startup() const { return !startup_.empty() && !in_packets_; }
   std::optional<std::string_view> startup_value(std::string_view parameter) const {
     return in_packets_ ? std::nullopt : value_in(startup_, parameter);
+  }
+  std::vector<Savepoint>::const_reverse_iterator latest_savepoint(std::string_view name) const {
+    return std::ranges::find(savepoints_.rbegin(), savepoints_.rend(), name, &Savepoint::name);
   }
   void apply(const parser::SetChange& change, std::string_view encoding);
   void apply_characteristics(const parser::TransactionModes& modes);
