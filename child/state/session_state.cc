@@ -10,16 +10,6 @@
 #include "common/base/text.h"
 
 namespace weir::child {
-
-bool is_identity(std::string_view parameter) {
-  return parameter == "role" || parameter == "session_authorization";
-}
-
-std::string reset_text(const std::string& parameter) {
-  if (parameter == "session_authorization") return "RESET SESSION AUTHORIZATION";
-  return "RESET " + double_quoted(parameter);
-}
-
 namespace {
 
 bool back_to_default(const parser::SetChange& change) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "child/state/session_state.h"
+#include "common/base/sql_literal.h"
 
 namespace weir::child {
 namespace {
@@ -22,6 +22,15 @@ std::size_t key_of(const StateImage& image) {
 }
 
 } // namespace
+
+bool is_identity(std::string_view parameter) {
+  return parameter == "role" || parameter == "session_authorization";
+}
+
+std::string reset_text(const std::string& parameter) {
+  if (parameter == "session_authorization") return "RESET SESSION AUTHORIZATION";
+  return "RESET " + double_quoted(parameter);
+}
 
 Replay difference(const StateImage* from, const StateImage* to) {
   Replay replay;

@@ -9,11 +9,31 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 namespace weir::child {
 
-struct Replay;
+// What a backend must run, outside any transaction block, to be where the session is.
+struct Replay {
+  bool discard_all = false;    // first: DISCARD ALL
+  bool reset_identity = false; // then: back to the login role
+  bool reset_all = false;      // then: RESET ALL
+  // then: set_config(name, value, false)
+  std::vector<std::pair<std::string, std::string>> parameters;
+  std::vector<std::string> statements; // then these, in order
+  // What the three resets remove of the Baseline. It runs before `parameters`.
+  std::vector<std::string> baseline = {};
+  bool empty() const {
+    return !discard_all && !reset_identity && !reset_all && parameters.empty() &&
+           statements.empty();
+  }
+};
+
+// "role" and "session_authorization": set last, and reset first.
+bool is_identity(std::string_view parameter);
+// The statement that takes PARAMETER back to what the login gave it.
+std::string reset_text(const std::string& parameter);
 
 struct StateImage {
   struct Setting {
