@@ -64,16 +64,13 @@ std::string StatementRegistry::server_name(std::uint64_t number) const {
   return fmt::format("{}{:08x}_{}", kServerNamePrefix, tag_, number);
 }
 
-std::shared_ptr<SharedStatement> StatementRegistry::make(std::string definition) {
+SharedStatementPtr StatementRegistry::alone(Bytes parse, std::string_view settings) {
   auto made = std::make_shared<SharedStatement>();
   made->number = ++numbers_;
   made->server_name = server_name(made->number);
-  made->definition = std::move(definition);
+  made->definition = std::string(definition_of(parse));
+  made->settings = settings;
   return made;
-}
-
-SharedStatementPtr StatementRegistry::alone(Bytes parse) {
-  return make(std::string(definition_of(parse)));
 }
 
 bool StatementRegistry::seen_before(Bytes parse) {
@@ -90,8 +87,7 @@ SharedStatementPtr StatementRegistry::intern(Bytes parse, std::string_view setti
   if (SharedStatementPtr known = slot.lock();
       known != nullptr && known->definition == definition && known->settings == settings)
     return known;
-  auto made = make(std::string(definition));
-  made->settings = settings;
+  SharedStatementPtr made = alone(parse, settings);
   slot = made;
   keep(made);
   if (statements_.size() > swept_at_) {

@@ -37,14 +37,13 @@ public:
   // tells them apart.
   SharedStatementPtr intern(Bytes parse, std::string_view settings = {});
   // One for this Parse alone, whatever others have sent.
-  SharedStatementPtr alone(Bytes parse);
+  SharedStatementPtr alone(Bytes parse, std::string_view settings = {});
   // Was PARSE seen before, by anybody? Remembers some thousands; a wrong yes or no costs a little
   // time, and nothing else.
   bool seen_before(Bytes parse);
   std::size_t size() const { return statements_.size(); }
 
 private:
-  std::shared_ptr<SharedStatement> make(std::string definition);
   void keep(const SharedStatementPtr& statement);
 
   // By hash, so that an expired entry does not keep a copy of the statement.

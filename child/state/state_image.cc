@@ -64,14 +64,11 @@ StateImagePtr StateImages::intern(StateImage image) {
     return known;
   auto made = std::make_shared<const StateImage>(std::move(image));
   slot = made;
-  if (images_.size() > swept_at_) sweep();
+  if (images_.size() > swept_at_) { // remove those that nobody has any more
+    std::erase_if(images_, [](const auto& entry) { return entry.second.expired(); });
+    swept_at_ = std::max<std::size_t>(64, 2 * images_.size());
+  }
   return made;
-}
-
-// Those that nobody has any more.
-void StateImages::sweep() {
-  std::erase_if(images_, [](const auto& entry) { return entry.second.expired(); });
-  swept_at_ = std::max<std::size_t>(64, 2 * images_.size());
 }
 
 } // namespace weir::child

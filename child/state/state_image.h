@@ -59,8 +59,6 @@ public:
   std::size_t size() const { return images_.size(); }
 
 private:
-  void sweep();
-
   // By hash, so that an expired entry does not keep a copy of the settings.
   std::unordered_map<std::size_t, std::weak_ptr<const StateImage>> images_;
   std::size_t swept_at_ = 64;
