@@ -45,9 +45,7 @@ void append_length(std::string& out, std::size_t length) {
 // Where OLD_NAME ends in a digit and another follows, a longer name begins like it.
 std::string renamed(std::string_view text, std::string_view old_name, std::string_view new_name) {
   std::string out;
-  while (true) {
-    const std::size_t at = text.find(old_name);
-    if (at == std::string_view::npos) break;
+  for (std::size_t at = text.find(old_name); at != text.npos; at = text.find(old_name)) {
     const std::size_t end = at + old_name.size();
     const bool whole = !is_digit(old_name.back()) || end == text.size() || !is_digit(text[end]);
     out += text.substr(0, at);
@@ -124,20 +122,13 @@ bool names_a_moment(std::string_view text) {
 std::string rename_in_error(Bytes message, std::string_view old_name, std::string_view new_name) {
   std::string fields;
   ByteReader reader(message.subspan(std::min(kHeader, message.size())));
-  while (true) {
-    const char code = static_cast<char>(reader.u8());
-    if (!reader.ok()) return std::string(as_text(message));
-    fields += code;
-    if (code == '\0') break;
+  for (std::uint8_t code = reader.u8(); code != 0; code = reader.u8()) {
     const std::string_view text = reader.cstring();
-    if (!reader.ok()) return std::string(as_text(message));
-    if (code == 'M') {
-      fields += renamed(text, old_name, new_name);
-    } else {
-      fields += text;
-    }
-    fields += '\0';
+    ByteWriter(fields).u8(code).cstring(code == 'M' ? renamed(text, old_name, new_name)
+                                                    : std::string(text));
   }
+  if (!reader.ok()) return std::string(as_text(message));
+  fields += '\0';
   std::string out(1, as_text(message)[0]);
   append_length(out, fields.size() + 4);
   return out + fields;
