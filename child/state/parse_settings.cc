@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "common/base/sql_literal.h"
 #include "common/wire/encode.h"
@@ -83,9 +84,7 @@ std::string as_then(std::string_view messages, std::string_view then, bool in_bl
     wire::encode_run(out, "ROLLBACK TO pgweir_prepares");
     wire::encode_run(out, "RELEASE pgweir_prepares");
   }
-  wire::encode_close(out, 'S', "");
-  wire::encode_sync(out);
-  return out;
+  return wire::end_runs(std::move(out));
 }
 
 bool is_parse_setting(std::string_view parameter) {

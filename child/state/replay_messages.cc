@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/base/ascii.h"
@@ -113,8 +114,7 @@ ReplayMessages replay_messages(const Replay& replay) {
   const std::size_t before = messages.bytes.size();
   add_settings(messages.bytes, replay);
   if (messages.bytes.size() > before) {
-    wire::encode_close(messages.bytes, 'S', ""); // nothing of this is the client's to run
-    wire::encode_sync(messages.bytes);
+    messages.bytes = wire::end_runs(std::move(messages.bytes));
     ++messages.ready;
   }
   return messages;
@@ -136,18 +136,14 @@ std::string restore_messages(const SessionState::Parameters& parameters,
   std::string out;
   restore(out, parameters, false);
   restore(out, local, true);
-  wire::encode_close(out, 'S', "");
-  wire::encode_sync(out);
-  return out;
+  return wire::end_runs(std::move(out));
 }
 
 std::string restore_by_set(const SessionState::Parameters& parameters,
                            const SessionState::Parameters& local) {
   std::string out;
   if (!add_sets(out, "SET SESSION ", parameters) || !add_sets(out, "SET LOCAL ", local)) return {};
-  wire::encode_close(out, 'S', "");
-  wire::encode_sync(out);
-  return out;
+  return wire::end_runs(std::move(out));
 }
 
 } // namespace weir::child

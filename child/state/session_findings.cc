@@ -73,9 +73,7 @@ std::string ask_setting_names() {
   std::string messages;
   wire::encode_run(messages, lb::local_catalog_settings());
   wire::encode_run(messages, lb::setting_names_query());
-  wire::encode_close(messages, 'S', "");
-  wire::encode_sync(messages);
-  return messages;
+  return wire::end_runs(std::move(messages));
 }
 
 std::string ask_temp_objects() {
@@ -88,9 +86,7 @@ std::string ask_findings(std::span<const std::string> parameters, std::string_vi
   if (limit == Limit::AsItIs) return as_query_message(text);
   std::string out;
   for (const std::string_view sql : {kLift, std::string_view(text)}) wire::encode_run(out, sql);
-  wire::encode_close(out, 'S', "");
-  wire::encode_sync(out);
-  return out;
+  return wire::end_runs(std::move(out));
 }
 
 std::optional<Findings>

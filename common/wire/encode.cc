@@ -217,4 +217,10 @@ void encode_run(std::string& out, std::string_view sql,
   encode_execute(out, "", 0);
 }
 
+std::string end_runs(std::string messages) {
+  encode_close(messages, 'S', "");
+  encode_sync(messages);
+  return messages;
+}
+
 } // namespace weir::wire

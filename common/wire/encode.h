@@ -66,5 +66,7 @@ void encode_negotiate_protocol_version(std::string& out, std::int32_t minor,
 // Parse, Bind and Execute of SQL, all without a name.
 void encode_run(std::string& out, std::string_view sql,
                 const std::vector<std::optional<std::string_view>>& values = {});
+// Appends a Close of the unnamed statement, which is not the client's to run, and a Sync.
+std::string end_runs(std::string messages);
 
 } // namespace weir::wire
