@@ -1,6 +1,7 @@
 #include "child/state/parse_settings.h"
 
 #include <algorithm>
+#include <fmt/format.h>
 #include <iterator>
 #include <utility>
 
@@ -45,11 +46,8 @@ std::optional<std::string> settings_for_parse(const SessionState& state) {
 }
 
 std::string ask_settings_for_parse() {
-  std::string sql;
-  for (const std::string_view name : kSettings)
-    ((sql += sql.empty() ? "SELECT pg_catalog.current_setting('"
-                         : ", pg_catalog.current_setting('") += name) += "')";
-  return sql;
+  return fmt::format("SELECT pg_catalog.current_setting('{}')",
+                     fmt::join(kSettings, "'), pg_catalog.current_setting('"));
 }
 
 std::optional<std::string>

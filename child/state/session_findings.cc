@@ -1,5 +1,7 @@
 #include "child/state/session_findings.h"
 
+#include <fmt/format.h>
+
 #include "analysis/catalog/catalog_query.h"
 #include "common/base/ascii.h"
 #include "common/base/sql_literal.h"
@@ -42,21 +44,16 @@ std::string as_query_message(std::string_view sql) {
 
 std::string findings_query(std::span<const std::string> parameters, std::string_view user,
                            bool settings, bool replays_as_login = true) {
-  std::string text(kTag);
-  text += " WITH login (replays, name) AS (SELECT ";
-  text += replays_as_login ? "true, " : "false, ";
-  text += sql_literal(user);
-  text +=
-      "::pg_catalog.name::pg_catalog.text), wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[";
-  for (const std::string& name : parameters) {
-    if (&name != parameters.data()) text += ", ";
-    text += sql_literal(name);
-  }
-  // Once for both that use it: it is the dearest part.
-  text +=
-      "]::pg_catalog.text[])), settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, s.source, s.context FROM pg_catalog.pg_settings s";
-  text += settings ? ")" : " WHERE false)";
-  return text.append(kQuestion).append(" UNION ALL").append(kTempQuestion);
+  std::vector<std::string> names;
+  for (const std::string& name : parameters) names.push_back(sql_literal(name));
+  return fmt::format(
+      "{} WITH login (replays, name) AS (SELECT {}, {}::pg_catalog.name::pg_catalog.text), "
+      "wanted (name) AS (SELECT * FROM pg_catalog.unnest(ARRAY[{}]::pg_catalog.text[])), "
+      // Once for both that use it: it is the dearest part.
+      "settings (key, name, source, context) AS (SELECT pg_catalog.lower(s.name), s.name, "
+      "s.source, s.context FROM pg_catalog.pg_settings s{}){} UNION ALL{}",
+      kTag, replays_as_login, sql_literal(user), fmt::join(names, ", "),
+      settings ? "" : " WHERE false", kQuestion, kTempQuestion);
 }
 
 } // namespace
