@@ -37,18 +37,13 @@ std::optional<Authentication> parse_authentication(Bytes body) {
 
 std::optional<ParameterStatus> parse_parameter_status(Bytes body) {
   ByteReader reader(body);
-  ParameterStatus message;
-  message.name = reader.cstring();
-  message.value = reader.cstring();
-  if (!reader.ok() || !reader.at_end() || message.name.empty()) return std::nullopt;
-  return message;
+  const ParameterStatus message{.name = reader.cstring(), .value = reader.cstring()};
+  return message.name.empty() ? std::nullopt : if_all_read(reader, message);
 }
 
 std::optional<BackendKeyData> parse_backend_key_data(Bytes body) {
   ByteReader reader(body);
-  BackendKeyData message;
-  message.pid = reader.i32();
-  message.key = reader.rest();
+  BackendKeyData message{.pid = reader.i32(), .key = reader.rest()};
   if (!reader.ok() || message.key.size() < 4 || message.key.size() > 256) return std::nullopt;
   return message;
 }
@@ -100,10 +95,8 @@ std::optional<DataRow> parse_data_row(Bytes body) {
 
 std::optional<NotificationResponse> parse_notification(Bytes body) {
   ByteReader reader(body);
-  NotificationResponse message;
-  message.pid = reader.i32();
-  message.channel = reader.cstring();
-  message.payload = reader.cstring();
+  const NotificationResponse message{
+      .pid = reader.i32(), .channel = reader.cstring(), .payload = reader.cstring()};
   return if_all_read(reader, message);
 }
 

@@ -22,18 +22,11 @@ bool skip_values(ByteReader& reader, std::size_t& count) {
   return true;
 }
 
-std::optional<std::string_view> only_text(Bytes body) {
-  ByteReader reader(body);
-  const std::string_view text = reader.cstring();
-  return if_all_read(reader, text);
-}
-
 } // namespace
 
 std::optional<QueryMessage> parse_query(Bytes body) {
-  const auto text = only_text(body);
-  if (!text) return std::nullopt;
-  return QueryMessage{*text};
+  ByteReader reader(body);
+  return if_all_read(reader, QueryMessage{reader.cstring()});
 }
 
 std::optional<ParseMessage> parse_parse(Bytes body) {
@@ -62,9 +55,7 @@ std::optional<BindMessage> parse_bind(Bytes body) {
 
 std::optional<DescribeMessage> parse_describe(Bytes body) {
   ByteReader reader(body);
-  DescribeMessage message;
-  message.kind = static_cast<char>(reader.u8());
-  message.name = reader.cstring();
+  const DescribeMessage message{.kind = static_cast<char>(reader.u8()), .name = reader.cstring()};
   if (message.kind != 'S' && message.kind != 'P') return std::nullopt;
   return if_all_read(reader, message);
 }
@@ -75,14 +66,12 @@ std::optional<CloseMessage> parse_close(Bytes body) {
 
 std::optional<ExecuteMessage> parse_execute(Bytes body) {
   ByteReader reader(body);
-  ExecuteMessage message;
-  message.portal = reader.cstring();
-  message.max_rows = reader.i32();
-  return if_all_read(reader, message);
+  return if_all_read(reader, ExecuteMessage{.portal = reader.cstring(), .max_rows = reader.i32()});
 }
 
 std::optional<std::string_view> parse_password(Bytes body) {
-  return only_text(body);
+  ByteReader reader(body);
+  return if_all_read(reader, reader.cstring());
 }
 
 std::optional<SaslInitialResponse> parse_sasl_initial(Bytes body) {
