@@ -19,7 +19,6 @@ struct FrameHeader {
   char tag = '\0';
   std::uint32_t length = 0; // as on the wire: itself included, the tag not
   bool known = false;
-  bool streams = false; // the body may be passed on unread
 
   // Size of the whole message.
   std::size_t total() const { return std::size_t{length} + 1; }
@@ -39,14 +38,12 @@ inline constexpr std::uint32_t kLogin = 65535 + 4;
 struct Shape {
   std::uint32_t minimum = 0; // 0: no such message
   std::uint32_t maximum = 0;
-  bool streams = false;
 };
 
 consteval std::array<Shape, 256> shapes(Direction direction) {
   std::array<Shape, 256> table{};
-#define MESSAGE(way, tag, name, minimum, maximum, streams)                                         \
-  if (direction == Direction::way)                                                                 \
-    table[static_cast<unsigned char>(tag)] = {minimum, maximum, streams};
+#define MESSAGE(way, tag, name, minimum, maximum)                                                  \
+  if (direction == Direction::way) table[static_cast<unsigned char>(tag)] = {minimum, maximum};
 #include "common/wire/messages.def"
 #undef MESSAGE
   return table;
@@ -68,7 +65,6 @@ inline constexpr std::array<Shape, 256> kFromServer = shapes(Direction::FromServ
   const detail::Shape& shape =
       (direction == Direction::FromClient ? detail::kFromClient : detail::kFromServer)[octet(0)];
   header.known = shape.minimum != 0;
-  header.streams = shape.streams;
   const bool legal = header.known ? header.length >= shape.minimum && header.length <= shape.maximum
                                   : header.length >= 4 && header.length <= detail::kHuge;
   header.status = legal ? FrameStatus::Ok : FrameStatus::Violation;

@@ -22,7 +22,6 @@ StartupResult parse_parameters(ByteReader reader, std::uint32_t version, std::si
   StartupResult result;
   result.kind = StartupResult::Kind::Startup;
   result.size = size;
-  result.startup.major = static_cast<int>(version >> 16U);
   result.startup.minor = static_cast<int>(version & 0xffffU);
   for (std::string_view name = reader.cstring(); !name.empty(); name = reader.cstring()) {
     const std::string_view value = reader.cstring();

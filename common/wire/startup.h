@@ -23,7 +23,6 @@ inline constexpr std::size_t kMaxStartupPacket = 10000 + 4;
 inline constexpr int kNewestMinorVersion = 2;
 
 struct StartupMessage {
-  int major = 3;
   int minor = 0;
   std::vector<std::pair<std::string_view, std::string_view>> params;
   std::vector<std::string_view> unknown_options; // names that begin with _pq_.

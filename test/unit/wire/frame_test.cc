@@ -20,7 +20,6 @@ struct Row {
   std::string_view name;
   std::uint32_t minimum;
   std::uint32_t maximum;
-  bool streams;
 };
 
 std::vector<Row> rows() {
@@ -29,8 +28,7 @@ std::vector<Row> rows() {
   using detail::kReply;
   using detail::kSmall;
   return {
-#define MESSAGE(way, tag, name, minimum, maximum, streams)                                         \
-  {Direction::way, tag, #name, minimum, maximum, streams},
+#define MESSAGE(way, tag, name, minimum, maximum) {Direction::way, tag, #name, minimum, maximum},
 #include "common/wire/messages.def"
 #undef MESSAGE
   };
@@ -56,7 +54,6 @@ TEST(Frame, EveryRowOfTheTableAtItsLimits) {
       EXPECT_EQ(header.length, length);
       EXPECT_EQ(header.total(), std::size_t{length} + 1);
       EXPECT_TRUE(header.known);
-      EXPECT_EQ(header.streams, row.streams);
     }
     for (const std::uint32_t length :
          {0U, row.minimum - 1, row.maximum + 1, 0x7fffffffU, 0x80000000U, 0xffffffffU}) {
@@ -66,21 +63,11 @@ TEST(Frame, EveryRowOfTheTableAtItsLimits) {
   EXPECT_EQ(seen.size(), 38U);
 }
 
-TEST(Frame, OnlyWhatCanBeLongStreams) {
-  for (const Row& row : rows()) {
-    if (row.streams) {
-      EXPECT_EQ(row.maximum, detail::kHuge) << row.name;
-    }
-  }
-}
-
 TEST(Frame, TheSameTagMeansOneThingInEachDirection) {
   EXPECT_EQ(peek(Direction::FromClient, 'S', 4).status, FrameStatus::Ok);        // Sync
   EXPECT_EQ(peek(Direction::FromServer, 'S', 4).status, FrameStatus::Violation); // ParameterStatus
   EXPECT_EQ(peek(Direction::FromClient, 'H', 4).status, FrameStatus::Ok);        // Flush
   EXPECT_EQ(peek(Direction::FromServer, 'H', 4).status, FrameStatus::Violation); // CopyOutResponse
-  EXPECT_FALSE(peek(Direction::FromClient, 'D', 6).streams);                     // Describe
-  EXPECT_TRUE(peek(Direction::FromServer, 'D', 6).streams);                      // DataRow
   EXPECT_TRUE(peek(Direction::FromClient, 'p', 8).known);                        // Password
   EXPECT_FALSE(peek(Direction::FromServer, 'p', 8).known);
   EXPECT_FALSE(peek(Direction::FromClient, 'Z', 5).known); // ReadyForQuery
@@ -93,7 +80,6 @@ TEST(Frame, UnknownTagsAreValuesAndTheirLengthsAreStillChecked) {
         const FrameHeader header = peek(direction, tag, length);
         EXPECT_EQ(header.status, FrameStatus::Ok);
         EXPECT_FALSE(header.known);
-        EXPECT_FALSE(header.streams);
       }
       for (const std::uint32_t length : {0U, 3U, detail::kHuge + 1, 0xffffffffU}) {
         EXPECT_EQ(peek(direction, tag, length).status, FrameStatus::Violation);

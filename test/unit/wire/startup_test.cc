@@ -41,7 +41,6 @@ TEST(Startup, Parameters) {
   const StartupResult result = parse(bytes);
   ASSERT_EQ(result.kind, Kind::Startup);
   EXPECT_EQ(result.size, bytes.size());
-  EXPECT_EQ(result.startup.major, 3);
   EXPECT_EQ(result.startup.minor, 0);
   EXPECT_EQ(result.startup.params,
             (Params{{"user", "alice"}, {"database", "shop"}, {"application_name", ""}}));
