@@ -8,7 +8,7 @@ using parser::StatementKind;
 using AnswerKind = BlockAnswer::Kind;
 
 BlockAnswer ended(std::string_view tag, bool chain) {
-  return {AnswerKind::Complete, tag, chain ? HeldBlock::Held : HeldBlock::None, chain};
+  return {AnswerKind::Complete, tag, chain ? HeldBlock::Held : HeldBlock::None};
 }
 
 // SET TRANSACTION with modes; a snapshot, or a mode that is no literal, is the server's to judge.
@@ -24,23 +24,23 @@ BlockAnswer in_held(const Statement& statement) {
   switch (statement.kind) {
   case StatementKind::Commit: return ended("COMMIT", statement.transaction.chain);
   case StatementKind::Rollback: return ended("ROLLBACK", statement.transaction.chain);
-  case StatementKind::Savepoint: return {AnswerKind::Complete, "SAVEPOINT", HeldBlock::Held, true};
+  case StatementKind::Savepoint: return {AnswerKind::Complete, "SAVEPOINT", HeldBlock::Held};
   case StatementKind::SetTransaction:
     if (!says_modes(statement)) return {};
-    return {AnswerKind::Complete, "SET", HeldBlock::Held, true};
+    return {AnswerKind::Complete, "SET", HeldBlock::Held};
   default: return {};
   }
 }
 
 BlockAnswer in_aborted(const Statement& statement, bool savepoint_known) {
   switch (statement.kind) {
-  case StatementKind::Empty: return {AnswerKind::Empty, {}, HeldBlock::Aborted, true};
+  case StatementKind::Empty: return {AnswerKind::Empty, {}, HeldBlock::Aborted};
   case StatementKind::Commit:
   case StatementKind::Rollback: return ended("ROLLBACK", statement.transaction.chain);
   case StatementKind::RollbackTo:
-    if (savepoint_known) return {AnswerKind::Complete, "ROLLBACK", HeldBlock::Held, true};
-    return {AnswerKind::NoSavepoint, {}, HeldBlock::Aborted, true};
-  default: return {AnswerKind::Refused, {}, HeldBlock::Aborted, true};
+    if (savepoint_known) return {AnswerKind::Complete, "ROLLBACK", HeldBlock::Held};
+    return {AnswerKind::NoSavepoint, {}, HeldBlock::Aborted};
+  default: return {AnswerKind::Refused, {}, HeldBlock::Aborted};
   }
 }
 
@@ -51,7 +51,7 @@ BlockAnswer answer_in_block(HeldBlock block, const Statement& statement, bool ma
   switch (block) {
   case HeldBlock::None:
     if (statement.kind != StatementKind::Begin || !may_hold) return {};
-    return {AnswerKind::Complete, "BEGIN", HeldBlock::Held, true};
+    return {AnswerKind::Complete, "BEGIN", HeldBlock::Held};
   case HeldBlock::Held: return in_held(statement);
   case HeldBlock::Aborted: return in_aborted(statement, savepoint_known);
   }

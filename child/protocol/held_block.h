@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "common/base/enum_text.h"
 #include "parser/facts.h"
 
 namespace weir::child {
@@ -16,7 +15,6 @@ enum class HeldBlock : std::uint8_t {
   Held,    // begun, and nothing of it has been sent yet: it can be opened anywhere
   Aborted, // failed: nothing but its end is taken
 };
-BOOST_DESCRIBE_ENUM(HeldBlock, None, Held, Aborted)
 
 // What pgweir itself answers to a statement of such a block.
 struct BlockAnswer {
@@ -29,7 +27,6 @@ struct BlockAnswer {
   } kind = Kind::Server;
   std::string_view tag;
   HeldBlock after = HeldBlock::None;
-  bool in_block = false; // a block is open afterwards
 };
 
 // MAY_HOLD: a BEGIN may be held now (lb::may_hold). SAVEPOINT_KNOWN: the block has the savepoint

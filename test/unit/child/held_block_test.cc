@@ -16,7 +16,6 @@ struct Row {
   Kind kind;
   const char* tag;
   HeldBlock after;
-  bool in_block;
 };
 
 constexpr HeldBlock kNone = HeldBlock::None;
@@ -24,40 +23,40 @@ constexpr HeldBlock kHeld = HeldBlock::Held;
 constexpr HeldBlock kAborted = HeldBlock::Aborted;
 
 const Row kRows[] = {
-    {kNone, "BEGIN", Kind::Complete, "BEGIN", kHeld, true},
-    {kNone, "START TRANSACTION READ ONLY", Kind::Complete, "BEGIN", kHeld, true},
-    {kNone, "COMMIT", Kind::Server, "", kNone, false}, // the server's warning
-    {kNone, "ROLLBACK", Kind::Server, "", kNone, false},
-    {kNone, "SELECT 1", Kind::Server, "", kNone, false},
-    {kNone, "SET TRANSACTION READ ONLY", Kind::Server, "", kNone, false},
-    {kHeld, "BEGIN", Kind::Server, "", kNone, false},
-    {kHeld, "COMMIT", Kind::Complete, "COMMIT", kNone, false},
-    {kHeld, "END", Kind::Complete, "COMMIT", kNone, false},
-    {kHeld, "COMMIT AND CHAIN", Kind::Complete, "COMMIT", kHeld, true},
-    {kHeld, "ROLLBACK", Kind::Complete, "ROLLBACK", kNone, false},
-    {kHeld, "ABORT", Kind::Complete, "ROLLBACK", kNone, false},
-    {kHeld, "ROLLBACK AND CHAIN", Kind::Complete, "ROLLBACK", kHeld, true},
-    {kHeld, "SET TRANSACTION READ ONLY", Kind::Complete, "SET", kHeld, true},
-    {kHeld, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", Kind::Complete, "SET", kHeld, true},
-    {kHeld, "SET transaction_read_only = on", Kind::Complete, "SET", kHeld, true},
-    {kHeld, "SET TRANSACTION SNAPSHOT '00000003-1'", Kind::Server, "", kNone, false},
-    {kHeld, "SET transaction_read_only = maybe", Kind::Server, "", kNone, false},
-    {kHeld, "SET work_mem = '1MB'", Kind::Server, "", kNone, false},
-    {kHeld, "SAVEPOINT s", Kind::Complete, "SAVEPOINT", kHeld, true},
-    {kHeld, "ROLLBACK TO s", Kind::Server, "", kNone, false},
-    {kHeld, "PREPARE TRANSACTION 'x'", Kind::Server, "", kNone, false},
-    {kHeld, "SELECT 1", Kind::Server, "", kNone, false},
-    {kHeld, "", Kind::Server, "", kNone, false},
-    {kAborted, "SELECT 1", Kind::Refused, "", kAborted, true},
-    {kAborted, "BEGIN", Kind::Refused, "", kAborted, true},
-    {kAborted, "SET TRANSACTION READ ONLY", Kind::Refused, "", kAborted, true},
-    {kAborted, "SAVEPOINT t", Kind::Refused, "", kAborted, true},
-    {kAborted, "this is no SQL", Kind::Refused, "", kAborted, true},
-    {kAborted, "", Kind::Empty, "", kAborted, true},
-    {kAborted, "COMMIT", Kind::Complete, "ROLLBACK", kNone, false},
-    {kAborted, "ROLLBACK", Kind::Complete, "ROLLBACK", kNone, false},
-    {kAborted, "ROLLBACK AND CHAIN", Kind::Complete, "ROLLBACK", kHeld, true},
-    {kAborted, "ROLLBACK TO s", Kind::Complete, "ROLLBACK", kHeld, true},
+    {kNone, "BEGIN", Kind::Complete, "BEGIN", kHeld},
+    {kNone, "START TRANSACTION READ ONLY", Kind::Complete, "BEGIN", kHeld},
+    {kNone, "COMMIT", Kind::Server, "", kNone}, // the server's warning
+    {kNone, "ROLLBACK", Kind::Server, "", kNone},
+    {kNone, "SELECT 1", Kind::Server, "", kNone},
+    {kNone, "SET TRANSACTION READ ONLY", Kind::Server, "", kNone},
+    {kHeld, "BEGIN", Kind::Server, "", kNone},
+    {kHeld, "COMMIT", Kind::Complete, "COMMIT", kNone},
+    {kHeld, "END", Kind::Complete, "COMMIT", kNone},
+    {kHeld, "COMMIT AND CHAIN", Kind::Complete, "COMMIT", kHeld},
+    {kHeld, "ROLLBACK", Kind::Complete, "ROLLBACK", kNone},
+    {kHeld, "ABORT", Kind::Complete, "ROLLBACK", kNone},
+    {kHeld, "ROLLBACK AND CHAIN", Kind::Complete, "ROLLBACK", kHeld},
+    {kHeld, "SET TRANSACTION READ ONLY", Kind::Complete, "SET", kHeld},
+    {kHeld, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", Kind::Complete, "SET", kHeld},
+    {kHeld, "SET transaction_read_only = on", Kind::Complete, "SET", kHeld},
+    {kHeld, "SET TRANSACTION SNAPSHOT '00000003-1'", Kind::Server, "", kNone},
+    {kHeld, "SET transaction_read_only = maybe", Kind::Server, "", kNone},
+    {kHeld, "SET work_mem = '1MB'", Kind::Server, "", kNone},
+    {kHeld, "SAVEPOINT s", Kind::Complete, "SAVEPOINT", kHeld},
+    {kHeld, "ROLLBACK TO s", Kind::Server, "", kNone},
+    {kHeld, "PREPARE TRANSACTION 'x'", Kind::Server, "", kNone},
+    {kHeld, "SELECT 1", Kind::Server, "", kNone},
+    {kHeld, "", Kind::Server, "", kNone},
+    {kAborted, "SELECT 1", Kind::Refused, "", kAborted},
+    {kAborted, "BEGIN", Kind::Refused, "", kAborted},
+    {kAborted, "SET TRANSACTION READ ONLY", Kind::Refused, "", kAborted},
+    {kAborted, "SAVEPOINT t", Kind::Refused, "", kAborted},
+    {kAborted, "this is no SQL", Kind::Refused, "", kAborted},
+    {kAborted, "", Kind::Empty, "", kAborted},
+    {kAborted, "COMMIT", Kind::Complete, "ROLLBACK", kNone},
+    {kAborted, "ROLLBACK", Kind::Complete, "ROLLBACK", kNone},
+    {kAborted, "ROLLBACK AND CHAIN", Kind::Complete, "ROLLBACK", kHeld},
+    {kAborted, "ROLLBACK TO s", Kind::Complete, "ROLLBACK", kHeld},
 };
 
 TEST(HeldBlock, EveryRow) {
@@ -68,7 +67,6 @@ TEST(HeldBlock, EveryRow) {
     if (row.kind == Kind::Server) continue;
     EXPECT_EQ(answer.tag, row.tag) << row.sql;
     EXPECT_EQ(answer.after, row.after) << row.sql;
-    EXPECT_EQ(answer.in_block, row.in_block) << row.sql;
   }
 }
 
