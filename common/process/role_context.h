@@ -61,8 +61,7 @@ struct RoleContext {
 
   std::int64_t client_capacity = INT32_MAX; // of each child: descriptors.h
 
-  int pgweir_id = -1;       // of the file pgpool_node_id, with use_watchdog
-  std::string password_key; // decrypts AES secrets; empty: there is none
+  int pgweir_id = -1; // of the file pgpool_node_id, with use_watchdog
   // random: what clients are told of a user's salt is the same in every child
   std::string salt_seed;
 
