@@ -15,13 +15,8 @@ std::string_view severity_text(Severity severity) {
 
 std::string Error::one_line() const {
   std::string text = message;
-  if (!detail.empty() || !hint.empty()) {
-    text += " (";
-    text += detail;
-    if (!detail.empty() && !hint.empty()) text += "; ";
-    text += hint;
-    text += ')';
-  }
+  const char* separator = detail.empty() || hint.empty() ? "" : "; ";
+  if (!detail.empty() || !hint.empty()) text += " (" + detail + separator + hint + ')';
   for (char& c : text) {
     if (c == '\n' || c == '\r') c = ' ';
   }
