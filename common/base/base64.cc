@@ -31,7 +31,6 @@ std::optional<std::string> base64_decode(std::string_view text) {
                       static_cast<int>(text.size())) < 0) {
     return std::nullopt;
   }
-  if (out.size() < padding) return std::nullopt;
   out.erase(out.size() - padding);
   return out;
 }
