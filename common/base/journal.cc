@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <string>
 
 namespace weir::log {
 namespace {
@@ -54,20 +55,14 @@ bool stderr_is_journal() {
   return answer;
 }
 
-std::vector<std::string> journal_lines(Level level, std::string_view text) {
-  std::vector<std::string> lines;
+void write_stderr(Level level, std::string_view text) {
+  if (!stderr_is_journal()) return write_once(std::string(text) + '\n');
   while (!text.empty()) {
     const std::size_t size = first_line_size(text);
-    lines.push_back(fmt::format("<{}>{}\n", journal_priority(level), text.substr(0, size)));
+    write_once(fmt::format("<{}>{}\n", journal_priority(level), text.substr(0, size)));
     text.remove_prefix(size);
     if (text.starts_with('\n')) text.remove_prefix(1);
   }
-  return lines;
-}
-
-void write_stderr(Level level, std::string_view text) {
-  if (!stderr_is_journal()) return write_once(std::string(text) + '\n');
-  for (const std::string& line : journal_lines(level, text)) write_once(line);
 }
 
 } // namespace weir::log

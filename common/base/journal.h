@@ -2,9 +2,7 @@
 // priority from a prefix such as "<4>".
 #pragma once
 
-#include <string>
 #include <string_view>
-#include <vector>
 
 #include "common/base/log.h"
 
@@ -13,12 +11,9 @@ namespace weir::log {
 // Whether JOURNAL_STREAM names this process's standard error. The first answer is kept.
 bool stderr_is_journal();
 
-// `text` as lines that each have the prefix of `level` and a newline. A long line is split, so
-// that neither the kernel nor the journal starts a line in the middle of a client's text.
-std::vector<std::string> journal_lines(Level level, std::string_view text);
-
 // Writes `text` and a newline to standard error, with the priority of `level` if that is the
-// journal.
+// journal. There a long line is split, so that neither the kernel nor the journal starts a line in
+// the middle of a client's text.
 void write_stderr(Level level, std::string_view text);
 
 } // namespace weir::log
