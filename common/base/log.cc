@@ -19,18 +19,14 @@ namespace weir::log {
 namespace {
 
 // The journal has its own timestamp. A log_line_prefix other than the default stays as it is.
-Settings without_timestamp(Settings settings) {
-  if (settings.as_pgbouncer) {
-    settings.line_prefix.clear();
-  } else if (settings.line_prefix == Settings().line_prefix) {
-    settings.line_prefix = "%a pid %p: ";
-  }
-  return settings;
+std::string_view journal_prefix(const Settings& settings) {
+  if (settings.as_pgbouncer) return {};
+  if (settings.line_prefix == Settings().line_prefix) return "%a pid %p: ";
+  return settings.line_prefix;
 }
 
 struct State {
   Settings settings;
-  Settings for_journal = without_timestamp({});
   std::string process_name = "main";
   std::uint64_t lines = 0;
   bool detached = false;
@@ -142,6 +138,33 @@ std::string pgbouncer_prefix(Level level, const Context& context, bool with_time
                      context.user.empty() ? "(nouser)" : context.user, host, context.port);
 }
 
+// Formats a line as it is written, without the newline.
+std::string format_line(std::string_view prefix, Level level, const Context& context,
+                        std::string_view message) {
+  const Settings& settings = state().settings;
+  if (settings.json) return json_line(level, context, message);
+  std::string line;
+  if (settings.as_pgbouncer) {
+    line = pgbouncer_prefix(level, context, !prefix.empty()).append(message);
+    blank_controls(line);
+    return line;
+  }
+  line.reserve(prefix.size() + message.size() + 64);
+  for (std::size_t i = 0; i < prefix.size(); ++i) {
+    if (prefix[i] == '%' && i + 1 < prefix.size()) {
+      append_escape(line, prefix[++i], context);
+    } else {
+      line += prefix[i];
+    }
+  }
+  line += kLevelNames.at(static_cast<std::size_t>(level));
+  line += ":  ";
+  line += message;
+  append_context(line, context, context.verbosity.value_or(settings.verbosity));
+  blank_controls(line);
+  return line;
+}
+
 int syslog_priority(Level level) {
   if (level >= Level::Panic) return LOG_CRIT;
   if (level == Level::Fatal) return LOG_ERR;
@@ -156,7 +179,6 @@ int syslog_priority(Level level) {
 void configure(const Settings& settings) {
   State& s = state();
   s.settings = settings;
-  s.for_journal = without_timestamp(settings);
   closelog();
   openlog(s.settings.syslog_ident.c_str(), LOG_PID | (settings.to_syslog ? LOG_NDELAY : 0),
           settings.syslog_facility);
@@ -179,31 +201,6 @@ bool enabled(Level level, const Context& context) {
   return level >= context.min_level.value_or(state().settings.min_level);
 }
 
-std::string format_line(const Settings& settings, Level level, const Context& context,
-                        std::string_view message) {
-  if (settings.json) return json_line(level, context, message);
-  std::string line;
-  if (settings.as_pgbouncer) {
-    line = pgbouncer_prefix(level, context, !settings.line_prefix.empty()).append(message);
-    blank_controls(line);
-    return line;
-  }
-  line.reserve(settings.line_prefix.size() + message.size() + 64);
-  for (std::size_t i = 0; i < settings.line_prefix.size(); ++i) {
-    if (settings.line_prefix[i] == '%' && i + 1 < settings.line_prefix.size()) {
-      append_escape(line, settings.line_prefix[++i], context);
-    } else {
-      line += settings.line_prefix[i];
-    }
-  }
-  line += kLevelNames.at(static_cast<std::size_t>(level));
-  line += ":  ";
-  line += message;
-  append_context(line, context, context.verbosity.value_or(settings.verbosity));
-  blank_controls(line);
-  return line;
-}
-
 void write(Level level, const Context& context, std::string_view message) {
   State& s = state();
   ++s.lines;
@@ -211,21 +208,18 @@ void write(Level level, const Context& context, std::string_view message) {
   const bool to_stderr = s.settings.to_stderr && !s.detached && !s.quiet &&
                          (file < 0 || !s.settings.file_replaces_stderr);
   const bool to_journal = to_stderr && stderr_is_journal();
-  if (to_journal) write_stderr(level, format_line(s.for_journal, level, context, message));
+  if (to_journal)
+    write_stderr(level, format_line(journal_prefix(s.settings), level, context, message));
   const int plain_stderr = to_stderr && !to_journal ? STDERR_FILENO : -1;
   if (plain_stderr >= 0 || file >= 0) {
-    const std::string line = format_line(s.settings, level, context, message) + '\n';
+    const std::string line = format_line(s.settings.line_prefix, level, context, message) + '\n';
     for (const int fd : {file, plain_stderr}) {
       if (fd < 0) continue;
       [[maybe_unused]] auto written = ::write(fd, line.data(), line.size());
     }
   }
-  if (s.settings.to_syslog || (s.detached && file < 0)) {
-    Settings bare = s.settings;
-    bare.line_prefix.clear();
-    const std::string line = format_line(bare, level, context, message);
-    syslog(syslog_priority(level), "%s", line.c_str());
-  }
+  if (s.settings.to_syslog || (s.detached && file < 0))
+    syslog(syslog_priority(level), "%s", format_line({}, level, context, message).c_str());
 }
 
 } // namespace weir::log

@@ -88,8 +88,4 @@ template <typename... Args> void debug(fmt::format_string<Args...> format, Args&
   print(Level::Debug1, {}, format, std::forward<Args>(args)...);
 }
 
-// Formats a line as it would be written, without the newline (tests).
-std::string format_line(const Settings& settings, Level level, const Context& context,
-                        std::string_view message);
-
 } // namespace weir::log
