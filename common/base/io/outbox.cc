@@ -20,20 +20,17 @@ bool Outbox::extend(const Stream& stream, Bytes bytes) {
 }
 
 void Outbox::send() {
-  for (std::size_t i = items_.size() > 1 && ring_.is_open() ? send_together() : 0;
-       i < items_.size(); ++i)
-    items_[i].stream->send(bytes_of(items_[i]));
+  std::span<const int> results; // of the first items; the others take a system call each
+  if (items_.size() > 1 && ring_.is_open()) {
+    for (const Item& item : items_) ring_.queue_send(item.stream->fd(), bytes_of(item));
+    results = ring_.run();
+  }
+  for (std::size_t i = 0; i < items_.size(); ++i) {
+    const Bytes bytes = bytes_of(items_[i]);
+    i < results.size() ? items_[i].stream->sent(bytes, results[i]) : items_[i].stream->send(bytes);
+  }
   items_.clear();
   bytes_.clear();
-}
-
-// Returns how many of the first items were dealt with.
-std::size_t Outbox::send_together() {
-  for (const Item& item : items_) ring_.queue_send(item.stream->fd(), bytes_of(item));
-  const std::span<const int> results = ring_.run();
-  for (std::size_t i = 0; i < results.size(); ++i)
-    items_[i].stream->sent(bytes_of(items_[i]), results[i]);
-  return results.size();
 }
 
 } // namespace weir

@@ -39,7 +39,6 @@ private:
   Bytes bytes_of(const Item& item) const {
     return as_bytes(bytes_).subspan(item.offset, item.size);
   }
-  std::size_t send_together();
 
   IoRing& ring_;
   std::vector<Item> items_;
