@@ -160,11 +160,9 @@ bool Stream::write(Bytes bytes) {
 bool Stream::write_raw(Bytes bytes) {
   send_queued();
   if (broken_ || !fd_.valid()) return false;
-  if (corked_ || unsent() > 0) {
-    keep(bytes);
-    return true;
-  }
-  return send(bytes);
+  if (!corked_ && unsent() == 0) return send(bytes);
+  out_.append(as_text(bytes));
+  return true;
 }
 
 bool Stream::send(Bytes bytes) {
@@ -175,15 +173,13 @@ bool Stream::send(Bytes bytes) {
 // RESULT: how many of them the socket has taken, or the negative number of an error.
 bool Stream::sent(Bytes bytes, ssize_t result) {
   queued_ = false;
-  std::size_t done = 0;
-  if (result >= 0) {
-    done = static_cast<std::size_t>(result);
-  } else if (result != -EAGAIN && result != -EINTR) {
+  if (result < 0 && result != -EAGAIN && result != -EINTR) {
     broken_ = true;
     return false;
   }
+  const std::size_t done = result > 0 ? static_cast<std::size_t>(result) : 0;
   if (done < bytes.size()) {
-    keep(bytes.subspan(done));
+    out_.append(as_text(bytes.subspan(done)));
     await_writable();
   }
   return true;
@@ -204,10 +200,6 @@ void Stream::write_gathered() {
     gathered.clear();
     out_ = std::move(gathered); // the small buffer is kept for the next exchange
   }
-}
-
-void Stream::keep(Bytes bytes) {
-  out_.append(as_text(bytes));
 }
 
 void Stream::flush() {

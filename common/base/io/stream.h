@@ -119,7 +119,6 @@ private:
   bool sent(Bytes bytes, ssize_t result);
   static void readable(int fd, short what, void* self) noexcept;
   void flush();
-  void keep(Bytes bytes);
 
   EventLoop* loop_;
   StreamHandler* handler_;
