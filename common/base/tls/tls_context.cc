@@ -30,7 +30,7 @@ Status bad_pem_block(const PemFile& file, const PemBlock& block, std::string_vie
   return fail(pem_error(file, block.line, fmt::format("{}: {}", what, take_openssl_error())));
 }
 
-Status bad_tls_option(std::string_view what) {
+tl::unexpected<Error> bad_tls_option(std::string_view what) {
   return invalid_setting(fmt::format("could not set up {}: {}", what, take_openssl_error()));
 }
 
@@ -129,14 +129,6 @@ void complete_chain(SSL_CTX* context) {
   ERR_clear_error();
 }
 
-Status use_identity(SSL_CTX* context, const TlsOptions& options,
-                    std::vector<std::string>& warnings) {
-  WEIR_TRY(use_certificate(context, options.certificate, warnings));
-  WEIR_TRY(use_private_key(context, options));
-  complete_chain(context);
-  return {};
-}
-
 Status trust_authorities(SSL_CTX* context, const std::vector<PemFile>& files) {
   for (const PemFile& file : files) {
     const auto blocks = pem_blocks(file, kPemCertificate);
@@ -193,12 +185,6 @@ Status set_up_accepting(SSL_CTX* context, const TlsOptions& options) {
   return {};
 }
 
-Status set_up_connecting(SSL_CTX* context) {
-  if (SSL_CTX_set_alpn_protos(context, kAlpnList.data(), kAlpnList.size()) != 0)
-    return bad_tls_option("ALPN");
-  return {};
-}
-
 } // namespace
 
 std::vector<std::int64_t> certificate_end_times(const PemFile& file) {
@@ -228,20 +214,25 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::create(Role role, const Tl
   TlsContext made;
   made.native_ = OwnedContext(SSL_CTX_new(accepts ? TLS_server_method() : TLS_client_method()));
   SSL_CTX* context = made.native_.get();
-  if (context == nullptr) return fail(bad_tls_option("TLS").error());
+  if (context == nullptr) return bad_tls_option("TLS");
   made.verifies_host_ = options.verify_host;
   made.verifies_peer_ = !options.authorities.empty() || options.verify_host;
   if (made.verifies_peer_) SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
 
-  Status status = set_tls_protocol(context, options);
-  if (status) status = trust_authorities(context, options.authorities);
-  if (status && (accepts || !options.certificate.path.empty()))
-    status = use_identity(context, options, made.warnings_);
-  if (status) status = use_revocation_lists(context, options.revocation_lists, made.warnings_);
-  if (status) status = accepts ? set_up_accepting(context, options) : set_up_connecting(context);
-  if (!status) return fail(status.error());
-
-  if (accepts) made.channel_binding_ = certificate_end_point(SSL_CTX_get0_certificate(context));
+  WEIR_TRY(set_tls_protocol(context, options));
+  WEIR_TRY(trust_authorities(context, options.authorities));
+  if (accepts || !options.certificate.path.empty()) {
+    WEIR_TRY(use_certificate(context, options.certificate, made.warnings_));
+    WEIR_TRY(use_private_key(context, options));
+    complete_chain(context);
+  }
+  WEIR_TRY(use_revocation_lists(context, options.revocation_lists, made.warnings_));
+  if (accepts) {
+    WEIR_TRY(set_up_accepting(context, options));
+    made.channel_binding_ = certificate_end_point(SSL_CTX_get0_certificate(context));
+  } else if (SSL_CTX_set_alpn_protos(context, kAlpnList.data(), kAlpnList.size()) != 0) {
+    return bad_tls_option("ALPN");
+  }
   ERR_clear_error();
   return std::make_shared<const TlsContext>(std::move(made));
 }
