@@ -5,10 +5,12 @@
 #include <netdb.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace weir {
 
@@ -31,6 +33,18 @@ inline FoundAddresses find_addresses(const char* host, int port, int flags = 0) 
   addrinfo* first = nullptr;
   const int error = getaddrinfo(host, std::to_string(port).c_str(), &hints, &first);
   return {{first, &freeaddrinfo}, error};
+}
+
+// The addresses in a list from getaddrinfo() or from c-ares, as text.
+template <typename Node> std::vector<std::string> numeric_addresses(const Node* first) {
+  std::vector<std::string> addresses;
+  for (const Node* node = first; node != nullptr; node = node->ai_next) {
+    std::array<char, NI_MAXHOST> text{};
+    if (::getnameinfo(node->ai_addr, node->ai_addrlen, text.data(), text.size(), nullptr, 0,
+                      NI_NUMERICHOST) == 0)
+      addresses.emplace_back(text.data());
+  }
+  return addresses;
 }
 
 // Names are a shell's words: letters, digits and . : - _ % alone.

@@ -1,9 +1,6 @@
 #include "tools/deploy/hosts.h"
 
-#include <netdb.h>
-
 #include <algorithm>
-#include <array>
 
 #include "common/base/address.h"
 #include "common/base/io/inet_address.h"
@@ -12,15 +9,7 @@ namespace weir::setup {
 
 std::vector<std::string> addresses_of(const std::string& host) {
   if (host.empty()) return {};
-  const FoundAddresses found = find_addresses(host.c_str(), 0);
-  std::vector<std::string> addresses;
-  for (const addrinfo* one = found.first.get(); one != nullptr; one = one->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    if (::getnameinfo(one->ai_addr, one->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                      NI_NUMERICHOST) == 0)
-      addresses.emplace_back(text.data());
-  }
-  return addresses;
+  return numeric_addresses(find_addresses(host.c_str(), 0).first.get());
 }
 
 std::optional<std::size_t> own_host(const std::vector<std::string>& hosts) {

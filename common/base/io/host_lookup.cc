@@ -6,7 +6,6 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <chrono>
 #include <fstream>
@@ -14,6 +13,7 @@
 #include <sstream>
 #include <utility>
 
+#include "common/base/address.h"
 #include "common/base/sqlstate.h"
 
 namespace weir {
@@ -22,22 +22,10 @@ namespace {
 constexpr int kQueryTimeoutMs = 2000; // for the first try; the default of c-ares 1.18 is 5 s
 constexpr int kQueryTries = 2;
 
-void append_address(Addresses& addresses, const sockaddr* address, socklen_t size) {
-  std::array<char, NI_MAXHOST> text{};
-  if (getnameinfo(address, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0)
-    addresses.emplace_back(text.data());
-}
-
 // c-ares would send numeric forms such as "127.1" to a name server.
 Addresses parse_numeric_host(const std::string& host) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST;
-  addrinfo* found = nullptr;
-  if (getaddrinfo(host.c_str(), nullptr, &hints, &found) != 0) return {};
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owned(found, &freeaddrinfo);
-  Addresses addresses;
-  append_address(addresses, found->ai_addr, found->ai_addrlen);
-  return addresses;
+  if (host == "*") return {}; // glibc would take it for the loopback addresses
+  return numeric_addresses(find_addresses(host.c_str(), 0, AI_NUMERICHOST).first.get());
 }
 
 // Empty if a name server has to be queried. c-ares 1.34 would merge lines of the hosts file that
@@ -193,10 +181,7 @@ void HostLookup::on_answer(void* self, int status, int /*timeouts*/, ares_addrin
   const std::unique_ptr<ares_addrinfo, decltype(&ares_freeaddrinfo)> owned(info,
                                                                            &ares_freeaddrinfo);
   Addresses addresses;
-  if (status == ARES_SUCCESS && info != nullptr) {
-    for (const ares_addrinfo_node* node = info->nodes; node != nullptr; node = node->ai_next)
-      append_address(addresses, node->ai_addr, node->ai_addrlen);
-  }
+  if (status == ARES_SUCCESS && info != nullptr) addresses = numeric_addresses(info->nodes);
   HostLookup& lookup = *static_cast<HostLookup*>(self);
   lookup.status_ = status;
   if (!addresses.empty()) {
