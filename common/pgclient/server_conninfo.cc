@@ -4,48 +4,44 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 
 #include "common/base/ascii.h"
-#include "common/base/sqlstate.h"
+#include "common/base/text.h"
 
 namespace weir {
 namespace {
 
-constexpr std::string_view kSpace = " \t\n\r\f\v";
-
 tl::unexpected<Error> malformed(std::string_view what) {
-  return fail(make_error(sqlstate::kInvalidParameterValue,
-                         fmt::format("could not parse primary_conninfo: {}", what)));
+  return invalid_setting(fmt::format("could not parse primary_conninfo: {}", what));
 }
 
-// Advances `at` past the value. As in libpq, a backslash escapes the next character, with or
-// without quotes.
-bool take_value(std::string_view text, std::size_t& at, std::string& value) {
-  const bool quoted = at < text.size() && text[at] == '\'';
-  if (quoted) ++at;
+// Removes the value from the start of `text`. As in libpq, a backslash escapes the next character,
+// with or without quotes.
+std::optional<std::string> take_value(std::string_view& text) {
+  const bool quoted = text.starts_with('\'');
+  std::string value;
+  std::size_t at = quoted ? 1 : 0;
   for (; at < text.size(); ++at) {
     if (quoted ? text[at] == '\'' : is_space(text[at])) break;
     if (text[at] == '\\' && ++at == text.size()) break;
     value += text[at];
   }
-  if (!quoted) return true;
-  return at < text.size() && text[at++] == '\'';
+  if (quoted && at == text.size()) return std::nullopt;
+  text.remove_prefix(quoted ? at + 1 : at);
+  return value;
 }
 
 Result<ConninfoOptions> keywords(std::string_view text) {
-  const auto skip = [&text](std::size_t at) {
-    return std::min(text.find_first_not_of(kSpace, at), text.size());
-  };
   ConninfoOptions settings;
-  for (std::size_t at = skip(0); at < text.size(); at = skip(at)) {
-    const std::size_t end = std::min(text.find_first_of(" \t\n\r\f\v=", at), text.size());
-    ConninfoOption setting{std::string(text.substr(at, end - at)), {}};
-    at = skip(end);
-    if (setting.keyword.empty() || at == text.size() || text[at] != '=')
-      return malformed("a keyword has no value");
-    at = skip(at + 1);
-    if (!take_value(text, at, setting.value)) return malformed("unterminated quoted string");
-    settings.push_back(std::move(setting));
+  for (text = skip_spaces(text); !text.empty(); text = skip_spaces(text)) {
+    const std::string_view keyword = text.substr(0, text.find_first_of(" \t\n\r\f\v="));
+    text = skip_spaces(text.substr(keyword.size()));
+    if (keyword.empty() || !text.starts_with('=')) return malformed("a keyword has no value");
+    text = skip_spaces(text.substr(1));
+    const std::optional<std::string> value = take_value(text);
+    if (!value) return malformed("unterminated quoted string");
+    settings.push_back({std::string(keyword), *value});
   }
   return settings;
 }
