@@ -33,16 +33,14 @@ Command::~Command() {
 
 void Command::run(Order order, Done done) {
   if (running())
-    return done({Outcome::End::NotStarted,
-                 0,
-                 {},
-                 "was not started: its previous run is still active and could not be killed"});
+    return done(
+        {-1, {}, "was not started: its previous run is still active and could not be killed"});
   order_ = std::move(order);
   done_ = std::move(done);
   outcome_ = {};
   line_.clear();
   const auto not_started = [this](const std::string& why) {
-    outcome_ = {Outcome::End::NotStarted, 0, {}, "was not started: " + why};
+    outcome_.problem = "was not started: " + why;
     finish();
   };
   std::array<int, 2> ends{};
@@ -64,15 +62,14 @@ void Command::run(Order order, Done done) {
   }
   limit_.set(loop_, [this] {
     if (!outcome_.problem.empty()) return finish(); // it was killed before
-    kill(Outcome::End::TookTooLong,
-         fmt::format("took longer than {:g} s and was killed",
+    kill(fmt::format("took longer than {:g} s and was killed",
                      std::chrono::duration<double>(order_.limit).count()));
   });
   if (order_.limit.count() > 0) limit_.arm(order_.limit);
 }
 
 void Command::stop() {
-  if (running()) kill(Outcome::End::Stopped, "was stopped");
+  if (running()) kill("was stopped");
 }
 
 void Command::leave() {
@@ -102,8 +99,7 @@ void Command::read_output() {
 void Command::take(std::string_view piece) {
   outcome_.output += piece.substr(0, kMostOutput - outcome_.output.size());
   const bool too_much = order_.purpose == Purpose::Answer && outcome_.output.size() == kMostOutput;
-  if (too_much && outcome_.problem.empty())
-    return kill(Outcome::End::PrintedTooMuch, "produced too much output and was killed");
+  if (too_much && outcome_.problem.empty()) return kill("produced too much output and was killed");
   if (order_.on_line == nullptr) return;
   for (const char c : piece) {
     if (c != '\n' && line_.size() < kLongestLine) line_ += c;
@@ -111,13 +107,10 @@ void Command::take(std::string_view piece) {
   }
 }
 
-void Command::kill(Outcome::End why, std::string problem) {
+void Command::kill(std::string problem) {
   // else it has ended, and what it left to be read was too much
   if (running()) ::kill(-pid_, SIGKILL);
-  if (outcome_.problem.empty()) {
-    outcome_.end = why;
-    outcome_.problem = std::move(problem);
-  }
+  if (outcome_.problem.empty()) outcome_.problem = std::move(problem);
   limit_.arm(kDying);
 }
 
@@ -144,15 +137,14 @@ void Command::ended(int status) {
   if (order_.on_line != nullptr && !line_.empty()) order_.on_line(std::exchange(line_, {}));
   if (!outcome_.problem.empty()) return finish(); // it was killed, and that is the problem
   if (status == -1) {
+    outcome_.exit_code = 0;
     outcome_.problem = "ended with an unknown exit status"; // somebody else has reaped it
   } else if (WIFSIGNALED(status)) {
-    outcome_.end = Outcome::End::Signalled;
-    outcome_.code = WTERMSIG(status);
-    outcome_.problem =
-        fmt::format("was terminated by signal {} ({})", outcome_.code, strsignal(outcome_.code));
-  } else if (WEXITSTATUS(status) != 0) {
-    outcome_.code = WEXITSTATUS(status);
-    outcome_.problem = fmt::format("ended with exit code {}", outcome_.code);
+    const int signal = WTERMSIG(status);
+    outcome_.problem = fmt::format("was terminated by signal {} ({})", signal, strsignal(signal));
+  } else {
+    const int code = outcome_.exit_code = WEXITSTATUS(status);
+    if (code != 0) outcome_.problem = fmt::format("ended with exit code {}", code);
   }
   finish();
 }

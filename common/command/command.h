@@ -35,16 +35,7 @@ struct Order {
 };
 
 struct Outcome {
-  enum class End : std::uint8_t {
-    Exited,
-    Signalled,
-    TookTooLong,
-    PrintedTooMuch,
-    Stopped,
-    NotStarted
-  };
-  End end = End::Exited;
-  int code = 0;        // exit code or signal
+  int exit_code = -1;  // -1: it was not started, or it was killed
   std::string output;  // its first 64 KiB
   std::string problem; // in words, to stand behind "it"; empty: exit code 0
   bool ok() const { return problem.empty(); }
@@ -75,7 +66,7 @@ private:
   void take(std::string_view piece);
   void look(); // has it ended?
   void ended(int status);
-  void kill(Outcome::End why, std::string problem);
+  void kill(std::string problem);
   void finish();
 
   EventLoop& loop_;

@@ -311,7 +311,7 @@ void EtcdMember::launch(const MemberName& name, std::vector<ListedMember> cluste
 void EtcdMember::run(const MemberLaunch& launch) {
   lines_.clear();
   process_.run({version_command(launch.program)}, [this, launch](const command::Outcome& probe) {
-    if (probe.end != command::Outcome::End::Exited) return ended(probe);
+    if (probe.exit_code < 0) return ended(probe);
     // A program that cannot print its version is started anyway, so that its complaint is logged.
     process_.run({.line = member_command(launch, parse_etcd_version(probe.output)),
                   .on_line = [this](std::string_view line) { keep_member_line(lines_, line); }},
@@ -359,8 +359,7 @@ void EtcdMember::ended(const command::Outcome& outcome) {
   }
   looking_since_ = monotonic_now();
   if (phase_ == Phase::MovingAside) return begin_anew();
-  const MemberEnd end = judge_member_end(
-      outcome.end == command::Outcome::End::Exited ? outcome.code : -1, lines_, has_worked_);
+  const MemberEnd end = judge_member_end(outcome.exit_code, lines_, has_worked_);
   if (end.cause == MemberEnd::Cause::Removed || end.cause == MemberEnd::Cause::Damaged) {
     say(end.text + "; moving its data to data.old and rejoining the cluster");
     return begin_anew();

@@ -29,8 +29,6 @@ extern "C" int kill(pid_t pid, int signal) noexcept {
 namespace weir::command {
 namespace {
 
-using End = Outcome::End;
-
 class CommandTest : public testing::Test {
 protected:
   Outcome run(Order order) {
@@ -80,23 +78,22 @@ TEST_F(CommandTest, TellsWhatItPrintedLineByLine) {
 
 TEST_F(CommandTest, TellsHowItEnded) {
   Outcome outcome = run("echo x; exit 3");
-  EXPECT_EQ(outcome.end, End::Exited);
-  EXPECT_EQ(outcome.code, 3);
+  EXPECT_EQ(outcome.exit_code, 3);
   EXPECT_EQ(outcome.problem, "ended with exit code 3");
-  EXPECT_EQ(run("/no/such/program").code, 127);
+  EXPECT_EQ(run("/no/such/program").exit_code, 127);
+  EXPECT_EQ(run("true").exit_code, 0);
 }
 
 TEST_F(CommandTest, TellsASignal) {
   const Outcome outcome = run("kill -TERM $$");
-  EXPECT_EQ(outcome.end, End::Signalled);
-  EXPECT_EQ(outcome.code, SIGTERM);
-  EXPECT_NE(outcome.problem.find("signal 15"), std::string::npos);
+  EXPECT_EQ(outcome.exit_code, -1);
+  EXPECT_TRUE(outcome.problem.starts_with("was terminated by signal 15 ")) << outcome.problem;
 }
 
 TEST_F(CommandTest, OneThatTakesTooLongIsKilledWithAllItStarted) {
   const Outcome outcome = run("sleep 1000 & echo $!; trap '' TERM; sleep 1000; sleep 1000",
                               Purpose::Deed, Milliseconds(300));
-  EXPECT_EQ(outcome.end, End::TookTooLong);
+  EXPECT_EQ(outcome.exit_code, -1);
   EXPECT_EQ(outcome.problem, "took longer than 0.3 s and was killed");
   ASSERT_EQ(lines_.size(), 1U);
   EXPECT_TRUE(gone(std::stoi(lines_[0])));
@@ -121,7 +118,7 @@ TEST_F(CommandTest, WhatAnAnswerLeavesBehindIsEnded) {
 
 TEST_F(CommandTest, AnAnswerHasAnEnd) {
   const Outcome outcome = run("yes", Purpose::Answer);
-  EXPECT_EQ(outcome.end, End::PrintedTooMuch);
+  EXPECT_EQ(outcome.problem, "produced too much output and was killed");
   EXPECT_EQ(outcome.output.size(), 65536U);
 }
 
@@ -137,10 +134,10 @@ TEST_F(CommandTest, OneThatHasEndedIsNotKilled) {
   order.line = "(until [ -e " + file +
                ".go ]; do sleep 0.01; done; head -c 65536 /dev/zero; touch " + file + ".done) &";
   order.purpose = Purpose::Answer;
-  End end = End::Exited;
+  Outcome ended;
   g_signalled.clear();
   command.run(std::move(order), [&](const Outcome& outcome) {
-    end = outcome.end;
+    ended = outcome;
     loop_.stop();
   });
   siginfo_t shell{};
@@ -150,7 +147,8 @@ TEST_F(CommandTest, OneThatHasEndedIsNotKilled) {
   loop_.run();
   ::unlink((file + ".go").c_str());
   ::unlink((file + ".done").c_str());
-  EXPECT_EQ(end, End::PrintedTooMuch);
+  EXPECT_EQ(ended.exit_code, -1);
+  EXPECT_EQ(ended.problem, "produced too much output and was killed");
   EXPECT_EQ(g_signalled, std::vector<pid_t>{-shell.si_pid});
 }
 
@@ -185,8 +183,9 @@ TEST_F(CommandTest, OneAfterTheOther) {
     });
   });
   bool refused = false;
-  command.run({.line = "echo 3"},
-              [&](const Outcome& third) { refused = third.end == End::NotStarted; });
+  command.run({.line = "echo 3"}, [&](const Outcome& third) {
+    refused = third.exit_code == -1 && third.problem.starts_with("was not started");
+  });
   EXPECT_TRUE(refused);
   loop_.run();
   EXPECT_EQ(told, "1\n2\n");
@@ -197,13 +196,14 @@ TEST_F(CommandTest, IsStopped) {
   Timer soon;
   soon.set(loop_, [&] { command.stop(); });
   soon.arm(Milliseconds(20));
-  End end = End::Exited;
+  Outcome ended;
   command.run({.line = "sleep 1000"}, [&](const Outcome& outcome) {
-    end = outcome.end;
+    ended = outcome;
     loop_.stop();
   });
   loop_.run();
-  EXPECT_EQ(end, End::Stopped);
+  EXPECT_EQ(ended.exit_code, -1);
+  EXPECT_EQ(ended.problem, "was stopped");
 }
 
 } // namespace
