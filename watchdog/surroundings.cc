@@ -1,7 +1,5 @@
 #include "watchdog/surroundings.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
@@ -10,6 +8,7 @@
 
 #include "common/base/address.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/command/placeholders.h"
 
 namespace weir::watchdog {
@@ -18,15 +17,6 @@ namespace {
 constexpr std::chrono::seconds kPingAgain{3};
 constexpr std::chrono::seconds kPingPatience{10};
 constexpr std::chrono::seconds kLinks{1};
-
-std::string order_for(const SurroundingsSettings& settings, const std::string& host) {
-  std::string line = settings.command;
-  for (std::size_t at = line.find("%h"); at != std::string::npos;
-       at = line.find("%h", at + host.size()))
-    line.replace(at, 2, host);
-  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}",
-                     command::quoted(settings.folder), line);
-}
 
 bool is_up(const std::filesystem::path& device) {
   std::ifstream file(device / "operstate");
@@ -67,8 +57,10 @@ void Surroundings::ask() {
     log::warning("trusted_servers: \"{}\" is not a valid host name", host);
     return answered(false);
   }
-  command_.run({order_for(settings_, host), command::Purpose::Answer, kPingPatience},
-               [this](const command::Outcome& outcome) { answered(outcome.ok()); });
+  const std::string line = with_replaced(settings_.command, "%h", host);
+  command_.run(
+      {command::with_path(settings_.folder, line), command::Purpose::Answer, kPingPatience},
+      [this](const command::Outcome& outcome) { answered(outcome.ok()); });
 }
 
 void Surroundings::answered(bool well) {

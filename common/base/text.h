@@ -55,6 +55,13 @@ inline std::optional<std::string> take_quoted(std::string_view& text, char quote
   return std::nullopt;
 }
 
+// Replaces every `from`, which must not be empty. What was put in is not searched again.
+inline std::string with_replaced(std::string text, std::string_view from, std::string_view to) {
+  for (std::size_t at = text.find(from); at != text.npos; at = text.find(from, at + to.size()))
+    text.replace(at, from.size(), to);
+  return text;
+}
+
 inline std::string to_hex(std::string_view bytes) {
   constexpr std::string_view kHexDigits = "0123456789abcdef";
   std::string hex;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
 
 namespace weir::command {
 namespace {
@@ -72,14 +73,10 @@ private:
 
 // VALUE for a place within quotes, which stay open.
 std::string within(std::string_view value, Place place) {
+  if (place == Place::Single) return with_replaced(std::string(value), "'", "'\\''");
   std::string out;
   for (const char c : value) {
-    if (place == Place::Single && c == '\'') {
-      out += "'\\''";
-      continue;
-    }
-    if (place == Place::Double && std::string_view("$`\"\\").find(c) != std::string_view::npos)
-      out += '\\';
+    if (std::string_view("$`\"\\").find(c) != std::string_view::npos) out += '\\';
     out += c;
   }
   return out;
@@ -93,6 +90,11 @@ tl::unexpected<Error> refuse(char letter, std::string_view why) {
 
 std::string quoted(std::string_view text) {
   return "'" + within(text, Place::Single) + "'";
+}
+
+std::string with_path(std::string_view folder, std::string_view line) {
+  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}", command::quoted(folder),
+                     line);
 }
 
 Result<std::string> expand(std::string_view command, const std::vector<Placeholder>& values) {
@@ -112,8 +114,7 @@ Result<std::string> expand(std::string_view command, const std::vector<Placehold
       copy('%');
       continue;
     }
-    const auto found = std::find_if(values.begin(), values.end(),
-                                    [&](const Placeholder& one) { return one.letter == letter; });
+    const auto found = std::ranges::find(values, letter, &Placeholder::letter);
     if (found == values.end()) continue;
     const std::string& value = found->value;
     const bool plain = std::all_of(value.begin(), value.end(), is_plain);

@@ -25,4 +25,8 @@ Result<std::string> expand(std::string_view command, const std::vector<Placehold
 // TEXT as one word of the shell.
 std::string quoted(std::string_view text);
 
+// LINE, with programs looked for in FOLDER first, which is where Pgpool-II has them, and then where
+// systems differ.
+std::string with_path(std::string_view folder, std::string_view line);
+
 } // namespace weir::command

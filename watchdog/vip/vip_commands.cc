@@ -7,30 +7,18 @@
 #include <vector>
 
 #include "common/base/address.h"
+#include "common/base/text.h"
 #include "common/command/placeholders.h"
 
 namespace weir::watchdog {
 namespace {
 
+using command::with_path;
+
 constexpr std::string_view kPlace = "$_IP_$";
 constexpr std::string_view kLease = "valid_lft 2 preferred_lft 2";
 constexpr std::string_view kShellSyntax = "|&;<>()$`\\\"'*?[]#~%!{}\n";
 constexpr std::string_view kBlank = " \t";
-
-std::string put_address(std::string command, const std::string& address) {
-  for (std::size_t at = command.find(kPlace); at != std::string::npos;
-       at = command.find(kPlace, at + address.size())) {
-    command.replace(at, kPlace.size(), address);
-  }
-  return command;
-}
-
-// Programs are looked for in FOLDER first, which is where Pgpool-II has them, and then where
-// systems differ.
-std::string with_path(const std::string& folder, const std::string& command) {
-  return fmt::format("PATH={}:$PATH:/usr/sbin:/usr/bin:/sbin:/bin\n{}", command::quoted(folder),
-                     command);
-}
 
 std::vector<std::string> words_of(std::string_view text) {
   std::vector<std::string> words;
@@ -116,7 +104,8 @@ VipCommands guard(const std::string& up, const std::string& down, const std::str
 std::string announcement(const VipSettings& settings, const std::string& device,
                          std::string_view sudo) {
   if (!settings.arping_cmd.empty())
-    return with_path(settings.arping_path, put_address(settings.arping_cmd, settings.delegate_ip));
+    return with_path(settings.arping_path,
+                     with_replaced(settings.arping_cmd, kPlace, settings.delegate_ip));
   if (device.empty() || settings.delegate_ip.find(':') != std::string::npos) return {};
   // Some heed only requests, some only replies.
   return with_path(
@@ -132,8 +121,8 @@ Result<VipCommands> vip_commands(const VipSettings& settings, const VipPlace& pl
     return invalid_setting(
         fmt::format("delegate_ip is not an IP address: \"{}\"", settings.delegate_ip));
   }
-  const std::string up = put_address(settings.if_up_cmd, settings.delegate_ip);
-  const std::string down = put_address(settings.if_down_cmd, settings.delegate_ip);
+  const std::string up = with_replaced(settings.if_up_cmd, kPlace, settings.delegate_ip);
+  const std::string down = with_replaced(settings.if_down_cmd, kPlace, settings.delegate_ip);
   const std::string_view sudo = place.privileged ? "" : "sudo -n ";
   std::string device = place.device;
   VipCommands commands;
