@@ -54,7 +54,6 @@ void StoreProbe::connect(std::size_t member, std::size_t refusals) {
       ::connect(attempt->socket.get(), found->ai_addr, found->ai_addrlen) == 0 ? 0 : errno;
   if (error != EINPROGRESS) return conclude(member, *attempt, error);
   attempt->answered.watch_write(loop_, attempt->socket.get(), [this, member] { took(member); });
-  attempt->answered.arm();
   attempts_[member] = std::move(attempt);
 }
 

@@ -20,12 +20,7 @@ void AsyncConnection::connect(PGVerbosity verbosity) {
   PQsetErrorVerbosity(get(), verbosity);
   PQsetNoticeProcessor(
       get(), [](void*, const char*) {}, nullptr);
-  poll_when_writable();
-}
-
-void AsyncConnection::poll_when_writable() {
   socket_.watch_write(loop_, PQsocket(get()), [this] { poll(); });
-  socket_.arm();
 }
 
 void AsyncConnection::poll() {
@@ -36,7 +31,8 @@ void AsyncConnection::poll() {
   socket_.release();
   if (step == security::NextLoginStep::Refuse) return handler_(Outcome::PasswordWithheld);
   switch (PQconnectPoll(get())) {
-  case PGRES_POLLING_WRITING: return poll_when_writable();
+  case PGRES_POLLING_WRITING:
+    return socket_.watch_write(loop_, PQsocket(get()), [this] { poll(); });
   case PGRES_POLLING_READING:
     was_accepted_ = true;
     return socket_.watch_read(loop_, PQsocket(get()), [this] { poll(); });

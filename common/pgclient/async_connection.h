@@ -37,7 +37,6 @@ public:
   bool began_tls() const { return began_tls_; }
 
 private:
-  void poll_when_writable();
   void poll();
   void read();
 

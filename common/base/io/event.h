@@ -74,9 +74,9 @@ public:
     assign(loop, fd, EV_READ | EV_PERSIST, [cb = std::move(callback)](short) { cb(); });
     add(nullptr);
   }
-  // Assigned but not armed: arm() when something waits to be written.
   void watch_write(EventLoop& loop, int fd, std::function<void()> callback) {
     assign(loop, fd, EV_WRITE | EV_PERSIST, [cb = std::move(callback)](short) { cb(); });
+    add(nullptr);
   }
   void arm() { add(nullptr); }
 };

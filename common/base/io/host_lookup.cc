@@ -159,9 +159,7 @@ void HostLookup::watch(int fd, bool read, bool write) {
   if (!read && !write) return;
   Socket& socket = *(sockets_[fd] = std::make_unique<Socket>());
   if (read) socket.readable.watch_read(loop_, fd, [this, fd] { process(fd, ARES_SOCKET_BAD); });
-  if (!write) return;
-  socket.writable.watch_write(loop_, fd, [this, fd] { process(ARES_SOCKET_BAD, fd); });
-  socket.writable.arm();
+  if (write) socket.writable.watch_write(loop_, fd, [this, fd] { process(ARES_SOCKET_BAD, fd); });
 }
 
 void HostLookup::process(int readable, int writable) {

@@ -32,8 +32,8 @@ void Stream::await_connect() {
 }
 
 void Stream::await_writable() {
-  if (!write_event_.assigned()) write_event_.watch_write(*loop_, fd_.get(), [this] { flush(); });
-  write_event_.arm();
+  write_event_.assigned() ? write_event_.arm()
+                          : write_event_.watch_write(*loop_, fd_.get(), [this] { flush(); });
   write_armed_ = true;
 }
 
