@@ -41,8 +41,6 @@ public:
   ~HostLookup();
   HostLookup(const HostLookup&) = delete;
   HostLookup& operator=(const HostLookup&) = delete;
-  HostLookup(HostLookup&&) = delete;
-  HostLookup& operator=(HostLookup&&) = delete;
 
 private:
   struct Socket {

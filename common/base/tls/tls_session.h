@@ -35,8 +35,6 @@ public:
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
-  TlsSession(TlsSession&&) = delete;
-  TlsSession& operator=(TlsSession&&) = delete;
 
   // The handshake has completed and the peer has passed verification.
   bool established() const { return established_; }
