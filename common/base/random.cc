@@ -15,9 +15,7 @@ void secure_random(std::span<std::byte> bytes) {
 }
 
 std::uint32_t secure_random_u32() {
-  std::uint32_t value = 0;
-  secure_random(std::as_writable_bytes(std::span(&value, 1)));
-  return value;
+  return static_cast<std::uint32_t>(secure_random_u64());
 }
 
 std::uint64_t secure_random_u64() {
