@@ -79,8 +79,8 @@ bool ServerQuery::send_statement() {
 }
 
 void ServerQuery::send_question() {
-  if (!uses_statement_) return send(sql_);
-  if (!send_statement()) failed("the connection was lost");
+  const bool sent = uses_statement_ ? send_statement() : connection_.send(sql_);
+  if (!sent) failed("the connection was lost");
 }
 
 void ServerQuery::on_results() {
@@ -130,16 +130,13 @@ void ServerQuery::on_outcome(AsyncConnection::Outcome outcome) {
   case LoggedIn:
     token_.accepted();
     stage_ = Stage::SettingUp;
-    return send(service_settings_sql({.server_version = server_version()}));
+    if (connection_.send(service_settings_sql({.server_version = server_version()}))) return;
+    return failed("the connection was lost");
   case Lost:
     if (busy()) return failed("the connection was lost");
     close();
     if (closed_) closed_();
   }
-}
-
-void ServerQuery::send(const std::string& sql) {
-  if (!connection_.send(sql)) failed("the connection was lost");
 }
 
 void ServerQuery::failed(const char* what) {

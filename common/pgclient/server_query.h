@@ -52,7 +52,6 @@ private:
   void connect();
   void login_failed();
   void on_outcome(AsyncConnection::Outcome outcome);
-  void send(const std::string& sql);
   void send_question();
   bool send_statement();
   void on_results();
