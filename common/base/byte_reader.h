@@ -3,7 +3,6 @@
 // as the bytes given.
 #pragma once
 
-#include <cstring>
 #include <optional>
 #include <string_view>
 
