@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
-#include <iterator>
 #include <string_view>
 
 #include "common/base/ascii.h"
@@ -19,10 +18,34 @@ namespace {
 constexpr Milliseconds kFirstRetry{500};
 constexpr Milliseconds kLongestRetry{16000};
 
+// A missing cell reads as NULL, and NULL as zero.
+class ResultRow {
+public:
+  explicit ResultRow(const PGresult* result) : result_(result) {}
+  bool exists() const { return row_ < PQntuples(result_); }
+  void next() { ++row_; }
+  const char* text(int column) const {
+    return exists() && column < PQnfields(result_) ? PQgetvalue(result_, row_, column) : "";
+  }
+  bool is_true(int column) const { return *text(column) == 't'; }
+  template <typename Number = std::uint64_t> Number number(int column) const {
+    return static_cast<Number>(std::strtoull(text(column), nullptr, 10));
+  }
+  // -1 for NULL. A clock that is behind the primary's gives a negative value, which counts as 0.
+  std::int64_t duration(int column) const {
+    return *text(column) == '\0' ? -1 : std::max<std::int64_t>(number<std::int64_t>(column), 0);
+  }
+
+private:
+  const PGresult* result_;
+  int row_ = 0;
+};
+
 struct QueryText {
   CheckQuery query;
   std::string_view purpose; // completes "the health check cannot"
   std::string_view sql;
+  void (*read)(ResultRow row, ProbeAnswer& answer); // gets the first row
 };
 
 constexpr std::array kQueryTexts{
@@ -31,18 +54,37 @@ constexpr std::array kQueryTexts{
         "SELECT pg_catalog.pg_current_wal_lsn() - '0/0'::pg_catalog.pg_lsn, "
         "pg_catalog.pg_current_wal_insert_lsn() - '0/0'::pg_catalog.pg_lsn, "
         "('x' || pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), "
-        "8))::pg_catalog.bit(32)::pg_catalog.int4"},
+        "8))::pg_catalog.bit(32)::pg_catalog.int4",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.lsn = row.number(0);
+          answer.insert_lsn = row.number(1);
+          answer.timeline = row.number<std::uint32_t>(2);
+        }},
     QueryText{CheckQuery::NextTransaction, "read the next transaction ID",
-              "SELECT pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())"},
+              "SELECT pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())",
+              [](ResultRow row, ProbeAnswer& answer) { answer.next_xid = row.number(0); }},
     QueryText{CheckQuery::ReplayPosition, "read the replayed WAL position",
-              "SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn"},
+              "SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.facts.replayed = row.number(0);
+                if (answer.in_recovery == 1)
+                  answer.lsn = std::max(answer.lsn, answer.facts.replayed);
+              }},
     QueryText{CheckQuery::ReceivePosition, "read the received WAL position",
-              "SELECT pg_catalog.pg_last_wal_receive_lsn() - '0/0'::pg_catalog.pg_lsn"},
+              "SELECT pg_catalog.pg_last_wal_receive_lsn() - '0/0'::pg_catalog.pg_lsn",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.lsn = std::max(answer.lsn, row.number(0));
+                answer.facts.knows_wal_end = row.number(0) != 0;
+              }},
     QueryText{
         CheckQuery::ReplayTime, "read the time of the last replayed commit",
         "SELECT (EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
         "pg_catalog.pg_last_xact_replay_timestamp()) * 1000000)::pg_catalog.int8, "
-        "CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_is_wal_replay_paused() END"},
+        "CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_is_wal_replay_paused() END",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.commit_age = row.duration(0);
+          answer.facts.replay_paused = row.is_true(1);
+        }},
     // a role without pg_read_all_stats sees only the pid
     QueryText{CheckQuery::Receiver, "read pg_stat_wal_receiver",
               "SELECT pid, received_tli, "
@@ -50,7 +92,12 @@ constexpr std::array kQueryTexts{
               "THEN conninfo ~ '(^| )application_name=' "
               "AND pg_catalog.current_setting('primary_conninfo', true) !~ 'application_name' END "
               "FROM pg_catalog.pg_stat_wal_receiver "
-              "WHERE status IS NULL OR status = 'streaming'"},
+              "WHERE status IS NULL OR status = 'streaming'",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.receiver_pid = row.number<std::int32_t>(0);
+                answer.timeline = row.number<std::uint32_t>(1);
+                answer.facts.has_other_name = row.is_true(2);
+              }},
     // reserved_connections exists from PostgreSQL 16 on
     QueryText{
         CheckQuery::Settings, "read the server's settings",
@@ -64,7 +111,15 @@ constexpr std::array kQueryTexts{
         "CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE') THEN COALESCE("
         "pg_catalog.btrim(pg_catalog.substring(pg_catalog.current_setting('primary_conninfo', true), "
         "'^(?:.*[ ?&])?application_name *= *(''[^'']+''|[^ ''&]+)'), pg_catalog.chr(39)), "
-        "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END"},
+        "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.max_connections = row.number<int>(0);
+          answer.reserved_connections = row.number<int>(1);
+          answer.facts.synchronous_list.assign(row.text(2));
+          answer.facts.commits_wait = row.is_true(3);
+          answer.facts.apply_delay_ms = row.number<std::int64_t>(4);
+          answer.facts.name.assign(lower(row.text(5)));
+        }},
     QueryText{
         CheckQuery::Promotion, "read the settings that affect a promotion",
         "SELECT COALESCE((SELECT COALESCE('role ' || r.rolname || ' in database ' || d.datname, "
@@ -90,35 +145,69 @@ constexpr std::array kQueryTexts{
         "EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE {1} > 0 AND backend_type = 'client backend' "
         "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1}), "
         "pg_catalog.bool_or(name = 'default_transaction_read_only' AND reset_val = 'on') "
-        "FROM pg_catalog.pg_settings"},
+        "FROM pg_catalog.pg_settings",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.lazy_commits.assign(row.text(0));
+          answer.facts.allows_alter_system = !row.is_true(1);
+          answer.facts.has_recovery_target = row.is_true(2);
+          answer.facts.has_fixed_conninfo = row.is_true(3);
+          answer.facts.downstream.assign(row.text(4));
+          answer.facts.has_loss_mark = row.is_true(5);
+          answer.facts.list_is_altered = row.is_true(6);
+          answer.server_time = row.number<std::int64_t>(7);
+          answer.has_lazy_logins = row.is_true(8);
+          answer.facts.is_read_only = row.is_true(9);
+        }},
     // The connection has set some of them itself.
     QueryText{
         CheckQuery::Defaults, "read the server's defaults from pg_settings",
         "SELECT pg_catalog.string_agg(reset_val, pg_catalog.chr(10) ORDER BY place) "
         "FROM pg_catalog.unnest('{{{}}}'::pg_catalog.text[]) WITH ORDINALITY AS wanted (name, place) "
-        "JOIN pg_catalog.pg_settings USING (name)"},
+        "JOIN pg_catalog.pg_settings USING (name)",
+        [](ResultRow row, ProbeAnswer& answer) { answer.facts.defaults.assign(row.text(0)); }},
     QueryText{CheckQuery::Archive, "read restore_command",
               "SELECT pg_catalog.current_setting('restore_command', true) <> '', "
-              "pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))"},
-    QueryText{CheckQuery::Replication, "read pg_stat_replication",
-              "SELECT application_name, state, sync_state, "
-              "(EXTRACT(EPOCH FROM replay_lag) * 1000000)::pg_catalog.int8 "
-              "FROM pg_catalog.pg_stat_replication"},
+              "pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.restores = row.is_true(0);
+                answer.segment_bytes = row.number(1);
+              }},
+    QueryText{
+        CheckQuery::Replication, "read pg_stat_replication",
+        "SELECT application_name, state, sync_state, "
+        "(EXTRACT(EPOCH FROM replay_lag) * 1000000)::pg_catalog.int8 "
+        "FROM pg_catalog.pg_stat_replication",
+        [](ResultRow row, ProbeAnswer& answer) {
+          for (answer.replication.emplace(); row.exists(); row.next())
+            answer.replication->push_back({row.text(0), row.text(1), row.text(2), row.duration(3)});
+        }},
     // From PostgreSQL 17 on, a standby can have synchronized copies of the primary's slots. They
     // are always inactive and cannot be dropped.
     QueryText{CheckQuery::InactiveSlots, "read pg_replication_slots",
               "SELECT slot_name, restart_lsn - '0/0'::pg_catalog.pg_lsn "
               "FROM pg_catalog.pg_replication_slots s WHERE NOT active AND restart_lsn IS NOT NULL "
               "AND NOT (pg_catalog.pg_is_in_recovery() "
-              "AND pg_catalog.to_jsonb(s) @> '{\"synced\": true}') ORDER BY 2"},
+              "AND pg_catalog.to_jsonb(s) @> '{\"synced\": true}') ORDER BY 2",
+              [](ResultRow row, ProbeAnswer& answer) {
+                for (answer.inactive_slots.emplace(); row.exists(); row.next())
+                  answer.inactive_slots->push_back({row.text(0), row.number(1)});
+              }},
     QueryText{CheckQuery::LivingBackends, "look up the server processes of a crashed child process",
-              "SELECT pid FROM pg_catalog.pg_stat_activity WHERE pid IN ({})"},
+              "SELECT pid FROM pg_catalog.pg_stat_activity WHERE pid IN ({})",
+              [](ResultRow row, ProbeAnswer& answer) {
+                for (answer.living.emplace(); row.exists(); row.next())
+                  answer.living->push_back(row.number<std::int32_t>(0));
+              }},
     // A role that cannot see the application names of others counts their services as clients.
     QueryText{CheckQuery::Clients, "count the connections",
               "SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM "
               "'pgweir service') AS clients, pg_catalog.count(*) FROM pg_catalog.pg_stat_activity "
               "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
-              "AND backend_type IS DISTINCT FROM 'parallel worker'"},
+              "AND backend_type IS DISTINCT FROM 'parallel worker'",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.clients = row.number<int>(0);
+                answer.taken = row.number<int>(1);
+              }},
     QueryText{
         CheckQuery::Commits, "look for commits that wait for a standby",
         "SELECT pg_catalog.min(backend_xid::text::int8), "
@@ -127,7 +216,12 @@ constexpr std::array kQueryTexts{
         "(SELECT pg_catalog.max(CASE WHEN (flush_lsn - '0/0') % 8192 = 0 THEN replay_lsn ELSE flush_lsn END - '0/0') "
         "FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 AND state = 'streaming') "
         "FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' "
-        "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')"},
+        "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.oldest_waiting_xid = row.number(0);
+          if (*row.text(1) != '\0') answer.facts.confirming = row.number<std::int32_t>(1);
+          answer.facts.confirmed_lsn = row.number(2);
+        }},
     QueryText{
         CheckQuery::Logical, "list logical slots and subscriptions",
         "SELECT (SELECT pg_catalog.string_agg(slot_name, ' ' ORDER BY slot_name) "
@@ -136,13 +230,22 @@ constexpr std::array kQueryTexts{
         "'{{\"synced\": true, \"invalidation_reason\": null}}')), "
         "pg_catalog.string_agg(subname, ', '), "
         "pg_catalog.string_agg(subname, ', ') FILTER (WHERE {}) "
-        "FROM pg_catalog.pg_subscription WHERE subenabled"},
+        "FROM pg_catalog.pg_subscription WHERE subenabled",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.logical_slots.assign(row.text(0));
+          answer.facts.subscriptions.assign(row.text(1));
+          answer.facts.lazy_subscriptions.assign(row.text(2));
+        }},
     // Any client can choose that name, so only a superuser's session counts.
     QueryText{CheckQuery::Patroni, "look for Patroni's sessions",
               "SELECT pg_catalog.count(*) > 0, EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
               "pg_catalog.max(a.state_change)) * 1000 FROM pg_catalog.pg_stat_activity a "
               "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid WHERE r.rolsuper "
-              "AND a.application_name IN ('Patroni', 'Patroni heartbeat')"},
+              "AND a.application_name IN ('Patroni', 'Patroni heartbeat')",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.facts.has_patroni = row.is_true(0);
+                answer.facts.patroni_idle_ms = row.duration(1);
+              }},
     // only those that the role may terminate
     QueryText{CheckQuery::Terminate, "terminate the server processes of a crashed child process",
               "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a "
@@ -152,97 +255,29 @@ constexpr std::array kQueryTexts{
               "pg_catalog.make_interval(secs => o.age / 1000.0) "
               "AND ((SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user) "
               "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') "
-              "OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))"},
+              "OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))",
+              [](ResultRow, ProbeAnswer&) {}},
     QueryText{CheckQuery::StartTime, "read the server's start time",
               "SELECT (EXTRACT(EPOCH FROM pg_catalog.pg_postmaster_start_time()) * "
-              "1000000)::pg_catalog.int8"},
+              "1000000)::pg_catalog.int8",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.started_at = row.number<std::int64_t>(0);
+              }},
     // The timeline is for a standby that receives nothing, and only for a role that could see the
     // next one in pg_stat_wal_receiver.
     QueryText{CheckQuery::Control, "read the control file",
               "SELECT s.system_identifier, CASE WHEN pg_catalog.pg_has_role('pg_read_all_stats', "
               "'USAGE') THEN r.min_recovery_end_timeline END "
-              "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_recovery() r"},
+              "FROM pg_catalog.pg_control_system() s, pg_catalog.pg_control_recovery() r",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.system = row.number(0);
+                answer.least_timeline = row.number<std::uint32_t>(1);
+              }},
 };
 static_assert(kQueryTexts.size() == static_cast<std::size_t>(CheckQuery::Control) + 1);
 
 const QueryText& text_of(CheckQuery query) {
   return *std::ranges::find(kQueryTexts, query, &QueryText::query);
-}
-
-// A missing cell reads as NULL, and NULL as zero.
-class ResultRow {
-public:
-  ResultRow(const PGresult* result, int row) : result_(result), row_(row) {}
-  const char* text(int column) const {
-    const bool exists = row_ < PQntuples(result_) && column < PQnfields(result_);
-    return exists ? PQgetvalue(result_, row_, column) : "";
-  }
-  bool is_true(int column) const { return *text(column) == 't'; }
-  template <typename Number = std::uint64_t> Number number(int column) const {
-    return static_cast<Number>(std::strtoull(text(column), nullptr, 10));
-  }
-  // -1 for NULL. A clock that is behind the primary's gives a negative value, which counts as 0.
-  std::int64_t duration(int column) const {
-    return *text(column) == '\0' ? -1 : std::max<std::int64_t>(number<std::int64_t>(column), 0);
-  }
-
-private:
-  const PGresult* result_;
-  int row_;
-};
-
-void read_all_rows(CheckQuery query, const PGresult* result, ProbeAnswer& answer) {
-  switch (query) {
-  case CheckQuery::Replication:
-    answer.replication_told = true;
-    for (int i = 0; i < PQntuples(result); ++i) {
-      const ResultRow row(result, i);
-      answer.replication.push_back({row.text(0), row.text(1), row.text(2), row.duration(3)});
-    }
-    break;
-  case CheckQuery::InactiveSlots:
-    answer.inactive_slots.emplace();
-    for (int i = 0; i < PQntuples(result); ++i) {
-      const ResultRow row(result, i);
-      answer.inactive_slots->push_back({row.text(0), row.number(1)});
-    }
-    break;
-  case CheckQuery::LivingBackends:
-    answer.pids_told = true;
-    for (int i = 0; i < PQntuples(result); ++i)
-      answer.living.push_back(ResultRow(result, i).number<std::int32_t>(0));
-    break;
-  default: break;
-  }
-}
-
-void read_facts(CheckQuery query, const ResultRow& row, shmem::ReplicationFacts& facts) {
-  if (query == CheckQuery::Settings) {
-    facts.synchronous_list.assign(row.text(2));
-    facts.commits_wait = row.is_true(3);
-    facts.apply_delay_ms = row.number<std::int64_t>(4);
-    facts.name.assign(lower(row.text(5)));
-  } else if (query == CheckQuery::Promotion) {
-    facts.lazy_commits.assign(row.text(0));
-    facts.allows_alter_system = !row.is_true(1);
-    facts.has_recovery_target = row.is_true(2);
-    facts.has_fixed_conninfo = row.is_true(3);
-    facts.downstream.assign(row.text(4));
-    facts.has_loss_mark = row.is_true(5);
-    facts.list_is_altered = row.is_true(6);
-    facts.is_read_only = row.is_true(9);
-  } else if (query == CheckQuery::Commits) {
-    facts.oldest_waiting_xid = row.number(0);
-    facts.confirmed_lsn = row.number(2);
-    if (*row.text(1) != '\0') facts.confirming = row.number<std::int32_t>(1);
-  } else if (query == CheckQuery::Logical) {
-    facts.logical_slots.assign(row.text(0));
-    facts.subscriptions.assign(row.text(1));
-    facts.lazy_subscriptions.assign(row.text(2));
-  } else {
-    facts.has_patroni = row.is_true(0);
-    facts.patroni_idle_ms = row.duration(1);
-  }
 }
 
 } // namespace
@@ -257,73 +292,16 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
   if (query == CheckQuery::Logical)
     return fmt::format(fmt::runtime(sql),
                        server_version >= 140000 ? "subsynccommit IN ('off', 'local')" : "true");
+  if (query == CheckQuery::LivingBackends)
+    return fmt::format(fmt::runtime(sql), fmt::join(target.pids, ","));
+  if (query != CheckQuery::Terminate) return std::string(sql);
   std::string list;
-  if (query == CheckQuery::LivingBackends) {
-    for (const std::int32_t pid : target.pids) fmt::format_to(std::back_inserter(list), ",{}", pid);
-  } else if (query == CheckQuery::Terminate) {
-    for (const auto& [pid, age] : target.end)
-      fmt::format_to(std::back_inserter(list), ",({},{})", pid, age);
-  }
-  return list.empty() ? std::string(sql) : fmt::format(fmt::runtime(sql), list.substr(1));
+  for (const auto& [pid, age] : target.end) list += fmt::format(",({},{})", pid, age);
+  return fmt::format(fmt::runtime(sql), list.erase(0, 1));
 }
 
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer) {
-  const ResultRow first(result, 0);
-  switch (query) {
-  case CheckQuery::WritePosition:
-    answer.lsn = first.number(0);
-    answer.insert_lsn = first.number(1);
-    answer.timeline = first.number<std::uint32_t>(2);
-    break;
-  case CheckQuery::Defaults: answer.facts.defaults.assign(first.text(0)); break;
-  case CheckQuery::NextTransaction: answer.next_xid = first.number(0); break;
-  case CheckQuery::ReplayPosition:
-    answer.facts.replayed = first.number(0);
-    if (answer.in_recovery == 1) answer.lsn = std::max(answer.lsn, answer.facts.replayed);
-    break;
-  case CheckQuery::ReceivePosition:
-    answer.lsn = std::max(answer.lsn, first.number(0));
-    answer.facts.knows_wal_end = first.number(0) != 0;
-    break;
-  case CheckQuery::ReplayTime:
-    answer.commit_age = first.duration(0);
-    answer.facts.replay_paused = first.is_true(1);
-    break;
-  case CheckQuery::Receiver:
-    answer.receiver_pid = first.number<std::int32_t>(0);
-    answer.timeline = first.number<std::uint32_t>(1);
-    answer.facts.has_other_name = first.is_true(2);
-    break;
-  case CheckQuery::Promotion:
-    answer.server_time = first.number<std::int64_t>(7);
-    answer.has_lazy_logins = first.is_true(8);
-    read_facts(query, first, answer.facts);
-    break;
-  case CheckQuery::Settings:
-    answer.max_connections = first.number<int>(0);
-    answer.reserved_connections = first.number<int>(1);
-    [[fallthrough]];
-  case CheckQuery::Commits:
-  case CheckQuery::Logical:
-  case CheckQuery::Patroni: read_facts(query, first, answer.facts); break;
-  case CheckQuery::Archive:
-    answer.restores = first.is_true(0);
-    answer.segment_bytes = first.number(1);
-    break;
-  case CheckQuery::Replication:
-  case CheckQuery::InactiveSlots:
-  case CheckQuery::LivingBackends: read_all_rows(query, result, answer); break;
-  case CheckQuery::Clients:
-    answer.clients = first.number<int>(0);
-    answer.taken = first.number<int>(1);
-    break;
-  case CheckQuery::Terminate: break;
-  case CheckQuery::StartTime: answer.started_at = first.number<std::int64_t>(0); break;
-  case CheckQuery::Control:
-    answer.system = first.number(0);
-    answer.least_timeline = first.number<std::uint32_t>(1);
-    break;
-  }
+  text_of(query).read(ResultRow(result), answer);
 }
 
 std::vector<std::string>

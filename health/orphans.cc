@@ -19,11 +19,11 @@ bool has(const std::vector<std::int32_t>& pids, std::int32_t pid) {
 bool orphan_gone(const ledger::Orphan& orphan, const ProbeAnswer& answer, std::int64_t now_ms) {
   const std::int64_t age = now_ms - orphan.since_ms;
   if (orphan.backend_pid == 0) return age >= kUnknownPidMs;
-  if (!answer.pids_told) return age >= kUnseenMs;
+  if (!answer.living) return age >= kUnseenMs;
   // Asked after its child was gone: an answer of before says nothing.
   const bool asked = has(answer.pids, orphan.backend_pid) &&
                      monotonic_milliseconds(answer.asked) >= orphan.since_ms;
-  return asked && !has(answer.living, orphan.backend_pid);
+  return asked && !has(*answer.living, orphan.backend_pid);
 }
 
 std::vector<int> Orphans::nodes() const {

@@ -76,15 +76,13 @@ struct ProbeAnswer {
   std::int64_t commit_age = -1;
   int max_connections = 0;
   int reserved_connections = 0;
-  bool replication_told = false; // the rows are an answer, and not none because nobody asked
-  std::vector<ReplicationRow> replication;
-  std::optional<std::vector<SlotRow>> inactive_slots; // oldest first; no value: not queried
+  std::optional<std::vector<ReplicationRow>> replication; // no value: not queried
+  std::optional<std::vector<SlotRow>> inactive_slots;     // oldest first; no value: not queried
   int clients = -1; // connections but those of pgweir's own checks and look-ups; -1: not told
   int taken = -1;   // all of them; -1: not told
-  bool pids_told = false;
-  std::vector<std::int32_t> pids;   // those that were asked for,
-  std::vector<std::int32_t> living; // and those of them that live
-  std::vector<std::string> errors;  // of the optional queries that fail; their fields are unknown
+  std::vector<std::int32_t> pids;                  // those that were asked for,
+  std::optional<std::vector<std::int32_t>> living; // and those of them that live, if answered
+  std::vector<std::string> errors; // of the optional queries that fail; their fields are unknown
   Monotonic begun; // when the connect began, or the question over an older connection
   Monotonic asked; // when the question was sent, and when its answer had come
   Monotonic answered;

@@ -101,7 +101,7 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
   const std::int64_t asked = monotonic_microseconds(answer.asked);
   const std::int64_t came = monotonic_microseconds(answer.answered);
   if (node == primary_ && answer.in_recovery == 0) {
-    if (answer.replication_told) learn_rows(config, answer.replication);
+    if (answer.replication) learn_rows(config, *answer.replication);
     if (answer.lsn == 0) return false; // unknown
     const auto replay_lag = [this](int id) { return row(id).replay_lag; };
     for (const DelayMeter::Measured& measured :
