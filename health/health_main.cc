@@ -237,8 +237,7 @@ private:
     targets.fresh.identifies = config::knows_roles(*config_) && id != nodes_seen_.primary;
     kept.replication = replication_.wants_rows(id);
     kept.slots = nodes_.at(static_cast<std::size_t>(id)).slots.is_due(monotonic_now());
-    kept.pids = orphans_.pids(id);
-    kept.end = orphans_.overdue(id);
+    orphans_.add_questions(id, kept);
     if (kept.user.empty() && !std::exchange(warned_, true))
       log::warning("neither sr_check_user nor health_check_user is set: health checks only test "
                    "whether a server accepts connections");

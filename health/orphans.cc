@@ -10,8 +10,8 @@ namespace {
 constexpr std::size_t kPidsInQuestion = 500;
 constexpr std::size_t kEndedAtOnce = 10;
 
-bool has(const std::vector<std::int32_t>& pids, std::int32_t pid) {
-  return std::find(pids.begin(), pids.end(), pid) != pids.end();
+bool has(const std::vector<std::int32_t>& numbers, std::int32_t number) {
+  return std::ranges::find(numbers, number) != numbers.end();
 }
 
 } // namespace
@@ -29,31 +29,20 @@ bool orphan_gone(const ledger::Orphan& orphan, const ProbeAnswer& answer, std::i
 std::vector<int> Orphans::nodes() const {
   std::vector<int> nodes;
   for (const ledger::Orphan& orphan : context_.ledger->orphans()) {
-    if (std::find(nodes.begin(), nodes.end(), orphan.node) == nodes.end())
-      nodes.push_back(orphan.node);
+    if (!has(nodes, orphan.node)) nodes.push_back(orphan.node);
   }
   return nodes;
 }
 
-std::vector<std::int32_t> Orphans::pids(int node) const {
-  std::vector<std::int32_t> pids;
-  for (const ledger::Orphan& orphan : context_.ledger->orphans()) {
-    if (orphan.node == node && orphan.backend_pid > 0 && pids.size() < kPidsInQuestion)
-      pids.push_back(orphan.backend_pid);
-  }
-  return pids;
-}
-
-std::vector<std::pair<std::int32_t, std::int64_t>> Orphans::overdue(int node) const {
+void Orphans::add_questions(int node, ProbeTarget& target) const {
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
-  std::vector<std::pair<std::int32_t, std::int64_t>> all;
   for (const ledger::Orphan& orphan : context_.ledger->orphans()) {
+    if (orphan.node != node || orphan.backend_pid <= 0) continue;
+    if (target.pids.size() < kPidsInQuestion) target.pids.push_back(orphan.backend_pid);
     const std::int64_t age = now - orphan.since_ms;
-    if (orphan.node == node && orphan.backend_pid > 0 && age >= kEndAfterMs &&
-        all.size() < kEndedAtOnce)
-      all.emplace_back(orphan.backend_pid, age);
+    if (age >= kEndAfterMs && target.end.size() < kEndedAtOnce)
+      target.end.emplace_back(orphan.backend_pid, age);
   }
-  return all;
 }
 
 void Orphans::answered(int node, const ProbeAnswer& answer) {

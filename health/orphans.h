@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <utility>
 #include <vector>
 
 #include "common/base/clock.h"
@@ -34,10 +33,9 @@ public:
   explicit Orphans(process::RoleContext& context) : context_(context) {}
   // Those that have any.
   std::vector<int> nodes() const;
-  // For the question to NODE, no more than fit into one.
-  std::vector<std::int32_t> pids(int node) const;
-  // Those to be ended, and how many ms ago their child was gone; a few at a time.
-  std::vector<std::pair<std::int32_t, std::int64_t>> overdue(int node) const;
+  // For the question to NODE: the pids to look for, no more than fit into one, and a few of those
+  // that are to be ended.
+  void add_questions(int node, ProbeTarget& target) const;
   void answered(int node, const ProbeAnswer& answer);
 
 private:
