@@ -27,7 +27,7 @@
 namespace weir::health {
 namespace {
 
-constexpr std::chrono::seconds kPeriod{1};
+constexpr Milliseconds kPeriod{1000};
 // somebody may promote another server at any moment, and clients wait for it
 constexpr Milliseconds kWithoutPrimary{200};
 
@@ -104,7 +104,10 @@ private:
     context_.mapping->status().health_beat.fetch_add(1, std::memory_order_relaxed);
     if (context_.mapping->node_table().epoch() != nodes_seen_.epoch)
       context_.mapping->node_table().read(nodes_seen_);
-    arm_tick();
+    hurried_ = false;
+    const int primary = nodes_seen_.primary;
+    const bool well = primary >= 0 && nodes_seen_.at(primary).status == shmem::NodeStatus::Up;
+    tick_.arm(well ? kPeriod : kWithoutPrimary);
     resolver_.set_max_ttl(std::chrono::seconds(config_->dns_max_ttl));
     replication_.tick(*config_, nodes_seen_.primary, monotonic_now());
     if (nodes_.size() < config_->backends.size()) nodes_.resize(config_->backends.size());
@@ -122,10 +125,8 @@ private:
   }
 
   void take_reports() {
-    for (std::size_t id = 0; id < nodes_.size(); ++id) {
-      if (nodes_[id].watch != nullptr)
-        nodes_[id].watch->take_report(
-            context_.mapping->server_reports().latest(static_cast<int>(id)));
+    for (const Watched& node : nodes_) {
+      if (node.watch != nullptr) node.watch->take_report();
     }
   }
 
@@ -142,26 +143,15 @@ private:
       log::warning("{}", text);
   }
 
-  void arm_tick() {
-    hurried_ = false;
-    const bool well = nodes_seen_.primary >= 0 &&
-                      nodes_seen_.nodes[static_cast<std::size_t>(nodes_seen_.primary)].status ==
-                          shmem::NodeStatus::Up;
-    well ? tick_.arm(kPeriod) : tick_.arm(kWithoutPrimary);
-  }
-
   std::unique_ptr<NodeWatch> watch(int id) {
-    return std::make_unique<NodeWatch>(
-        loop_, context_, id,
-        NodeWatch::Owner{[this, id] { return targets(id); }, [this, id] { return policy(id); },
-                         [this, id](const ProbeAnswer& answer, shmem::Observation& seen) {
-                           told(id, answer, seen);
-                         },
-                         [this, id](const std::string& address) {
-                           resolver_.failed(
-                               config_->backends.at(static_cast<std::size_t>(id)).hostname,
-                               address);
-                         }});
+    NodeWatch::Owner owner;
+    owner.targets = [this, id] { return targets(id); };
+    owner.policy = [this, id] { return policy(id); };
+    owner.told = [this, id](const auto& answer, auto& seen) { told(id, answer, seen); };
+    owner.unreachable = [this, id](const std::string& address) {
+      resolver_.failed(config_->backends.at(static_cast<std::size_t>(id)).hostname, address);
+    };
+    return std::make_unique<NodeWatch>(loop_, context_, id, std::move(owner));
   }
 
   std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
@@ -257,20 +247,18 @@ private:
     return policy;
   }
 
-  void use(ProbeTarget& target, const std::string& user, const std::string& secret,
-           const std::string& database) const {
+  void use(ProbeTarget& target, const std::string& user, const std::string& own,
+           const std::string& database) {
     target.user = user;
-    target.password = user.empty() ? std::string() : password(user, secret);
     target.tokens = security::TokenSource::of(context_).for_user(*config_, user);
     target.database = database;
-  }
-
-  std::string password(const std::string& user, const std::string& own) const {
+    if (user.empty()) return;
     auto secret = auth::service_password(security_->passwords, user, own, security_->password_key);
-    if (secret) return *std::move(secret);
-    if (!std::exchange(warned_secret_, true))
+    if (secret) {
+      target.password = *std::move(secret);
+    } else if (!std::exchange(warned_secret_, true)) {
       log::warning("could not use the health check's password: {}", secret.error().one_line());
-    return {};
+    }
   }
 
   void report_slots(int id, const ProbeAnswer& answer) {
@@ -334,7 +322,7 @@ private:
   Timer orphans_timer_;
   bool warned_ = false;
   bool warned_of_positions_ = false;
-  mutable bool warned_secret_ = false;
+  bool warned_secret_ = false;
 };
 
 } // namespace

@@ -166,7 +166,8 @@ void NodeWatch::check_soon() {
   if (seen_.port != 0) next_.arm(Milliseconds::zero());
 }
 
-void NodeWatch::take_report(const shmem::ServerReport& report) {
+void NodeWatch::take_report() {
+  const shmem::ServerReport report = context_.mapping->server_reports().latest(node_);
   if (seen_.port == 0 || report.asked_at < reports_since_ms_) return;
   if (std::exchange(reports_since_ms_, report.asked_at) != report.asked_at)
     servers_.sighted(report.server, report.asked_at, monotonic_milliseconds(monotonic_now()));

@@ -13,7 +13,6 @@
 #include "common/base/io/event.h"
 #include "common/process/role_context.h"
 #include "common/shmem/observations.h"
-#include "common/shmem/server_reports.h"
 #include "health/check_schedule.h"
 #include "health/check_tally.h"
 #include "health/judge.h"
@@ -60,8 +59,8 @@ public:
   void hint();
   // Its settings have changed.
   void check_soon();
-  // The latest report of another connection. It may be the same as in the last call.
-  void take_report(const shmem::ServerReport& report);
+  // Reads the latest report of another connection. It may be the same as in the last call.
+  void take_report();
 
 private:
   // The owner's targets with their addresses. Adopts a changed host, port or list of addresses.
