@@ -125,7 +125,7 @@ void Horizons::follow_outage(std::int64_t since_us) {
   const OutagePositions found = judge_outage(standbys, synchronous_, flushed_);
   if (found.at_us < since_us) return; // a standby has not answered since
   outage_ = found;
-  if (!found.has_all_commits || found.at_us <= sampled_at_us()) return;
+  if (!found.unmet_condition.empty() || found.at_us <= sampled_at_us()) return;
   const WalSample sample{found.at_us, found.known_end, timeline()};
   inserts_.add(sample);
   flushes_.add(sample);

@@ -45,8 +45,7 @@ public:
   // A switchover makes the primary read-only before it promotes a standby, and it may be another
   // proxy's. A sample of such a primary counts only once every standby has been seen in recovery.
   bool primary_is_read_only() const { return read_only_; }
-  // During an outage: the standbys are known to have received every acknowledged commit.
-  bool standbys_have_all_commits() const { return outage_.has_all_commits; }
+  // During an outage: empty if the standbys are known to have received every acknowledged commit.
   // If they are not: the reason, as a clause for the log.
   std::string_view unmet_outage_condition() const { return outage_.unmet_condition; }
   ServerId server(int node) const { return at(node).server; }

@@ -20,16 +20,16 @@ std::string_view unmet_condition(std::span<const OutageStandby> standbys,
   };
   const auto is_among_nodes = [&](const std::string& name) {
     return std::ranges::count(standbys, name, &OutageStandby::name) >=
-           std::ranges::count(synchronous.names, name);
+           std::ranges::count(synchronous, name);
   };
-  if (synchronous.names.empty())
+  if (synchronous.empty())
     return "replication is not known to be synchronous (check synchronous_standby_names, "
            "synchronous_commit, and that sr_check_user has pg_monitor)";
   if (std::ranges::none_of(standbys, answers)) return "no standby responds";
   if (std::ranges::any_of(standbys, &OutageStandby::promoted)) return "a standby has been promoted";
   if (std::ranges::any_of(standbys, is_silent))
     return "a standby that was streaming does not respond";
-  if (!std::ranges::all_of(synchronous.names, is_among_nodes))
+  if (!std::ranges::all_of(synchronous, is_among_nodes))
     return "a synchronous standby is not among the streaming nodes";
   return received_flushed ? "" : "no standby has received all WAL that the primary had flushed";
 }
@@ -52,7 +52,6 @@ OutagePositions judge_outage(std::span<const OutageStandby> standbys,
   // Less than `flushed` means that replication had stalled, or that the standby which confirmed the
   // last commits had left before the primary listed the others.
   result.unmet_condition = unmet_condition(standbys, synchronous, most_received >= flushed);
-  result.has_all_commits = result.unmet_condition.empty();
   return result;
 }
 

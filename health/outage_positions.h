@@ -14,9 +14,8 @@ namespace weir::health {
 
 // The standbys that commits wait for, as the primary last listed them. Empty if a commit can be
 // acknowledged without any, or if pgweir may not read the list.
-struct SynchronousStandbys {
-  std::vector<std::string> names; // application names; several standbys can have the same
-};
+// These are application names; several standbys can have the same.
+using SynchronousStandbys = std::vector<std::string>;
 
 struct OutageStandby {
   ReplaySample sample;   // the latest; all zeros if the server did not answer
@@ -30,9 +29,8 @@ struct OutagePositions {
   std::uint64_t most_replayed = 0; // by any of them
   // The end of the WAL that any of them has received, or that the primary had reported as flushed.
   std::uint64_t known_end = 0;
-  // That WAL has every commit that was acknowledged before `at_us`, and a standby has received it.
-  bool has_all_commits = false;
-  // Why `has_all_commits` is false, as a clause for the log. The text is static.
+  // Empty if that WAL has every commit that was acknowledged before `at_us`, and a standby has
+  // received it. Otherwise the reason, as a clause for the log. The text is static.
   std::string_view unmet_condition = "not every standby has reported its WAL position";
 };
 

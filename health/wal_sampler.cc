@@ -334,7 +334,7 @@ void WalSampler::on_survey(int node, std::int64_t sent_at, const Result<SqlRows>
     at(node).sent_at = 0;
   } else if (at(node).primary) {
     if (rows) positions_.primary_samples().commits_before_flush = rows->size() > texts.size();
-    horizons_.on_synchronous({std::move(texts)}, sent_at);
+    horizons_.on_synchronous(std::move(texts), sent_at);
   } else if (!texts.empty()) {
     horizons_.on_streaming(node, receiver_name(texts.front()), sent_at);
   }
@@ -372,7 +372,7 @@ void WalSampler::report_outage(std::int64_t now) {
   const bool matters = since != 0 && now - since >= kIdleSamplePeriod && !primary_is_unreadable_ &&
                        positions_.requests().barrier_us() > horizons_.last_primary_sample_us();
   if (!matters || std::exchange(reported_outage_, since) == since) return;
-  if (horizons_.standbys_have_all_commits())
+  if (horizons_.unmet_outage_condition().empty())
     return log::info("the primary does not respond; causal reads continue, because "
                      "the synchronous standbys have every acknowledged commit");
   log::warning("the primary does not respond, and no standby is known to "

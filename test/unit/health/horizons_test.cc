@@ -29,7 +29,7 @@ protected:
     primary(10, 100, 100, "5:5:");
     horizons_.on_streaming(1, "a", 10);
     horizons_.on_streaming(2, "b", 10);
-    horizons_.on_synchronous({std::move(names)}, 10);
+    horizons_.on_synchronous(std::move(names), 10);
   }
 
   Horizons horizons_;
@@ -166,8 +166,8 @@ TEST(OutagePositions, AllCommitsAreKnownOnlyIfNoStandbyCanHaveMore) {
       {"no standby", {}, {"a"}, "no standby responds"},
   };
   for (const Case& one : cases) {
-    const OutagePositions found = judge_outage(one.standbys, {one.synchronous}, 100);
-    EXPECT_EQ(found.has_all_commits, *one.unmet == '\0') << one.name;
+    const OutagePositions found = judge_outage(one.standbys, one.synchronous, 100);
+    EXPECT_EQ(found.unmet_condition.empty(), *one.unmet == '\0') << one.name;
     EXPECT_NE(found.unmet_condition.find(one.unmet), std::string_view::npos) << one.name;
   }
 }
