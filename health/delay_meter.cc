@@ -17,14 +17,11 @@ std::vector<DelayMeter::Measured> DelayMeter::primary_answered(std::uint64_t lsn
   // The position is of a moment between the two times, so only the answer proves that it exists.
   history_.add({.sent_at = asked, .lsn = lsn, .first_sent_at = answered});
   std::vector<Measured> measured;
-  for (auto it = waiting_.begin(); it != waiting_.end();) {
-    if (it->second.answered > asked) {
-      ++it;
-      continue;
-    }
-    measured.push_back({it->first, measure(it->second, lsn, replay_lag(it->first))});
-    it = waiting_.erase(it);
+  for (const auto& [node, sample] : waiting_) {
+    if (sample.answered <= asked)
+      measured.push_back({node, measure(sample, lsn, replay_lag(node))});
   }
+  std::erase_if(waiting_, [asked](const auto& one) { return one.second.answered <= asked; });
   return measured;
 }
 

@@ -1,18 +1,17 @@
 #include "health/flush_history.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "common/base/number.h"
+#include "common/base/text.h"
 
 namespace weir::health {
 namespace {
 
 // 0 if the text is not a snapshot.
 std::uint64_t xmax_of(std::string_view snapshot) {
-  const std::size_t colon = snapshot.find(':');
-  std::uint64_t xmax = 0;
-  if (colon != std::string_view::npos)
-    std::from_chars(snapshot.data() + colon + 1, snapshot.data() + snapshot.size(), xmax);
-  return xmax;
+  take_until(snapshot, ':');
+  return parse_number<std::uint64_t>(take_until(snapshot, ':')).value_or(0);
 }
 
 } // namespace
