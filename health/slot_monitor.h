@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/shmem/inactive_slots.h"
+#include "common/shmem/observations.h"
 #include "health/probe.h"
 
 namespace weir::health {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "common/shmem/counters/check_counts.h"
-#include "common/shmem/inactive_slots.h"
 #include "common/shmem/published.h"
 #include "common/shmem/replication_facts.h"
 #include "common/shmem/views/node_view.h"
@@ -101,41 +100,34 @@ struct Observation {
   ReplicationFacts replication;
 };
 
+// The inactive replication slots of one node that retain the most WAL. Writer: health.
+struct InactiveSlots {
+  struct Slot {
+    FixedText<64> name; // empty: this entry and the later ones are unused
+    std::int64_t retained_bytes = 0;
+  };
+  std::array<Slot, 16> largest{}; // in descending order
+};
+
 class Observations {
 public:
   // Health only; it then wakes the parent.
-  void publish(int node, const Observation& observation) {
-    rows_.at(static_cast<std::size_t>(node)).publish(observation);
-  }
+  void publish(int node, const Observation& observation) { rows_.publish(node, observation); }
   // False: INTO is untouched, see Published.
-  bool read(int node, Observation& into) const {
-    return rows_.at(static_cast<std::size_t>(node)).read(into);
-  }
+  bool read(int node, Observation& into) const { return rows_.read(node, into); }
   // Apart from the rest, since children read it for each read while there is a limit. Health only.
-  void publish_delay(int node, const ReplicationDelay& delay) {
-    delays_.at(static_cast<std::size_t>(node)).publish(delay);
-  }
+  void publish_delay(int node, const ReplicationDelay& delay) { delays_.publish(node, delay); }
   // False: INTO is untouched. A node that was never measured has measured_at 0.
-  bool read_delay(int node, ReplicationDelay& into) const {
-    return delays_.at(static_cast<std::size_t>(node)).read(into);
-  }
+  bool read_delay(int node, ReplicationDelay& into) const { return delays_.read(node, into); }
   // Health only.
-  void publish_checks(int node, const CheckCounts& counts) {
-    checks_.at(static_cast<std::size_t>(node)).publish(counts);
-  }
-  bool read_checks(int node, CheckCounts& into) const {
-    return checks_.at(static_cast<std::size_t>(node)).read(into);
-  }
+  void publish_checks(int node, const CheckCounts& counts) { checks_.publish(node, counts); }
+  bool read_checks(int node, CheckCounts& into) const { return checks_.read(node, into); }
   // Of the first `count` nodes, for reports.
-  std::vector<ReplicationDelay> delays(int count) const { return read_first(delays_, count); }
-  std::vector<CheckCounts> checks(int count) const { return read_first(checks_, count); }
+  std::vector<ReplicationDelay> delays(int count) const { return delays_.first(count); }
+  std::vector<CheckCounts> checks(int count) const { return checks_.first(count); }
   // Health only.
-  void publish_slots(int node, const InactiveSlots& slots) {
-    slots_.at(static_cast<std::size_t>(node)).publish(slots);
-  }
-  bool read_slots(int node, InactiveSlots& into) const {
-    return slots_.at(static_cast<std::size_t>(node)).read(into);
-  }
+  void publish_slots(int node, const InactiveSlots& slots) { slots_.publish(node, slots); }
+  bool read_slots(int node, InactiveSlots& into) const { return slots_.read(node, into); }
   // Health calls this after it published an observation that lacks one of the earlier addresses,
   // and then wakes the children. The node table does not change in that case.
   void count_dropped_address() { dropped_addresses_.fetch_add(1, std::memory_order_release); }
@@ -144,18 +136,22 @@ public:
   }
 
 private:
-  template <typename T>
-  static std::vector<T> read_first(const std::array<Published<T>, kMaxNodes>& rows, int count) {
-    std::vector<T> values(static_cast<std::size_t>(count));
-    for (std::size_t id = 0; id < values.size(); ++id) rows.at(id).read(values[id]);
-    return values;
-  }
+  template <typename T> struct PerNode {
+    void publish(int node, const T& row) { rows.at(static_cast<std::size_t>(node)).publish(row); }
+    bool read(int node, T& row) const { return rows.at(static_cast<std::size_t>(node)).read(row); }
+    std::vector<T> first(int count) const {
+      std::vector<T> values(static_cast<std::size_t>(count));
+      for (std::size_t id = 0; id < values.size(); ++id) rows.at(id).read(values[id]);
+      return values;
+    }
+    std::array<Published<T>, kMaxNodes> rows;
+  };
 
   std::atomic<std::uint64_t> dropped_addresses_{0};
-  std::array<Published<Observation>, kMaxNodes> rows_;
-  std::array<Published<ReplicationDelay>, kMaxNodes> delays_;
-  std::array<Published<CheckCounts>, kMaxNodes> checks_;
-  std::array<Published<InactiveSlots>, kMaxNodes> slots_;
+  PerNode<Observation> rows_;
+  PerNode<ReplicationDelay> delays_;
+  PerNode<CheckCounts> checks_;
+  PerNode<InactiveSlots> slots_;
 };
 
 } // namespace weir::shmem
