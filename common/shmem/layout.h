@@ -23,6 +23,7 @@
 #include "common/shmem/counters/database_counters.h"
 #include "common/shmem/counters/database_counts.h"
 #include "common/shmem/counters/failed_logins.h"
+#include "common/shmem/counters/shared_counters.h"
 #include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/database_recalls.h"
 #include "common/shmem/host_cursors.h"
@@ -38,7 +39,6 @@
 #include "common/shmem/server_reports.h"
 #include "common/shmem/service_row.h"
 #include "common/shmem/session_rows.h"
-#include "common/shmem/suspicions.h"
 #include "common/shmem/table_locks.h"
 #include "common/shmem/usage_table.h"
 #include "common/shmem/views/wal_positions.h"
@@ -109,12 +109,18 @@ struct ServerStatus {
 // Why no client's password can be looked up; empty if one can. The first running child writes it.
 using LoginProblem = FixedText<512>;
 
+// One counter a node that any child adds to and one or more readers compare with what they saw
+// before. The child then wakes the readers.
+using NodeCounters = SharedCounters<int, kMaxNodes>;
+
 // The fixed part at the start of the segment.
 struct Head {
   ServerStatus status;
   NodeTable nodes;
   Observations observations;
-  Suspicions suspicions;
+  // Hints of children to health that a node may be in trouble. A hint starts a check at once; it is
+  // never a verdict.
+  NodeCounters suspicions;
   NodeCounters looks; // the parent wants to know now what the node is, and not within a second
   // the node has no slot for a client that waits: every child closes what it has idle there
   NodeCounters idle_recalls;

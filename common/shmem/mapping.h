@@ -50,7 +50,7 @@ public:
   PeerIdTable& peer_ids() { return head().peer_ids; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }
-  Suspicions& suspicions() { return head().suspicions; }
+  NodeCounters& suspicions() { return head().suspicions; }
   NodeCounters& looks() { return head().looks; }
   NodeCounters& idle_recalls() { return head().idle_recalls; }
   // What was sent to NODE since pgweir started, by all children that are and were.

@@ -1,10 +1,10 @@
 // Clients that pgweir has refused at login, by cause. Any child adds, and any process reads.
 #pragma once
 
-#include <array>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
+
+#include "common/shmem/counters/shared_counters.h"
 
 namespace weir::shmem {
 
@@ -19,17 +19,6 @@ enum class LoginFailure : std::uint8_t {
 };
 inline constexpr std::size_t kLoginFailures = static_cast<std::size_t>(LoginFailure::Other) + 1;
 
-class FailedLogins {
-public:
-  void add(LoginFailure cause) {
-    counts_[static_cast<std::size_t>(cause)].fetch_add(1, std::memory_order_relaxed);
-  }
-  std::uint64_t count(LoginFailure cause) const {
-    return counts_[static_cast<std::size_t>(cause)].load(std::memory_order_relaxed);
-  }
-
-private:
-  std::array<std::atomic<std::uint64_t>, kLoginFailures> counts_{};
-};
+using FailedLogins = SharedCounters<LoginFailure, kLoginFailures>;
 
 } // namespace weir::shmem
