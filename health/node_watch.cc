@@ -253,7 +253,6 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
     seen_.replication = answer.facts;
     seen_.replication.confirmed_lsn = std::max(confirmed_before, answer.facts.confirmed_lsn);
   }
-  seen_.observed_at = epoch_seconds(wall_now());
 }
 
 void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {

@@ -11,7 +11,6 @@
 namespace weir::shmem {
 
 enum class ChildState : std::uint8_t { Empty, Starting, Running, Draining };
-BOOST_DESCRIBE_ENUM(ChildState, Empty, Starting, Running, Draining)
 
 // What a child's clients still have on a node that is being drained, or on a primary that is held.
 struct NodeWork {

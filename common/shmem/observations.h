@@ -38,7 +38,6 @@ BOOST_DESCRIBE_ENUM(Answer, None, Ok, Saturated, Starting, Stopping, Refused, Si
 // What health makes of the answers. Unknown: there was none yet. Doubtful: something is wrong, and
 // no verdict yet, or none possible. Only Down is a verdict.
 enum class Belief : std::uint8_t { Unknown, Up, Doubtful, Down };
-BOOST_DESCRIBE_ENUM(Belief, Unknown, Up, Doubtful, Down)
 
 // A standby's WAL receiver. Unknown: pg_stat_wal_receiver cannot be read. A receiver that the
 // primary rejects is visible for a moment, so only one that two checks have seen is Steady.
@@ -64,7 +63,6 @@ struct Observation {
   // of the standby, from the primary's pg_stat_replication; empty: not told
   FixedText<16> replication_state;
   FixedText<16> sync_state;
-  std::int64_t observed_at = 0; // epoch seconds of the last answer
   // by the monotonic clock, when the question was sent whose answer told role, position and
   // timeline
   std::int64_t asked_at_ms = 0;

@@ -21,8 +21,6 @@ enum class ClientPhase : std::uint8_t {
   InExchange,
   Closing
 };
-BOOST_DESCRIBE_ENUM(ClientPhase, Startup, Idle, AwaitBackend, AwaitPrimary, Preparing, InExchange,
-                    Closing)
 
 struct SessionRow {
   bool in_use = false;

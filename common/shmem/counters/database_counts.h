@@ -66,9 +66,6 @@ public:
   const Histogram& replay_waits() const { return replay_waits_; }
   std::uint64_t replay_wait_us() const { return replay_wait_us_.load(std::memory_order_relaxed); }
   void add_pins_to(PinSums& sums) const { add_counts(sums, pins_); }
-  std::uint64_t of(Traffic kind) const {
-    return now_[static_cast<std::size_t>(kind)].load(std::memory_order_relaxed);
-  }
   void add_to(TrafficSums& totals) const { add_counts(totals, now_); }
   // What was counted since the last full period began.
   void add_recent_to(TrafficSums& sums) const {

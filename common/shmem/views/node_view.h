@@ -34,8 +34,6 @@ enum class NodeRole : std::uint8_t { Unknown, Primary, Standby };
 // If no health check can log in, a node's role is what a client's connection has reported.
 enum class RoleSource : std::uint8_t { HealthCheck, Client, Unreported };
 BOOST_DESCRIBE_ENUM(NodeStatus, Unused, Unknown, Up, Suspect, Down)
-BOOST_DESCRIBE_ENUM(NodeAdmin, Ready, Draining, Detached, Fenced)
-BOOST_DESCRIBE_ENUM(NodeRole, Unknown, Primary, Standby)
 
 // Text of fixed size, NUL-padded, as shared memory needs it.
 template <std::size_t N> struct FixedText {

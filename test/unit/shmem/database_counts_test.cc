@@ -48,7 +48,9 @@ TEST(DatabaseTable, recent_is_since_the_last_full_period_began) {
   table->turn(121'000, 60'000);
   EXPECT_EQ(table->recent_since_ms(), 61'000);
   EXPECT_EQ(recent(), 7U);
-  EXPECT_EQ(row.of(Traffic::Queries), 12U);
+  TrafficSums totals{};
+  row.add_to(totals);
+  EXPECT_EQ(totals[static_cast<std::size_t>(Traffic::Queries)], 12U);
 }
 
 } // namespace
