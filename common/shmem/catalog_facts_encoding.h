@@ -19,19 +19,16 @@ class WordWriter {
 public:
   explicit WordWriter(std::vector<std::uint64_t>& words) : words_(words) {}
   void byte(std::size_t value) {
-    const char c = static_cast<char>(static_cast<unsigned char>(value));
-    text({&c, 1});
+    if (used_ == 0) words_.push_back(0);
+    words_.back() |= std::uint64_t{static_cast<unsigned char>(value)} << (8 * used_);
+    used_ = (used_ + 1) % 8;
   }
   void number(std::size_t value) {
     byte(value & 0xff);
     byte(value >> 8);
   }
   void text(std::string_view text) {
-    for (const char c : text) {
-      if (used_ == 0) words_.push_back(0);
-      words_.back() |= std::uint64_t{static_cast<unsigned char>(c)} << (8 * used_);
-      used_ = (used_ + 1) % 8;
-    }
+    for (const char c : text) byte(static_cast<unsigned char>(c));
   }
 
 private:

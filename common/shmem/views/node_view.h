@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <cstring>
 #include <string_view>
 
 #include "common/base/enum_text.h"
@@ -40,14 +41,9 @@ template <std::size_t N> struct FixedText {
   std::array<char, N> chars{};
   void assign(std::string_view text) {
     chars.fill('\0');
-    const std::size_t n = text.size() < N - 1 ? text.size() : N - 1;
-    for (std::size_t i = 0; i < n; ++i) chars[i] = text[i];
+    text.copy(chars.data(), N - 1);
   }
-  std::string_view view() const {
-    std::size_t n = 0;
-    while (n < N && chars[n] != '\0') ++n;
-    return {chars.data(), n};
-  }
+  std::string_view view() const { return {chars.data(), ::strnlen(chars.data(), N)}; }
   bool operator==(const FixedText&) const = default;
 };
 

@@ -42,8 +42,7 @@ struct RecentWrites::Header {
 };
 
 std::size_t RecentWrites::bytes_for(std::size_t entries) {
-  return sizeof(Header) +
-         std::min(std::max<std::size_t>(entries, kProbes), kMaxEntries) * sizeof(Slot);
+  return sizeof(Header) + std::clamp(entries, kProbes, kMaxEntries) * sizeof(Slot);
 }
 
 RecentWrites RecentWrites::create(std::span<std::byte> memory, std::int64_t now) {
