@@ -6,12 +6,27 @@
 #include <cctype>
 
 namespace weir::child {
+namespace {
+
+bool separates_schemas(char c) {
+  return c == ',' || is_space(c);
+}
+
+// The server cuts a name after 63 bytes, between two characters.
+void truncate_schema(std::string& name) {
+  std::size_t size = 63;
+  if (name.size() <= size) return;
+  while (size > 0 && (name[size] & 0xC0) == 0x80) --size;
+  name.resize(size);
+}
+
+} // namespace
 
 std::vector<std::string> split_path(std::string_view text, const std::string& user) {
   std::vector<std::string> schemas;
   std::size_t i = 0;
   while (i < text.size()) {
-    while (i < text.size() && (text[i] == ' ' || text[i] == ',')) ++i;
+    while (i < text.size() && separates_schemas(text[i])) ++i;
     if (i == text.size()) break;
     std::string name;
     if (text[i] == '"') {
@@ -26,8 +41,9 @@ std::vector<std::string> split_path(std::string_view text, const std::string& us
       }
       ++i;
     } else {
-      while (i < text.size() && text[i] != ',' && text[i] != ' ') name += text[i++];
+      while (i < text.size() && !separates_schemas(text[i])) name += lower(text[i++]);
     }
+    truncate_schema(name);
     schemas.push_back(name == "$user" ? user : name);
   }
   return schemas;
@@ -35,10 +51,9 @@ std::vector<std::string> split_path(std::string_view text, const std::string& us
 
 std::optional<std::vector<std::string>> path_of_literal(std::string_view literal,
                                                         const std::string& user) {
-  constexpr std::size_t kMaxNameBytes = 63;
   if (!std::ranges::all_of(literal, [](char c) { return c >= ' ' && c <= '~'; }))
     return std::nullopt;
-  std::string folded;
+  char previous = ' ';
   bool quoted = false;
   for (const char c : literal) {
     quoted ^= c == '"';
@@ -46,15 +61,12 @@ std::optional<std::vector<std::string>> path_of_literal(std::string_view literal
                        std::string_view("_$-, \"").find(c) != std::string_view::npos;
     if (!quoted && !plain) return std::nullopt;
     // The server takes a quote inside a word as a part of the name.
-    const bool in_word =
-        !folded.empty() && std::string_view(", \"").find(folded.back()) == std::string_view::npos;
+    const bool in_word = !separates_schemas(previous) && previous != '"';
     if (c == '"' && quoted && in_word) return std::nullopt;
-    folded += quoted ? c : lower(c);
+    previous = c;
   }
-  std::vector<std::string> path = split_path(folded, user);
-  const auto too_long = [](const std::string& name) { return name.size() > kMaxNameBytes; };
-  if (quoted || std::ranges::any_of(path, too_long)) return std::nullopt;
-  return path;
+  if (quoted) return std::nullopt;
+  return split_path(literal, user);
 }
 
 } // namespace weir::child

@@ -8,12 +8,11 @@
 
 namespace weir::child {
 
-// "a", "$user", b -> the names as the server shows them; quotes taken off, USER in the place of
-// "$user".
+// The schemas of a value that the server has accepted, by its rules: a name without quotes is
+// folded to lower case, a long one is truncated, and "$user" stands for USER.
 std::vector<std::string> split_path(std::string_view text, const std::string& user);
 
-// The same of a value as set_config() takes it: names without quotes are folded to lower case.
-// Nothing if it is malformed, is not printable ASCII, or has a name that the server would truncate.
+// The same for a client's value. Nothing if it is malformed or is not printable ASCII.
 std::optional<std::vector<std::string>> path_of_literal(std::string_view literal,
                                                         const std::string& user);
 

@@ -115,6 +115,29 @@ TEST(ManySchemasTest, a_write_holds_back_only_the_reads_of_its_schema) {
   }
 }
 
+// The server shows a default as it was written, for example in postgresql.conf.
+TEST(ManySchemasTest, a_default_path_is_read_by_the_servers_rules) {
+  const Cluster cluster;
+  Connection direct(cluster.conninfo(0));
+  direct.must(kFewTenants);
+  direct.must("SELECT set_config('search_path', 'S1, s2', false)");
+  direct.must("ALTER ROLE CURRENT_USER SET search_path FROM CURRENT");
+  cluster.wait_replayed();
+  Pgweir weir(cluster, {{"pool_mode", "transaction"}, {"causal_reads", "global"}});
+  Connection writer(weir.conninfo());
+  Connection reader(weir.conninfo());
+  ASSERT_EQ(writer.value("SHOW search_path"), "S1, s2");
+  const std::string insert = "INSERT INTO orders VALUES (1)";
+  const std::string read = "SELECT count(*) FROM s1.orders";
+  writer.must(insert);
+  ASSERT_TRUE(weir.reaches_standby(writer, "SELECT count(*) FROM orders"));
+  ASSERT_TRUE(weir.reaches_standby(reader, read));
+
+  const PausedReplay paused(cluster);
+  writer.must(insert);
+  EXPECT_EQ(reader.value(read), "2");
+}
+
 TEST(ManySchemasTest, a_migration_causes_few_lookups) {
   constexpr int kMigrated = 40;
   const Cluster cluster;
