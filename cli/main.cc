@@ -11,6 +11,7 @@
 #include "cli/options.h"
 #include "cli/pgbouncer_options.h"
 #include "common/base/cpu_count.h"
+#include "common/base/findings.h"
 #include "common/base/journal.h"
 #include "common/base/log.h"
 #include "common/base/log_file.h"
@@ -133,7 +134,8 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
   const std::string obstacle = weir::watchdog::vip_obstacle(*outcome.config);
   if (outcome.config->use_watchdog && !obstacle.empty())
-    fmt::print(stderr, "warning: this machine cannot take the virtual IP: {}\n", obstacle);
+    fmt::print(stderr, "warning: {}\n",
+               weir::findings::finding<weir::findings::Kind::VipUnusable>(obstacle).clause());
   return 0;
 }
 

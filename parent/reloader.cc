@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "common/base/findings.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/config/diff.h"
@@ -46,7 +47,7 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
 }
 
 std::string restart_notice(const std::string& parameters) {
-  return "these changed parameters need a restart: " + parameters;
+  return findings::finding<findings::Kind::RestartPending>(parameters).clause();
 }
 
 void log_load_messages(const config::LoadOutcome& outcome, const security::Settings& settings) {

@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "common/base/ascii.h"
+
 namespace weir::findings {
 
 // Critical: clients fail now, data is at risk, or the next failure would not be handled.
@@ -41,6 +43,8 @@ struct Finding {
 
   // The cause and the fix, as sentences.
   std::string message() const { return cause + (fix.empty() ? "." : ". ") + fix; }
+  // The cause, for a log line or the inside of a sentence.
+  std::string clause() const { return lower(cause.front()) + cause.substr(1); }
 };
 
 // The compiler checks the arguments against the row's formats.

@@ -259,7 +259,11 @@ TEST_F(PairTest, AMemberThatCannotTakeTheVipSaysSoBeforehand) {
   for (const char* command : {"doctor -f", "--check-config"}) {
     const Output checked = run({.argv = {"/bin/sh", "-c", "$0 $1 $2", weir(other).binary(), command,
                                          weir(other).config_file()}});
-    EXPECT_NE(checked.out.find("the interface ens33"), std::string::npos) << checked.out;
+    const std::size_t found = checked.out.find("the interface ens33");
+    ASSERT_NE(found, std::string::npos) << checked.out;
+    const std::string line = checked.out.substr(checked.out.rfind('\n', found) + 1);
+    EXPECT_TRUE(line.starts_with("warning")) << line;
+    EXPECT_NE(line.find("member cannot take the virtual IP"), std::string::npos) << line;
   }
   Connection client(conninfo(vip_));
   EXPECT_NE(console(1 - other, "HANDOVER").message.find("set the virtual IP"), std::string::npos);
