@@ -288,7 +288,6 @@ void Probe::connect_bare() {
     getsockopt(bare_.get(), SOL_SOCKET, SO_ERROR, &error, &length);
     bare_connected(error);
   });
-  bare_writable_.arm();
 }
 
 void Probe::bare_connected(int error) {
