@@ -6,6 +6,7 @@
 #include <array>
 #include <cstddef>
 #include <string_view>
+#include <utility>
 
 #include "common/base/sql_literal.h"
 #include "common/command/placeholders.h"
@@ -133,35 +134,39 @@ std::string recovery_text(RecoveryState state, const RecoveryOrder& order) {
   return {};
 }
 
-std::optional<std::string> look_at_recovery(RecoveryState state, const RecoveryOrder& order,
-                                            const shmem::NodeView& view,
-                                            const shmem::Observation& seen,
-                                            std::int64_t waiting_since_ms, std::int64_t now_ms,
-                                            std::int64_t limit_ms) {
-  if (state == RecoveryState::Idle) return std::nullopt;
+RecoveryLook look_at_recovery(RecoveryState state, const RecoveryOrder& order,
+                              const shmem::NodeView& view, const shmem::Observation& seen,
+                              std::int64_t waiting_since_ms, std::int64_t now_ms,
+                              std::int64_t limit_ms) {
+  if (state == RecoveryState::Idle) return {};
+  const auto failed = [](std::string why) {
+    return RecoveryLook{RecoveryVerdict::Failed, std::move(why)};
+  };
   const shmem::Node& node = view.at(order.target.id);
   const shmem::Node& primary = view.at(order.primary.id);
   if (order.target.id >= view.count || node.port != order.target.port)
-    return "a reload has removed the node or changed its port";
+    return failed("a reload has removed the node or changed its port");
   const bool fresh = state == RecoveryState::Waiting && seen.asked_at_ms > waiting_since_ms &&
                      seen.belief == shmem::Belief::Up;
   if (fresh && seen.in_recovery == 1 && !node.not_following() &&
       (seen.streams || seen.replication_state.view() == "streaming"))
-    return "";
-  if (node.admin == shmem::NodeAdmin::Ready) return "the node was attached during the recovery";
+    return {RecoveryVerdict::Done, {}};
+  if (node.admin == shmem::NodeAdmin::Ready)
+    return failed("the node was attached during the recovery");
   if (view.primary >= 0 && view.primary != order.primary.id)
-    return fmt::format("node {} became the primary during the recovery", view.primary);
+    return failed(fmt::format("node {} became the primary during the recovery", view.primary));
   if (primary.status == shmem::NodeStatus::Down)
-    return fmt::format("node {}, the primary, is down", order.primary.id);
+    return failed(fmt::format("node {}, the primary, is down", order.primary.id));
   if (fresh && seen.in_recovery == 0)
-    return "the server started as a primary; the recovery script must configure it as a standby";
-  if (state != RecoveryState::Waiting || now_ms - waiting_since_ms < limit_ms) return std::nullopt;
+    return failed(
+        "the server started as a primary; the recovery script must configure it as a standby");
+  if (state != RecoveryState::Waiting || now_ms - waiting_since_ms < limit_ms) return {};
   if (!fresh)
-    return fmt::format("the server did not respond within {} s (recovery_timeout): {}",
-                       limit_ms / 1000, seen.text.view());
-  return fmt::format("the server is running, but did not start streaming "
-                     "within {} s (recovery_timeout); see its log",
-                     limit_ms / 1000);
+    return failed(fmt::format("the server did not respond within {} s (recovery_timeout): {}",
+                              limit_ms / 1000, seen.text.view()));
+  return failed(fmt::format("the server is running, but did not start streaming "
+                            "within {} s (recovery_timeout); see its log",
+                            limit_ms / 1000));
 }
 
 } // namespace weir::cluster

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 
 #include "common/base/enum_text.h"
@@ -69,13 +68,16 @@ RecoveryState next_state(RecoveryState state, const RecoveryOrder& order);
 // For SHOW POOL_NODES and the log.
 std::string recovery_text(RecoveryState state, const RecoveryOrder& order);
 
-// No value while the recovery goes on, or else why it has failed; empty after a success.
+enum class RecoveryVerdict : std::uint8_t { GoOn, Done, Failed };
+struct RecoveryLook {
+  RecoveryVerdict verdict = RecoveryVerdict::GoOn;
+  std::string why; // Failed
+};
 // VIEW and SEEN (of the node) as they are now. WAITING_SINCE_MS: monotonic, of Waiting; what was
 // asked before that counts for nothing.
-std::optional<std::string> look_at_recovery(RecoveryState state, const RecoveryOrder& order,
-                                            const shmem::NodeView& view,
-                                            const shmem::Observation& seen,
-                                            std::int64_t waiting_since_ms, std::int64_t now_ms,
-                                            std::int64_t limit_ms);
+RecoveryLook look_at_recovery(RecoveryState state, const RecoveryOrder& order,
+                              const shmem::NodeView& view, const shmem::Observation& seen,
+                              std::int64_t waiting_since_ms, std::int64_t now_ms,
+                              std::int64_t limit_ms);
 
 } // namespace weir::cluster
