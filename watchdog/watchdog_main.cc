@@ -253,18 +253,16 @@ private:
     watch_parent();
     take_word();
     sights_.report(*config_, table_.primary, *pgweir_);
-    MemberRecord& own = pgweir_->own();
-    own.etcd_works = member_ == nullptr || member_->works();
-    if (member_ != nullptr) own.disk = context_.mapping->status().disk_space;
+    pgweir_->etcd_works(member_ == nullptr || member_->works());
+    if (member_ != nullptr) pgweir_->disk_space(context_.mapping->status().disk_space);
     const std::string_view unfit = unfitness();
     pgweir_->reached(unfit.empty(), unfit);
     const bool stops = word_.stage != ParentWord::Stage::Run || begins_anew_;
     vip_->update({.primary = primary(), .fit = unfit.empty(), .store_down = gate_.store_down()},
                  stops ? std::optional(handover_timeout()) : std::nullopt);
-    own.drains = own_drains(table_);
+    pgweir_->list_drains(own_drains(table_));
     relay_->update(pgweir_->cluster(), pgweir_->has_quorum(), lease_clock());
-    own.command = relay_->command();
-    own.replies = relay_->replies();
+    pgweir_->relay(relay_->command(), relay_->replies());
     pgweir_->tick();
   }
 
@@ -314,7 +312,7 @@ private:
     pgweir_->applied(word_.applied);
     pgweir_->pause(word_.pause_stamp);
     pgweir_->offer(word_.synchronous);
-    pgweir_->own().obstacle = short_text(word_.obstacle.view());
+    pgweir_->report_obstacle(word_.obstacle.view());
     const bool no_clients = word_.stage == ParentWord::Stage::Leave;
     if (no_clients) pgweir_->hand_over();
     if (no_clients && !vip_->keeper().awaits_successor()) pgweir_->leave();

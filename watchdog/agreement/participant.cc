@@ -334,6 +334,11 @@ void Participant::see(std::vector<NodeSight> nodes, int primary) {
   own_.primary = primary;
 }
 
+void Participant::relay(PeerCommand command, std::vector<PeerReply> replies) {
+  own_.command = std::move(command);
+  own_.replies = std::move(replies);
+}
+
 std::string Participant::ask(Wish wish, Milliseconds within) {
   wish.token = settings_.instance + "-" + std::to_string(++wish_count_);
   wishes_.push_back({wish, owner_.now() + within});

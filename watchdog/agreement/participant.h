@@ -68,10 +68,15 @@ public:
   }
   // All decisions up to SERIAL are in effect in this pgweir.
   void applied(std::int64_t serial) { own_.knows = serial; }
-  // These are published in this member's record. own() is for the fields that only the other
-  // members read, such as `drains`.
+  // These are published in this member's record.
   void claim(const VipClaim& vip) { own_.vip = vip; }
-  MemberRecord& own() { return own_; }
+  void list_backends(std::vector<std::int32_t> pids) { own_.backend_pids = std::move(pids); }
+  void list_drains(std::vector<NodeDrain> drains) { own_.drains = std::move(drains); }
+  void relay(PeerCommand command, std::vector<PeerReply> replies);
+  void etcd_works(bool works) { own_.etcd_works = works; }
+  void vip_is_set(bool is_set) { own_.vip_is_set = is_set; }
+  void report_obstacle(std::string_view text) { own_.obstacle = short_text(text); }
+  void disk_space(shmem::DiskSpace space) { own_.disk = space; }
   // Stores the stamp of PAUSE or RESUME FAILOVER unless etcd has a later one.
   void pause(std::int64_t stamp) { pause_stamp_ = stamp; }
   void offer(const shmem::SynchronousOffer& synchronous) { synchronous_ = synchronous; }

@@ -31,7 +31,7 @@ void VipService::update(const VipFacts& facts, std::optional<Milliseconds> stop)
   keeper_.update(facts, stop ? stop : handover_.grace());
   if (stop && keeper_.has_no_clients()) participant_.hand_over();
   handover_.update(keeper_.has_no_clients(), lease_clock());
-  participant_.own().vip_is_set = keeper_.held();
+  participant_.vip_is_set(keeper_.held());
   if (shared_clients_ != nullptr)
     shared_clients_->update(keeper_.is_on_interface(), participant_.has_quorum());
   list_backends(facts.primary);
@@ -45,7 +45,7 @@ void VipService::list_backends(int primary) {
   std::vector<std::int32_t> pids;
   if (keeper_.held() && primary >= 0) pids = context_.mapping->backend_pids(primary);
   pids.resize(std::min(pids.size(), kMaxBackendPids));
-  participant_.own().backend_pids = std::move(pids);
+  participant_.list_backends(std::move(pids));
 }
 
 } // namespace weir::watchdog
