@@ -9,7 +9,6 @@
 #include "child/pool/hand_over.h"
 #include "child/pool/leases.h"
 #include "child/reload_plan.h"
-#include "child/runtime/drain_schedule.h"
 #include "common/base/log.h"
 #include "common/process/stop_signals.h"
 #include "common/security/reload.h"
@@ -43,7 +42,6 @@ Worker::Worker(process::RoleContext& context)
     sessions_.suspend_idle();
   });
   recall_timer_.set(loop(), [this] { close_recalled(); });
-  drain_timer_.set(loop(), [this] { drain_clients(); });
   backends_.leases().limits_changed();
   update_statement_limits();
 }
@@ -163,30 +161,7 @@ void Worker::apply_control() {
 
 void Worker::begin_shutdown() {
   if (!config::listens_while_draining(runtime_.config())) listener_.stop_tcp();
-  drain_timer_.arm(Milliseconds::zero());
-}
-
-// Disconnects the clients of a stopping pgweir by the DrainSchedule. It cuts off no transaction.
-void Worker::drain_clients() {
-  constexpr Milliseconds kPeriod{100};
-  drain_timer_.arm(kPeriod);
-  const Monotonic now = loop().now();
-  const DrainSchedule schedule(runtime_.config(), control_.state(), now);
-  if (!schedule.closes_clients()) return;
-  sessions_.resume_if([&](const Sleepers::Asleep& client) {
-    return schedule.is_due(client.serial, now - client.active_at >= DrainSchedule::kIdle);
-  });
-  sessions_.for_each([&](ClientSession& session) {
-    if (session.state() == ClientState::Closing) return;
-    if (session.has_job_state()) return session.end_after_transaction(false);
-    const bool is_busy = !session.is_console() && session.has_open_work();
-    const bool is_idle = !is_busy && session.idle_for(now, DrainSchedule::kIdle);
-    // The operator may need the console to end a transaction that delays the exit.
-    if (session.is_console() && now - session.active_at() < DrainSchedule::kIdle) return;
-    if (session.state() == ClientState::Startup && session.identity().is_local()) return;
-    if (!schedule.is_due(session.identity().serial, is_idle)) return;
-    is_busy ? session.end_after_transaction(true) : session.shut_down();
-  });
+  drain_.start();
 }
 
 void Worker::enforce_pauses(std::int64_t since) {

@@ -8,6 +8,7 @@
 #include "child/cancel_desk.h"
 #include "child/console/node_asker.h"
 #include "child/console/survey.h"
+#include "child/gradual_drain.h"
 #include "child/listener.h"
 #include "child/login/login_probe.h"
 #include "child/login/lookup_monitor.h"
@@ -68,7 +69,6 @@ private:
   void reload();
   void apply_control();
   void begin_shutdown();
-  void drain_clients();
   void enforce_pauses(std::int64_t since);
   void disconnect(const Kills& kills);
   void cancel_statements(const shmem::PoolerState::Cancel& cancel);
@@ -170,6 +170,7 @@ private:
   Listener listener_{login_services_, sessions_, [this] { reload(); }};
   Balancer balancer_{runtime_, sessions_};
   VipClients vip_clients_{runtime_, sessions_};
+  GradualDrain drain_{runtime_, control_, sessions_};
   NodeWorkReporter node_work_{runtime_, cluster_, sessions_};
 
   SignalEvent on_term_, on_int_, on_hup_;
@@ -177,7 +178,6 @@ private:
   Timer tick_;
   Timer idle_timer_;
   Timer recall_timer_; // while a database is recalled
-  Timer drain_timer_;  // during a shutdown
   std::uint64_t config_generation_ = context_.config_generation;
   std::uint64_t next_file_reload_ = 1; // ReloadChannel::next_attempt() at the last reload
   Monotonic last_activity_ = monotonic_now();
