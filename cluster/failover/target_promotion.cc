@@ -2,7 +2,6 @@
 
 #include "cluster/server_setting.h"
 #include "common/base/log.h"
-#include "common/base/sqlstate.h"
 
 namespace weir::cluster {
 namespace {
@@ -11,8 +10,6 @@ constexpr Milliseconds kStrayPause{50};
 // A command need not wait for its promotion. That first ends the WAL receiver, and then recovery.
 constexpr Milliseconds kStrayBegins{200};
 constexpr Milliseconds kStrayEnds{3000};
-constexpr Milliseconds kPromotionPause{20}; // between two looks
-constexpr const char* kRole = "SELECT pg_catalog.pg_is_in_recovery()";
 
 // No standby is listed before it streams on the new timeline. One that has received WAL beyond the
 // fork, even during the promotion, would confirm commits with positions of the old one.
@@ -29,10 +26,9 @@ StandbyNames first_list(const ClusterContext& cluster, const ChangeState& change
 TargetPromotion::TargetPromotion(ClusterContext& cluster, const ChangeState& change,
                                  Milliseconds limit, Done done)
     : cluster_(cluster), change_(change), limit_(limit), done_(std::move(done)),
-      standbys_(cluster.layout().replicas),
-      target_(cluster.host.loop, cluster.login(change.target.number())) {
+      standbys_(cluster.layout().replicas), login_(cluster.login(change.target.number())),
+      target_(cluster.host.loop, login_) {
   pause_.set(cluster.host.loop, [this] { look_for_strays(); });
-  next_look_.set(cluster.host.loop, [this] { await_promotion(); });
   if (cluster.synchronous_mode() == SynchronousMode::Off) {
     run_command();
     return;
@@ -54,8 +50,8 @@ TargetPromotion::TargetPromotion(ClusterContext& cluster, const ChangeState& cha
 void TargetPromotion::cancel() {
   alive_.reset();
   pause_.disarm();
-  next_look_.disarm();
   target_.close();
+  promotion_.reset();
 }
 
 void TargetPromotion::run_command() {
@@ -131,47 +127,13 @@ int TargetPromotion::stopped_standby() const {
 
 // A target that the command has promoted is left alone.
 void TargetPromotion::promote() {
-  until_ = monotonic_now() + limit_;
-  target_.ask(kRole, time_until(until_), [this](const Result<SqlRows>& rows) {
-    if (!rows) return finish(fail(rows.error()));
-    first_row_text(rows) == "t" ? request_promotion() : finish({});
-  });
-}
-
-// pg_promote() does not wait, because that would hide whether the server still lives.
-void TargetPromotion::request_promotion() {
-  target_.ask("SELECT pg_catalog.pg_promote(false)", time_until(until_),
-              [this](const Result<SqlRows>& rows) {
-                // Without an answer it may have been done.
-                requested_ = rows || rows.error().sqlstate == sqlstate::kConnectionFailure;
-                if (!rows) return finish(fail(rows.error()));
-                if (first_row_text(rows) == "t") return next_look_.arm(kPromotionPause);
-                finish(fail(make_error(sqlstate::kInternalError,
-                                       "pg_promote() returned false; see the server's log")));
-              });
-}
-
-void TargetPromotion::await_promotion() {
-  if (monotonic_now() >= until_)
-    return finish(fail(make_error(sqlstate::kConnectionFailure,
-                                  "pg_promote() was called, but the server is still in recovery")));
-  // A standby that gets the request during an attempt to reconnect still pauses for
-  // wal_retrieve_retry_interval. A reload ends that pause.
-  if (++looks_ == 10 || looks_ == 50)
-    return target_.ask("SELECT pg_catalog.pg_reload_conf()", time_until(until_),
-                       [this](const Result<SqlRows>&) { await_promotion(); });
-  target_.ask(kRole, time_until(until_), [this](const Result<SqlRows>& rows) {
-    if (!rows) return finish(fail(rows.error()));
-    first_row_text(rows) == "t" ? next_look_.arm(kPromotionPause) : finish({});
-  });
-}
-
-void TargetPromotion::finish(const Status& ended) {
-  target_.close();
-  if (ended) return done_(TaskState::Done, {});
-  log::warning("node {} could not be promoted: {}", change_.target, ended.error().one_line());
-  const bool may_be_promoted = requested_ || command_ended_at_ != Monotonic{};
-  done_(may_be_promoted ? TaskState::Uncertain : TaskState::Failed, ended.error().one_line());
+  promotion_ =
+      std::make_unique<Promotion>(cluster_.host.loop, login_, limit_, [this](const Status& ended) {
+        if (ended) return done_(TaskState::Done, {});
+        log::warning("node {} could not be promoted: {}", change_.target, ended.error().one_line());
+        const bool may_be_promoted = promotion_->begun() || command_ended_at_ != Monotonic{};
+        done_(may_be_promoted ? TaskState::Uncertain : TaskState::Failed, ended.error().one_line());
+      });
 }
 
 } // namespace weir::cluster

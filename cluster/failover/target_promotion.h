@@ -2,7 +2,7 @@
 //   1. With synchronous_mode, the target gets the list that it will need.
 //   2. The operator's command runs, if there is one. In a failover it replaces the other steps.
 //   3. If the command has promoted another standby, the target is left alone.
-//   4. pg_promote(). The same connection then sees that the target has left recovery.
+//   4. pg_promote().
 #pragma once
 
 #include <functional>
@@ -11,6 +11,7 @@
 
 #include "cluster/cluster_context.h"
 #include "cluster/failover/change_machine.h"
+#include "cluster/failover/promote.h"
 
 namespace weir::cluster {
 
@@ -31,23 +32,18 @@ private:
   void look_for_strays();
   int stopped_standby() const;
   void promote();
-  void request_promotion();
-  void await_promotion();
-  void finish(const Status& ended);
 
   ClusterContext& cluster_;
   const ChangeState change_;
   const Milliseconds limit_;
   const Done done_;
   const Replicas standbys_; // before the command
+  const ServerLogin login_;
   ServerQuery target_;
   Timer pause_;
   Monotonic command_ended_at_{};
   std::map<int, std::uint64_t> strays_;
-  Monotonic until_{};      // for the whole of step 4
-  bool requested_ = false; // the target may become writable at any time, even after an error
-  int looks_ = 0;
-  Timer next_look_;
+  std::unique_ptr<Promotion> promotion_;
   std::shared_ptr<void> alive_ = std::make_shared<char>(); // the command can outlast this object
 };
 
