@@ -19,7 +19,10 @@ public:
   std::size_t remaining() const { return rest_.size(); }
   Bytes rest() const { return rest_; }
 
-  std::uint8_t u8() { return static_cast<std::uint8_t>(unsigned_field(1)); }
+  std::uint8_t u8() {
+    Bytes field = take(1);
+    return field.empty() ? std::uint8_t{0} : std::to_integer<std::uint8_t>(field[0]);
+  }
   std::uint16_t u16() { return static_cast<std::uint16_t>(unsigned_field(2)); }
   std::uint32_t u32() { return unsigned_field(4); }
   std::int16_t i16() { return static_cast<std::int16_t>(u16()); }
@@ -39,9 +42,14 @@ public:
   // The text up to the next NUL, which is consumed; failed if there is none.
   std::string_view cstring() {
     if (!ok_) return {};
-    const std::size_t length = as_text(rest_).find('\0');
-    const std::string_view text = as_text(take(length)); // fails for npos
-    if (ok_) rest_ = rest_.subspan(1);
+    const void* nul = rest_.empty() ? nullptr : std::memchr(rest_.data(), 0, rest_.size());
+    if (nul == nullptr) {
+      ok_ = false;
+      return {};
+    }
+    auto length = static_cast<std::size_t>(static_cast<const std::byte*>(nul) - rest_.data());
+    std::string_view text = as_text(rest_.first(length));
+    rest_ = rest_.subspan(length + 1);
     return text;
   }
 

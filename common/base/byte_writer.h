@@ -36,13 +36,18 @@ public:
   }
   ByteWriter& raw(Bytes bytes) { return raw(as_text(bytes)); }
   // TEXT and a NUL. TEXT must not contain a NUL itself.
-  ByteWriter& cstring(std::string_view text) { return raw(text).u8(0); }
+  ByteWriter& cstring(std::string_view text) {
+    out_.append(text);
+    out_.push_back('\0');
+    return *this;
+  }
   // Overwrites four bytes at POSITION, e.g. a length known only at the end.
   ByteWriter& patch_u32(std::size_t position, std::uint32_t value) {
     for (std::size_t i = 0; i < 4; ++i)
       out_[position + i] = static_cast<char>((value >> (24U - 8U * i)) & 0xffU);
     return *this;
   }
+  std::size_t size() const { return out_.size(); }
 
 private:
   std::string& out_;
