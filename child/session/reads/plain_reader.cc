@@ -53,9 +53,9 @@ void PlainReader::send(Backend& backend, Retention retention) {
   core_.exchange.start(batch);
   for (const BatchItem& item : batch.items) core_.exchange.sent(item, false);
   core_.exchange.retain(retention);
-  tracking_.effects.on_exchange_start(backend);
+  effects_.on_exchange_start(backend);
   record(backend);
-  if (!read().is_repeatable()) tracking_.writes.expect_lock_wait(read().facts());
+  if (!read().is_repeatable()) writes_.expect_lock_wait(read().facts());
   if (!batch.extended() && !backend.prepared.empty()) backend.prepared.erase(std::string());
   Bytes bytes = batch.bytes;
   if (read().form() == PlainRead::Form::Prepared) {
@@ -64,7 +64,7 @@ void PlainReader::send(Backend& backend, Retention retention) {
     read().append_messages(backend, out);
     bytes = as_bytes(out);
   }
-  backend.send_soon(tracking_.sync.with_prelude(bytes));
+  backend.send_soon(sync_.with_prelude(bytes));
   mode_ = Mode::Sent;
 }
 
@@ -88,7 +88,7 @@ bool PlainReader::take_reply(Backend& backend, Bytes bytes) {
 }
 
 void PlainReader::forward(Backend& backend, Bytes reply, std::string_view tag) {
-  tracking_.writes.on_last_reply(backend);
+  writes_.on_last_reply(backend);
   meter_.on_message('Z', reply.size());
   meter_.on_completed(tag);
   core_.output.write_soon(reply);

@@ -6,19 +6,18 @@
 
 #include "child/read/plain_read.h"
 #include "child/session/core/session_core.h"
-#include "child/session/prepared/client_statements.h"
+#include "child/session/relay/batch_sender.h"
 #include "child/session/routing/causal_reads.h"
-#include "child/session/statistics/statement_meter.h"
-#include "child/session/tracking/tracking_part.h"
 
 namespace weir::child {
 
 class PlainReader {
 public:
-  PlainReader(SessionCore& core, const CausalReads& causal, TrackingComponents& tracking,
-              ClientStatements& statements, StatementMeter& meter)
-      : core_(core), client_(core.client), causal_(causal), tracking_(tracking),
-        statements_(statements), meter_(meter) {}
+  PlainReader(SessionCore& core, const CausalReads& causal, SideEffectTracker& effects,
+              WriteTracker& writes, ClientStatements& statements, StateSync& sync,
+              StatementMeter& meter)
+      : core_(core), client_(core.client), causal_(causal), effects_(effects), writes_(writes),
+        statements_(statements), sync_(sync), meter_(meter) {}
 
   // Whether ReadVerdict allows it. Any batch that is not a plain read ends it.
   void allow(bool allowed) {
@@ -49,8 +48,10 @@ private:
   SessionCore& core_;
   const ClientContext& client_;
   const CausalReads& causal_;
-  TrackingComponents& tracking_;
+  SideEffectTracker& effects_;
+  WriteTracker& writes_;
   ClientStatements& statements_;
+  StateSync& sync_;
   StatementMeter& meter_;
 
   std::optional<PlainRead> read_;

@@ -56,15 +56,15 @@ void keep_part(const PreparedPtr& statement, Bytes part) {
 void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   const bool skipped = core_.exchange.replies().skipping();
   const bool set_up = core_.exchange.at_sync_point();
-  if (batch.extended() && !skipped) prepared_.mapper.plan(backend, batch, plan);
+  if (batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
   core_.exchange.start(batch);
   if (core_.exchange.idle() && !skipped && batch.complete())
     core_.exchange.retain(retention(backend, batch));
   if (core_.exchange.retains() &&
       batch.any([](auto& item) { return item.parses_named() || item.closes_statement(); }))
     core_.names.checkpoint();
-  if (tracking_.sync.resets_startup(plan) || changes_names(batch, plan) ||
-      prepared_.statements.parses_existing_name(batch))
+  if (sync_.resets_startup(plan) || changes_names(batch, plan) ||
+      statements_.parses_existing_name(batch))
     core_.exchange.forbid_pipelining();
   if (plan.any([](auto& one) { return !one.text->plain; }) ||
       batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
@@ -75,12 +75,12 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
     return false;
   });
   start_scan(batch);
-  tracking_.effects.on_sent(backend, batch, plan, scan_ != nullptr);
+  effects_.on_sent(backend, batch, plan, scan_ != nullptr);
   if (!skipped) {
     report_statements(core_, batch, backend);
     meter_.on_sent(backend, batch);
   }
-  tracking_.writes.before_send(backend, batch, plan);
+  writes_.before_send(backend, batch, plan);
   write(backend, batch, plan, set_up);
   expect_locals(core_, backend, plan);
   if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
@@ -117,7 +117,7 @@ Retention BatchSender::retention(const Backend& backend, const Batch& batch) con
   if (alone && ((core_.attempt.is_balanced() && client_.has_other_nodes()) ||
                 (!core_.attempt.reprepared() && StatementMapper::relies_on_server(batch))))
     return Retention::UnlessPipelined;
-  return tracking_.sync.in_prelude() ? Retention::ForPrelude : Retention::None;
+  return sync_.in_prelude() ? Retention::ForPrelude : Retention::None;
 }
 
 // Without a Sync, so that a failure makes the server skip the batch (rule 2).
@@ -133,7 +133,7 @@ void BatchSender::inject(Backend& backend, std::string_view sql, std::string& ou
 bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const RoutePlan& plan,
                                std::string& out) {
   const bool needs_xid = commit_.on_send(batch);
-  prepared_.mapper.hide_foreign(backend, batch, plan, out);
+  mapper_.hide_foreign(backend, batch, plan, out);
   if (needs_xid) {
     inject(backend, CommitResolver::kXidQuery, out);
     wire::encode_flush(out); // the row must arrive before the COMMIT runs
@@ -177,8 +177,7 @@ bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view 
   const auto there = backend.prepared.find(name);
   const bool exists = there != backend.prepared.end();
   if (core_.names.is_pending(name) ||
-      (tracking_.effects.pins().has(Pin::Prepared) &&
-       (statement == nullptr || statement->by_sql)) ||
+      (effects_.pins().has(Pin::Prepared) && (statement == nullptr || statement->by_sql)) ||
       (exists && statement != nullptr && (name_only || there->second == statement->generation)))
     return false;
   const auto close = [&](char kind, std::string_view closed) {
@@ -193,7 +192,7 @@ bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view 
     placeholder->name = name;
     statement = std::move(placeholder);
     wire::encode_parse(out, name, "");
-  } else if (!can_repeat(prepared_.statements, *statement, batch)) {
+  } else if (!can_repeat(statements_, *statement, batch)) {
     return exists; // the server will report it as missing
   } else if (statement->by_sql) {
     close('S', kHelper); // an error may have left it
@@ -217,7 +216,7 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
   out = as_text(core_.exchange.take_withheld_sync());
   const bool skipped = core_.exchange.replies().skipping();
   bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
-  const bool supplies = !set_up && !skipped && may_need_supply(prepared_.statements, batch, plan);
+  const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
   Supplied supplied;
   std::size_t copied = 0; // an unchanged batch is never copied
   const bool maps = batch.extended() && !skipped;
@@ -232,31 +231,31 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
       continue;
     }
     core_.exchange.sent(item, adds_sync);
-    if (!skipped) prepared_.statements.on_sent(item);
+    if (!skipped) statements_.on_sent(item);
   }
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
-  prepared_.types.withhold(out);
+  types_.withhold(out);
   if (!out.empty() || batch.length > 0)
-    backend.send_soon(tracking_.sync.with_prelude(out.empty() ? batch.bytes : as_bytes(out)));
+    backend.send_soon(sync_.with_prelude(out.empty() ? batch.bytes : as_bytes(out)));
 }
 
 // In these two, `copied` bytes of the batch are in `out`. They return the new number.
 std::size_t BatchSender::add_extended(const Backend& backend, const Batch& batch,
                                       const BatchItem& item, std::size_t copied, std::string& out) {
-  if (item.what == Sent::Bind && prepared_.types.needs_check(backend, batch, item)) {
+  if (item.what == Sent::Bind && types_.needs_check(backend, batch, item)) {
     copied = copy_up_to(batch, item.offset, copied, out);
-    prepared_.types.add_check(item, out);
+    types_.add_check(item, out);
   }
   if (item.naming != Naming::AsSent) {
     copied = copy_up_to(batch, item.offset, copied, out) + item.size;
     append_renamed(out, batch, item);
   }
   core_.exchange.sent(item, false);
-  prepared_.statements.on_sent(item);
-  prepared_.types.on_sent(item);
+  statements_.on_sent(item);
+  types_.on_sent(item);
   if (TypeCheck::needs_description(batch, item)) {
     copied = copy_up_to(batch, item.offset + item.size, copied, out);
-    prepared_.types.add_description(item, out);
+    types_.add_description(item, out);
   }
   return copied;
 }
@@ -264,10 +263,10 @@ std::size_t BatchSender::add_extended(const Backend& backend, const Batch& batch
 std::size_t BatchSender::prepare(Backend& backend, const Batch& batch, const BatchItem& item,
                                  std::size_t copied, std::string& out) {
   const auto index = static_cast<std::size_t>(&item - batch.items.data());
-  if (!prepared_.mapper.may_prepare_at(batch, index)) return copied;
+  if (!mapper_.may_prepare_at(batch, index)) return copied;
   copy_up_to(batch, item.offset, copied, out);
   const std::size_t size = out.size();
-  prepared_.mapper.prepare(backend, batch, index, out);
+  mapper_.prepare(backend, batch, index, out);
   if (index == 0 && out.size() > size && core_.transaction.idle() && batch.leaves_block_open())
     core_.exchange.guards_begin();
   return item.offset;
@@ -313,13 +312,13 @@ void BatchSender::finish_scan(const Backend& backend) {
     } else {
       statement->parse_message.clear();
     }
-    return tracking_.effects.on_scanned(facts, nullptr);
+    return effects_.on_scanned(facts, nullptr);
   }
   core_.exchange.set_oversize_facts(facts);
   meter_.on_scanned(facts);
   const Resolution& text = resolver.resolve_once(facts, core_.parsing.id());
-  tracking_.writes.on_scanned(backend, text);
-  tracking_.effects.on_scanned(facts, &text);
+  writes_.on_scanned(backend, text);
+  effects_.on_scanned(facts, &text);
   core_.connections.report_foreign_setting(backend);
 }
 

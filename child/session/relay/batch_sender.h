@@ -3,20 +3,26 @@
 #pragma once
 
 #include "child/session/core/session_core.h"
-#include "child/session/prepared/prepared_part.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/prepared/statement_mapper.h"
+#include "child/session/prepared/type_check.h"
 #include "child/session/recovery/commit_resolver.h"
 #include "child/session/statistics/statement_meter.h"
-#include "child/session/tracking/tracking_part.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/state_sync.h"
+#include "child/session/tracking/write_tracker.h"
 #include "parser/long_text.h"
 
 namespace weir::child {
 
 class BatchSender {
 public:
-  BatchSender(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared,
-              CommitResolver& commit, StatementMeter& meter)
-      : core_(core), client_(core.client), tracking_(tracking), prepared_(prepared),
-        commit_(commit), meter_(meter) {}
+  BatchSender(SessionCore& core, SideEffectTracker& effects, WriteTracker& writes,
+              ClientStatements& statements, StatementMapper& mapper, StateSync& sync,
+              CommitResolver& commit, StatementMeter& meter, TypeCheck& types)
+      : core_(core), client_(core.client), effects_(effects), writes_(writes),
+        statements_(statements), mapper_(mapper), sync_(sync), commit_(commit), meter_(meter),
+        types_(types) {}
 
   // Opens a deferred transaction in the same write. The exchange's retention() then says whether
   // the batch must stay in the input.
@@ -59,10 +65,14 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  TrackingComponents& tracking_;
-  PreparedComponents& prepared_;
+  SideEffectTracker& effects_;
+  WriteTracker& writes_;
+  ClientStatements& statements_;
+  StatementMapper& mapper_;
+  StateSync& sync_;
   CommitResolver& commit_;
   StatementMeter& meter_;
+  TypeCheck& types_;
   std::unique_ptr<Scan> scan_;
 };
 

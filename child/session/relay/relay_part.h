@@ -10,8 +10,10 @@ namespace weir::child {
 struct RelayComponents {
   RelayComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared,
                   RecoveryComponents& recovery, StatementMeter& meter)
-      : sender(core, tracking, prepared, recovery.commit, meter),
-        replies(core, tracking, prepared, recovery.failures, recovery.commit, meter) {}
+      : sender(core, tracking.effects, tracking.writes, prepared.statements, prepared.mapper,
+               tracking.sync, recovery.commit, meter, prepared.types),
+        replies(core, prepared.mapper, recovery.failures, tracking.listen, tracking.effects,
+                tracking.writes, prepared.statements, recovery.commit, meter, prepared.types) {}
 
   BatchSender sender;
   ReplyRelay replies;

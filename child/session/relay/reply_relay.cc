@@ -144,7 +144,7 @@ ReplyRelay::Event ReplyRelay::violation(const Backend& backend, std::string_view
 ReplyRelay::Result ReplyRelay::feed(Backend& backend, Bytes bytes) {
   if (compare_parameters_)
     core_.output.cork(); // reports will be dropped, which would split the write
-  tracking_.writes.on_reply(backend);
+  writes_.on_reply(backend);
   Run run(*this, bytes);
   if (core_.output.mid_message()) {
     run.take(core_.output.take_rest(bytes.size()));
@@ -190,7 +190,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::next_message(Backend& backend, Run&
   } else if (!on_asynchronous(backend, tag, message)) {
     run.drop();
   } else if (tag == 'A' && size == header.total()) {
-    run.drop(tracking_.listen.for_client(backend, message));
+    run.drop(listen_.for_client(backend, message));
   }
   if (!run.dropped()) meter_.on_message(tag, header.total());
   if (signalled_id_ != 0 && size == header.total() && !run.dropped())
@@ -228,7 +228,7 @@ bool ReplyRelay::on_asynchronous(Backend& backend, char tag, Bytes message) {
     if (core_.attempt.may_restart() && !core_.exchange.discarding()) begin_reply();
     return true;
   }
-  if (tag == 'A') return !tracking_.listen.is_duplicate(message);
+  if (tag == 'A') return !listen_.is_duplicate(message);
   if (tag != 'S') return false;
   const auto parameter = wire::parse_parameter_status(message.subspan(5));
   if (!parameter || !backend.parameters.note(parameter->name, parameter->value) ||
@@ -269,12 +269,12 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
     if (progress.event == Reply::StatementDone) return on_completed(backend, tag, body);
   }
   if (progress.hidden) run.drop();
-  return prepared_.statements.take_growth() ? check_memory() : std::nullopt;
+  return statements_.take_growth() ? check_memory() : std::nullopt;
 }
 
 void ReplyRelay::on_description(Backend& backend, char tag, Bytes body) {
-  if (tag == 't') return prepared_.types.on_parameter_types(body);
-  prepared_.types.on_columns(backend, tag == 'T' ? shape_of(body) : 0);
+  if (tag == 't') return types_.on_parameter_types(body);
+  types_.on_columns(backend, tag == 'T' ? shape_of(body) : 0);
 }
 
 std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char tag, Bytes body) {
@@ -282,8 +282,8 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
   const std::string_view command = as_text(body).substr(0, as_text(body).find('\0'));
   const Exchange::Completion done = core_.exchange.complete(command);
   meter_.on_completed(command);
-  tracking_.writes.on_command_tag(command);
-  if (tag == 'C') tracking_.effects.on_command_tag(command, done);
+  writes_.on_command_tag(command);
+  if (tag == 'C') effects_.on_command_tag(command, done);
   if (done.statement == nullptr) return std::nullopt;
   const parser::Statement& statement = *done.statement;
   const bool reads = is_one_of(statement.kind, Select, CopyOut, Explain, Execute);
@@ -297,9 +297,9 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
   core_.transaction.on_completed(statement);
   core_.state.on_completed(statement, command,
                            statement.sets.empty() ? "" : core_.parameters.value("client_encoding"));
-  if (tracking_.listen.active()) tracking_.listen.on_completed(statement, command);
-  tracking_.effects.on_completed(backend, done);
-  prepared_.statements.on_completed(backend, done);
+  if (listen_.active()) listen_.on_completed(statement, command);
+  effects_.on_completed(backend, done);
+  statements_.on_completed(backend, done);
   if (resets_baseline(statement, backend.baseline)) {
     backend.owes_baseline = true;
     backend.needs_reset |= client_.shares_connections();
@@ -320,13 +320,13 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
   auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const bool fatal = is_one_of(fields.severity, "FATAL", "PANIC");
   if (fields.sqlstate == sqlstate::kQueryCanceled) backend.commit_canceled = false;
-  const bool changed_type = prepared_.types.on_error(backend, progress) &&
-                            fields.sqlstate == sqlstate::kInvalidSqlStatementName;
+  const bool changed_type =
+      types_.on_error(backend, progress) && fields.sqlstate == sqlstate::kInvalidSqlStatementName;
   if (changed_type) fields.sqlstate = sqlstate::kFeatureNotSupported;
   const std::string translated =
-      changed_type ? changed_shape_error()
-                   : prepared_.mapper.translate_error(core_.reader.batch(), message, progress,
-                                                      fields.sqlstate);
+      changed_type
+          ? changed_shape_error()
+          : mapper_.translate_error(core_.reader.batch(), message, progress, fields.sqlstate);
   const bool reprepare =
       !changed_type && StatementMapper::on_error(backend, progress, fields.sqlstate);
   const Exchange::Failure failure = failure_of(message, fields.sqlstate, !fields.where.empty());
@@ -334,7 +334,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
                       progress.of == Sent::Parse);
   if ((failure == Exchange::Failure::DuringExecution || core_.exchange.completed_any()) &&
       !core_.names.empty())
-    tracking_.effects.on_execution_error();
+    effects_.on_execution_error();
   client_.services.rows.counts(backend.node()).count(error_class(fields.severity));
   if (fatal) run.flush(); // the held replies show Recovery that the statement had started
   if (!core_.exchange.discarding())
@@ -388,21 +388,21 @@ ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Ru
   const bool compare = std::exchange(compare_parameters_, false) && !restores;
   if (!core_.exchange.discarding()) begin_reply();
   if (core_.exchange.discarding() || core_.attempt.aside()) {
-    if (!core_.attempt.aside()) tracking_.writes.on_ready(false);
+    if (!core_.attempt.aside()) writes_.on_ready(false);
     backend.commit_canceled = false;
     run.drop();
     return Event::Ready;
   }
   // Whatever the client does next, on any connection, must see these.
-  if (status == 'I') tracking_.effects.publish();
-  tracking_.writes.on_ready(status == 'I');
+  if (status == 'I') effects_.publish();
+  writes_.on_ready(status == 'I');
   if (backend.commit_canceled) report_canceled_commit(backend, run);
-  if (compare || tracking_.listen.active()) run.flush();
+  if (compare || listen_.active()) run.flush();
   if (compare) core_.parameters.report_all(backend);
-  if (tracking_.listen.active()) tracking_.listen.on_ready(backend);
+  if (listen_.active()) listen_.on_ready(backend);
   if (core_.exchange.opening() ||
-      (tracking_.listen.active() && status == 'I' &&
-       tracking_.listen.delays_ready(core_.exchange.idle() && !restores)) ||
+      (listen_.active() && status == 'I' &&
+       listen_.delays_ready(core_.exchange.idle() && !restores)) ||
       restores)
     run.drop();
   return restores ? Event::RestoreStartup : Event::Ready;
@@ -436,8 +436,7 @@ bool ReplyRelay::on_ready(Backend& backend) {
     if (style != backend.parameters.end())
       backend.applied = core_.state.adopt({{"datestyle", style->second}});
   }
-  tracking_.effects.on_ready(backend,
-                             changed || (core_.exchange.failed() && core_.transaction.idle()));
+  effects_.on_ready(backend, changed || (core_.exchange.failed() && core_.transaction.idle()));
   return changed;
 }
 
@@ -460,7 +459,7 @@ ReplyRelay::Result ReplyRelay::feed_idle(Backend& backend, Bytes bytes) {
     }
     if ((header.tag != 'N' || client_.is_primary(backend)) &&
         on_asynchronous(backend, header.tag, message))
-      core_.output.write(header.tag == 'A' ? tracking_.listen.for_client(backend, message)
+      core_.output.write(header.tag == 'A' ? listen_.for_client(backend, message)
                                            : std::string(as_text(message)));
     taken += message.size();
   }

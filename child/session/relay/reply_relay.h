@@ -3,11 +3,15 @@
 #pragma once
 
 #include "child/session/core/session_core.h"
-#include "child/session/prepared/prepared_part.h"
+#include "child/session/prepared/client_statements.h"
+#include "child/session/prepared/statement_mapper.h"
+#include "child/session/prepared/type_check.h"
 #include "child/session/recovery/commit_resolver.h"
 #include "child/session/recovery/recovery.h"
 #include "child/session/statistics/statement_meter.h"
-#include "child/session/tracking/tracking_part.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/write_tracker.h"
 
 namespace weir::child {
 
@@ -25,10 +29,13 @@ public:
     std::size_t taken = 0;
   };
 
-  ReplyRelay(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared,
-             const Recovery& recovery, CommitResolver& commit, StatementMeter& meter)
-      : core_(core), client_(core.client), tracking_(tracking), prepared_(prepared),
-        recovery_(recovery), commit_(commit), meter_(meter) {}
+  ReplyRelay(SessionCore& core, const StatementMapper& mapper, const Recovery& recovery,
+             ListenState& listen, SideEffectTracker& effects, WriteTracker& writes,
+             ClientStatements& statements, CommitResolver& commit, StatementMeter& meter,
+             TypeCheck& types)
+      : core_(core), client_(core.client), mapper_(mapper), recovery_(recovery), listen_(listen),
+        effects_(effects), writes_(writes), statements_(statements), commit_(commit), meter_(meter),
+        types_(types) {}
 
   // Bytes of the active connection, up to the next event. Consecutive messages leave in one write.
   Result feed(Backend& backend, Bytes bytes);
@@ -39,7 +46,7 @@ public:
 
   // Of the state that replies add to.
   std::size_t session_memory() const {
-    return core_.state.memory() + prepared_.statements.memory() + tracking_.listen.memory();
+    return core_.state.memory() + statements_.memory() + listen_.memory();
   }
 
   // Applies the transaction status that ended the exchange.
@@ -83,11 +90,15 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  TrackingComponents& tracking_;
-  PreparedComponents& prepared_;
+  const StatementMapper& mapper_;
   const Recovery& recovery_;
+  ListenState& listen_;
+  SideEffectTracker& effects_;
+  WriteTracker& writes_;
+  ClientStatements& statements_;
   CommitResolver& commit_;
   StatementMeter& meter_;
+  TypeCheck& types_;
   std::unique_ptr<Error> error_;
   std::uint64_t signal_exchange_ = 0;
   std::uint32_t signalled_id_ = 0; // 0: none

@@ -73,9 +73,9 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.transactions_on_primary =
       client_.transaction_routing() == config::TransactionRouting::Primary;
   if (!core_.transaction.idle()) session.block_hint = core_.transaction.begin_route().hint;
-  session.transactions_kept = tracking_.writes.keeps_transactions();
-  session.reads_kept = tracking_.writes.keeps_reads();
-  session.shared_listening = tracking_.listen.listens();
+  session.transactions_kept = writes_.keeps_transactions();
+  session.reads_kept = writes_.keeps_reads();
+  session.shared_listening = listen_.listens();
   session.nonstandard_strings = core_.parsing.nonstandard_strings();
   session.unsafe_encoding = core_.parsing.unsafe_encoding();
   session.replication = client_.identity.is_replication();
@@ -84,7 +84,7 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
       client_.nodes().held || (client_.nodes().primary < 0 && shmem::all_checked(client_.nodes()));
   session.primary_is_missing =
       session.no_primary && client_.nodes().primary < 0 && core_.connections.primary() == nullptr;
-  tracking_.effects.describe(session);
+  effects_.describe(session);
   session.open_cursor &= !core_.transaction.on_standby(); // it is the transaction's own
   session.allows_ties = client_.servers->replicates();
   // pg_dump, which sets this parameter, also reads unlogged tables and sequences.
@@ -95,8 +95,8 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
     session.block_modes = lb::with_defaults(session.block_modes, session.default_modes);
   }
   // The server would end the idle connection while the client is busy on a standby.
-  session.pinned = !tracking_.effects.pins().survives_reconnect() &&
-                   core_.server_timeouts().idle_session.count() > 0;
+  session.pinned =
+      !effects_.pins().survives_reconnect() && core_.server_timeouts().idle_session.count() > 0;
   return session;
 }
 
@@ -138,11 +138,11 @@ bool Router::takes_new_snapshot() const {
   using enum parser::TransactionModes::Isolation;
   auto level = core_.transaction.idle() ? Unset : core_.state.block_modes().isolation;
   if (level == Unset)
-    level = tracking_.effects.has_unusual_isolation() ? default_modes().isolation : ReadCommitted;
+    level = effects_.has_unusual_isolation() ? default_modes().isolation : ReadCommitted;
   if (core_.transaction.idle()) return level != Unset; // a SERIALIZABLE read can fail or wait
   const bool modes_are_known = !core_.state.block().empty() && core_.state.block_is_repeatable();
   // The default at its BEGIN counts, and may have been another.
-  const bool default_may_differ = tracking_.effects.has_unusual_isolation() &&
+  const bool default_may_differ = effects_.has_unusual_isolation() &&
                                   (core_.state.has_uncommitted() || core_.state.has_local()) &&
                                   core_.state.block_modes().isolation == Unset;
   return modes_are_known && !default_may_differ && is_one_of(level, ReadCommitted, ReadUncommitted);
@@ -288,18 +288,18 @@ lb::RouteItem Router::route_item(RoutePlan::Entry& entry, bool primary_pattern) 
   lb::RouteItem item{.facts = &text.facts->facts,
                      .resolved = &text.resolved,
                      .primary_pattern = primary_pattern,
-                     .kept_by_write = tracking_.writes.objection(text)};
+                     .kept_by_write = writes_.objection(text)};
   const parser::Statement* only = only_statement(text.facts);
   if (only == nullptr || only->kind != parser::StatementKind::Execute ||
       !item.facts->runs.empty() || only->identifier.size() > kMaxNameBytes ||
-      tracking_.effects.pins().has(Pin::Prepared))
+      effects_.pins().has(Pin::Prepared))
     return item;
   const PreparedPtr prepared = core_.names.find(only->identifier);
   if (prepared == nullptr || prepared->facts == nullptr) return item;
   entry.prepared = prepared.get();
   entry.executed = &core_.parsing.resolve(prepared->facts);
   item.primary_pattern |= prepared->primary_pattern;
-  if (!item.kept_by_write) item.kept_by_write = tracking_.writes.objection(*entry.executed);
+  if (!item.kept_by_write) item.kept_by_write = writes_.objection(*entry.executed);
   // A standby that already has the statement keeps it valid, as the primary does.
   const Backend* reader = core_.connections.at(
       core_.transaction.on_standby() ? core_.transaction.node() : balancer_.kept_node());
@@ -372,8 +372,8 @@ bool Router::may_read_aside(const Batch& batch) const {
   if (!core_.transaction.on_primary() || core_.transaction.status() != 'T' ||
       client_.transaction_routing() == config::TransactionRouting::Primary)
     return false;
-  if (!tracking_.writes.allows_reads_aside() &&
-      (!split_.allows_reads_aside() || tracking_.effects.ran_excused_code()))
+  if (!writes_.allows_reads_aside() &&
+      (!split_.allows_reads_aside() || effects_.ran_excused_code()))
     return false;
   if (!batch.complete() || core_.attempt.primary_only() || !core_.exchange.at_sync_point())
     return false;

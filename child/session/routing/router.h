@@ -8,16 +8,19 @@
 #include "child/session/routing/causal_reads.h"
 #include "child/session/routing/read_balancer.h"
 #include "child/session/routing/split_rules.h"
-#include "child/session/tracking/tracking_part.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/write_tracker.h"
 
 namespace weir::child {
 
 class Router {
 public:
-  Router(SessionCore& core, const TrackingComponents& tracking, const CausalReads& causal,
-         const ClientStatements& statements, ReadBalancer& balancer, SplitRules& split)
-      : core_(core), client_(core.client), tracking_(tracking), causal_(causal),
-        statements_(statements), balancer_(balancer), split_(split) {}
+  Router(SessionCore& core, const ListenState& listen, const SideEffectTracker& effects,
+         const WriteTracker& writes, const CausalReads& causal, const ClientStatements& statements,
+         ReadBalancer& balancer, SplitRules& split)
+      : core_(core), client_(core.client), listen_(listen), effects_(effects), writes_(writes),
+        causal_(causal), statements_(statements), balancer_(balancer), split_(split) {}
 
   // What the transaction's standby and its ties there require before the attempt's target applies.
   struct TieVerdict {
@@ -83,7 +86,9 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  const TrackingComponents& tracking_;
+  const ListenState& listen_;
+  const SideEffectTracker& effects_;
+  const WriteTracker& writes_;
   const CausalReads& causal_;
   const ClientStatements& statements_;
   ReadBalancer& balancer_;

@@ -16,7 +16,8 @@ struct RoutingComponents {
       : causal(core, tracking.writes), balancer(core, causal), load(core.client, core.attempt),
         replay_wait(core, causal, load, session),
         replay_check(core.client, causal, core.attempt, balancer.placer(), replay_wait),
-        split(core, tracking.writes), router(core, tracking, causal, statements, balancer, split),
+        split(core, tracking.writes), router(core, tracking.listen, tracking.effects,
+                                             tracking.writes, causal, statements, balancer, split),
         standby(core, tracking, balancer), limits(core) {}
 
   CausalReads causal;

@@ -93,10 +93,10 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
   if (auto query = preparer_.prepare(backend, batch, plan);
       query || core_.attempt.node() != backend.node())
     return query;
-  if (backend.status != 'E' && tracking_.effects.sequences().must_discard(backend, batch, plan))
+  if (backend.status != 'E' && effects_.sequences().must_discard(backend, batch, plan))
     return discard_sequences(backend);
   if (core_.transaction.idle())
-    return tracking_.listen.active() ? tracking_.listen.show_channels(backend, plan) : nullptr;
+    return listen_.active() ? listen_.show_channels(backend, plan) : nullptr;
   if (backend.node() == core_.transaction.node() || core_.attempt.aside() ||
       opens_with_batch(batch))
     return nullptr;
@@ -112,7 +112,7 @@ SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch)
       return result.error ? SetupOutcome::Refuse : SetupOutcome::Continue;
     });
   }
-  if (auto query = tracking_.sync.replay(primary, batch)) return query;
+  if (auto query = sync_.replay(primary, batch)) return query;
   const bool lifts = core_.server_timeouts().idle_in_transaction.count() > 0;
   const bool checks = !names_isolation_level(core_, batch);
   std::string sql = "BEGIN";
@@ -149,7 +149,7 @@ SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
   if (in_transaction) return nullptr;
   if (auto query = check_role(backend)) return query;
   plan_prelude(backend, batch, plan);
-  return tracking_.sync.replay(backend, batch);
+  return sync_.replay(backend, batch);
 }
 
 bool ConnectionSetup::must_discard_plans(const Backend& backend, const RoutePlan& plan) const {
@@ -201,14 +201,13 @@ SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
 
 // A prelude is possible only if no other step needs a round trip.
 void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan) {
-  if (!batch.complete() || backend.status != 'I' || tracking_.listen.active()) return;
-  const bool sequences = tracking_.effects.sequences().must_discard(backend, batch, plan);
-  if (core_.transaction.idle() ? !sequences && tracking_.sync.is_current(backend)
-                               : !opens_with_batch(batch))
+  if (!batch.complete() || backend.status != 'I' || listen_.active()) return;
+  const bool sequences = effects_.sequences().must_discard(backend, batch, plan);
+  if (core_.transaction.idle() ? !sequences && sync_.is_current(backend) : !opens_with_batch(batch))
     return;
-  Replay replay = tracking_.sync.prelude_for(backend, sequences);
+  Replay replay = sync_.prelude_for(backend, sequences);
   if (replay.empty() || !preparer_.has_statements(backend, batch, plan)) return;
-  tracking_.sync.start_prelude(backend, std::move(replay));
+  sync_.start_prelude(backend, std::move(replay));
   if (sequences) backend.drawn_by = 0;
 }
 
@@ -327,7 +326,7 @@ bool ConnectionSetup::can_pipeline(const Backend& backend, const Batch& batch,
   if (core_.state.leaves_out()) return false; // its settings must be replayed
   const bool after_sync = core_.exchange.replies().exchanges() > 0;
   return !preparer_.needs_idle_connection(backend, batch, plan, after_sync) &&
-         !tracking_.effects.sequences().must_discard(backend, batch, plan) &&
+         !effects_.sequences().must_discard(backend, batch, plan) &&
          !must_discard_plans(backend, plan);
 }
 

@@ -6,16 +6,18 @@
 #include "child/session/prepared/statement_setup.h"
 #include "child/session/setup/definition_check.h"
 #include "child/session/setup/visibility_wait.h"
-#include "child/session/tracking/tracking_part.h"
+#include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/side_effect_tracker.h"
+#include "child/session/tracking/state_sync.h"
 
 namespace weir::child {
 
 class ConnectionSetup {
 public:
-  ConnectionSetup(SessionCore& core, TrackingComponents& tracking, StatementSetup& preparer,
-                  VisibilityWait& visibility)
-      : core_(core), client_(core.client), tracking_(tracking), preparer_(preparer),
-        visibility_(visibility), definitions_(core) {}
+  ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
+                  StateSync& sync, StatementSetup& preparer, VisibilityWait& visibility)
+      : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
+        preparer_(preparer), visibility_(visibility), definitions_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -23,8 +25,8 @@ public:
   SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
     if (auto query = definitions_.next_query(backend, batch, {}); query || core_.attempt.node() < 0)
       return query;
-    if (!tracking_.sync.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
-    return tracking_.sync.replay(backend, batch);
+    if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
+    return sync_.replay(backend, batch);
   }
   // next_settings_query() might check the catalog before this statement.
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
@@ -43,7 +45,7 @@ public:
   void next_batch() {
     plans_discarded_on_ = 0;
     definitions_.next_batch();
-    tracking_.sync.next_batch();
+    sync_.next_batch();
     visibility_.next_batch();
     preparer_.next_batch();
   }
@@ -65,7 +67,9 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  TrackingComponents& tracking_;
+  const SideEffectTracker& effects_;
+  ListenState& listen_;
+  StateSync& sync_;
   StatementSetup& preparer_;
   VisibilityWait& visibility_;
   DefinitionCheck definitions_;

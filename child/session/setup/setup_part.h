@@ -10,7 +10,8 @@ namespace weir::child {
 
 struct SetupComponents {
   SetupComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared)
-      : visibility(core), connection(core, tracking, prepared.setup, visibility),
+      : visibility(core), connection(core, tracking.effects, tracking.listen, tracking.sync,
+                                     prepared.setup, visibility),
         probe(core, tracking.effects, prepared.statements) {}
 
   VisibilityWait visibility;
