@@ -1,6 +1,7 @@
 #include "parent/reloader.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 

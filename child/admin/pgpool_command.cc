@@ -1,6 +1,7 @@
 #include "child/admin/pgpool_command.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <optional>
 #include <utility>

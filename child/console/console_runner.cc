@@ -1,6 +1,7 @@
 #include "child/console/console_runner.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,7 @@
 #include "child/state/session_findings.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/catalog/catalog_query.h"
 #include "common/base/ascii.h"

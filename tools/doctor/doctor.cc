@@ -1,6 +1,7 @@
 #include "tools/doctor/doctor.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <cerrno>
