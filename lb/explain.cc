@@ -6,6 +6,7 @@
 #include "analysis/judge.h"
 
 namespace weir::lb {
+
 std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const ResolveInput& input,
                                     const Policy& policy, const shmem::CatalogView& catalog,
                                     std::size_t limit) {

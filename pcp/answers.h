@@ -27,7 +27,7 @@ AnswerForm answer_form(std::string_view release);
 
 // Nothing but that COMMAND was done; MORE texts behind that.
 std::string done_answer(Command command, const std::vector<std::string_view>& more = {});
-// The error packet for a command that failed. The answers below are one if their ID is unknown.
+// The error packet for a failed command. The functions below return one for an unknown ID.
 std::string refusal_answer(std::string_view message, std::string detail);
 
 struct NodeQuestion {

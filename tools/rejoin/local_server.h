@@ -22,7 +22,7 @@ public:
   // The major version of the data, or 0 if there is none.
   int version() const;
 
-  // Must succeed before program() or setting() is used.
+  // Must succeed before program(), setting() or control_data() is used.
   Status find_programs(int version);
   std::string program(const char* name) const { return bindir_ / name; }
   // The value with which the server would start. Empty if the configuration cannot be read.
