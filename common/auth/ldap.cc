@@ -17,6 +17,10 @@
 namespace weir::auth {
 namespace {
 
+static_assert(static_cast<int>(LdapOptions::Scope::Base) == LDAP_SCOPE_BASE &&
+              static_cast<int>(LdapOptions::Scope::OneLevel) == LDAP_SCOPE_ONELEVEL &&
+              static_cast<int>(LdapOptions::Scope::Subtree) == LDAP_SCOPE_SUBTREE);
+
 using SteadyClock = std::chrono::steady_clock;
 using LdapString = std::unique_ptr<char, decltype(&ldap_memfree)>;
 
