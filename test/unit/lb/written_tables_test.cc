@@ -219,9 +219,8 @@ TEST(ObjectRelations, Entries) {
         Row{"\\ a\\ :b c", " a ", "b c"}, Row{"\xC3\x84:b", "\xC3\x84", "b"}}) {
     const auto relations = ObjectRelations::compile({"", " ", row.entry});
     ASSERT_TRUE(relations.has_value()) << row.entry;
-    ASSERT_NE(relations->dependents(row.object), nullptr) << row.entry;
-    EXPECT_EQ(*relations->dependents(row.object), std::vector<std::string>{row.dependent})
-        << row.entry;
+    ASSERT_EQ(relations->dependents(row.object).size(), 1U) << row.entry;
+    EXPECT_EQ(relations->dependents(row.object)[0], row.dependent) << row.entry;
     EXPECT_TRUE(relations->is_object(row.object) && relations->is_dependent(row.dependent))
         << row.entry;
     EXPECT_FALSE(relations->is_object(row.dependent) || relations->is_dependent(row.object))
