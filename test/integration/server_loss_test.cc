@@ -42,10 +42,14 @@ protected:
     for (auto& one : running) answers.push_back(one.get());
     return answers;
   }
-  // Frozen first, so that no writer gets the lock from a locker that dies before it.
+  // Frozen first, so that no writer gets the lock from a locker that dies before it. The processes
+  // die one by one, so pgweir is stopped too, or it could use its one restart on the last of them.
   void crash() {
     cluster_.freeze(0);
+    const std::vector<pid_t> children = weir_->processes_named("child");
+    for (const pid_t pid : children) ::kill(pid, SIGSTOP);
     cluster_.kill_hard(0);
+    for (const pid_t pid : children) ::kill(pid, SIGCONT);
     cluster_.start(0);
   }
 };
