@@ -16,7 +16,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SKIPPED_FOLDERS = {".git", "build", "corpus", "node_modules"}
-CXX_FLAGS = ["-std=c++20", "-w", f"-I{ROOT}",
+# With modules, which C++20 turns on, clang-tidy preprocesses everything twice.
+CXX_FLAGS = ["-std=c++20", "-Xclang", "-fno-cxx-modules", "-w", f"-I{ROOT}",
              "-isystem", "/usr/include/postgresql",
              "-isystem", "/usr/include/pg_query"]
 SLOW_CHECKS = (
