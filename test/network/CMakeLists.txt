@@ -25,5 +25,5 @@ file(STRINGS releases.txt releases)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
 foreach(commit IN LISTS releases)
   gtest_discover_tests(network_upgrade TEST_PREFIX network.from_${commit}. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties}
-    ENVIRONMENT PGWEIR_PREVIOUS_BINARY=${PROJECT_SOURCE_DIR}/build/released/${commit}/build/pgweir)
+    ENVIRONMENT PGWEIR_PREVIOUS_BINARY=${PROJECT_SOURCE_DIR}/build/released/${commit}/pgweir)
 endforeach()
