@@ -1,7 +1,9 @@
 # ccache makes a switch of branch, or a build in an emptied folder, take seconds.
 # Each checkout has its own entries (no base_dir), because unity sources and precompiled headers contain its absolute path.
-option(WEIR_CCACHE "compile through ccache if it is installed" ON)
+# A tree keeps its first choice. ./check installs ccache, and would otherwise rebuild what ./quickstart has built.
 find_program(WEIR_CCACHE_PROGRAM ccache)
+string(COMPARE NOTEQUAL "${WEIR_CCACHE_PROGRAM}" WEIR_CCACHE_PROGRAM-NOTFOUND weir_has_ccache)
+option(WEIR_CCACHE "compile through ccache if it is installed" ${weir_has_ccache})
 if(WEIR_CCACHE AND WEIR_CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # The depend mode saves a run of the preprocessor at each miss. Precompiled headers need the other settings.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_DEPEND=1
