@@ -1,6 +1,8 @@
 #include "child/protocol/reply_tracker.h"
 
+#include <algorithm>
 #include <iterator>
+#include <span>
 #include <utility>
 
 #include "common/base/invariant.h"
@@ -110,7 +112,13 @@ Progress ReplyTracker::error() {
   // ReadyForQuery follows
   if (head() == Sent::Query || head() == Sent::FunctionCall || head() == Sent::Sync)
     return progress;
-  while (!idle() && head() != Sent::Sync) {
+  // pgweir adds no Sync behind a Query if its own messages cannot fail. So their error is FATAL,
+  // and the client still expects that Query's ReadyForQuery.
+  const auto rest = std::span(queue_).subspan(head_);
+  const auto next = std::ranges::find(rest, false, &Item::hidden);
+  const bool keeps_next = next != rest.end() && !next->ready_hidden &&
+                          (next->what == Sent::Query || next->what == Sent::FunctionCall);
+  while (!idle() && (keeps_next ? queue_[head_].hidden : head() != Sent::Sync)) {
     if (head() == Sent::Parse) ++progress.skipped_parses;
     if (head() == Sent::Close) ++progress.skipped_closes;
     pop();

@@ -113,6 +113,30 @@ TEST_P(ServerLossTest, a_write_that_may_reach_a_foreign_table_is_not_repeated) {
   EXPECT_EQ(write_through({&client}, [&] { crash(); }).at(0).sqlstate, "40001");
 }
 
+// An unknown relation could list prepared statements, so pgweir first closes those of others.
+TEST_P(ServerLossTest, a_query_behind_messages_of_pgweir_is_answered) {
+  start({{"pool_mode", GetParam()},
+         {"load_balance_mode", "off"},
+         {"num_init_children", "1"},
+         {"default_pool_size", "1"}});
+  RawClient other(weir_->port());
+  other.login("app", "app");
+  other.ask(msg::parse("one", "SELECT 1") + msg::bind("", "one") + msg::execute("") + msg::sync());
+  other.disconnect();
+  RawClient client(weir_->port());
+  client.login("app", "app");
+  client.ask(msg::query("BEGIN; SELECT 2"));
+  const std::string pid =
+      sql(0, "SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction'");
+  ::kill(std::stoi(pid), SIGSTOP);
+  client.send(msg::query("TABLE missing"));
+  expect_soon("it is sent", [&] { return weir_->logged("TABLE missing"); });
+  sql(0, "SELECT pg_terminate_backend(" + pid + ")");
+  ::kill(std::stoi(pid), SIGCONT);
+  EXPECT_EQ(outline(client.read_to_ready()), "E:40001 Z:E");
+  EXPECT_EQ(outline(client.ask(msg::query("ROLLBACK"))), "C:ROLLBACK Z:I");
+}
+
 TEST_P(ServerLossTest, a_begin_in_the_same_request_is_repeated_too) {
   start_pool();
   // This lock outlasts the restart.

@@ -153,6 +153,11 @@ constexpr Row kRows[] = {
     {"... but if BEGIN fails", ">~P >~B >~E >W 1p 2o Ee >+ Zr", "idle"},
     {"... and ahead of the next Query", ">~P >~B >~E >W 1p >+ >Q 2o Cd Cd Zo Zr Cd Zr", "idle"},
     {"... but not once its Query replies", ">~P >~B >~E >W 1p 2o Cd To >Q Cd Zr Cd Zr", "idle"},
+    // A Close cannot fail, so a Query behind it gets no Sync.
+    {"a FATAL at pgweir's own Close does not skip the Query", ">~C >~C >Q Ee", "1/1"},
+    {"... nor a FunctionCall", ">~C >~C >F 3c Ee", "1/1"},
+    {"... nor the batch that is sent next", ">~C >Q Ee >B >E >S", "2/2"},
+    {"... but the rest of an extended batch", ">~C >B >E >Q Ee", "idle skipping"},
     {"an error out of turn", "Ee", "idle"},
     {"... and what was sent then", "Ee >Q Cd Zr", "idle"},
     // COPY.
