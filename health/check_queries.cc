@@ -48,6 +48,9 @@ struct QueryText {
   void (*read)(ResultRow row, ProbeAnswer& answer); // gets the first row
 };
 
+// Planning the joins of pg_stat_activity and pg_stat_replication costs a server several times as
+// much as running them, so most queries call the functions behind these views. Prepared statements
+// would not work through a pooler.
 constexpr std::array kQueryTexts{
     QueryText{
         CheckQuery::WritePosition, "read the WAL position",
@@ -138,11 +141,13 @@ constexpr std::array kQueryTexts{
         "pg_catalog.bool_or(name ~ '^recovery_target(_name|_time|_xid|_lsn)?$' AND setting <> ''), "
         "pg_catalog.bool_or(name = 'primary_conninfo' AND source = 'command line'), "
         "(SELECT pg_catalog.string_agg(' ' || pg_catalog.lower(application_name), '') || ' ' "
-        "FROM pg_catalog.pg_stat_replication), "
+        "FROM pg_catalog.pg_stat_get_activity(NULL) "
+        "JOIN pg_catalog.pg_stat_get_wal_senders() USING (pid)), "
         "EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name ~ '^pgweir_lost_[0-9]+$'), "
         "pg_catalog.bool_or(name = 'synchronous_standby_names' AND sourcefile ~ 'postgresql[.]auto[.]conf$'), "
         "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000, "
-        "EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE {1} > 0 AND backend_type = 'client backend' "
+        "EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) "
+        "WHERE {1} > 0 AND backend_type = 'client backend' "
         "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1}), "
         "pg_catalog.bool_or(name = 'default_transaction_read_only' AND reset_val = 'on') "
         "FROM pg_catalog.pg_settings",
@@ -201,7 +206,8 @@ constexpr std::array kQueryTexts{
     // A role that cannot see the application names of others counts their services as clients.
     QueryText{CheckQuery::Clients, "count the connections",
               "SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM "
-              "'pgweir service') AS clients, pg_catalog.count(*) FROM pg_catalog.pg_stat_activity "
+              "'pgweir service') AS clients, pg_catalog.count(*) "
+              "FROM pg_catalog.pg_stat_get_activity(NULL) "
               "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
               "AND backend_type IS DISTINCT FROM 'parallel worker'",
               [](ResultRow row, ProbeAnswer& answer) {
@@ -211,11 +217,11 @@ constexpr std::array kQueryTexts{
     QueryText{
         CheckQuery::Commits, "look for commits that wait for a standby",
         "SELECT pg_catalog.min(backend_xid::text::int8), "
-        "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0), "
+        "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_get_wal_senders() WHERE sync_priority > 0), "
         // A position at the end of a page can be inside a record, which a restart discards.
         "(SELECT pg_catalog.max(CASE WHEN (flush_lsn - '0/0') % 8192 = 0 THEN replay_lsn ELSE flush_lsn END - '0/0') "
-        "FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 AND state = 'streaming') "
-        "FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' "
+        "FROM pg_catalog.pg_stat_get_wal_senders() WHERE sync_priority > 0 AND state = 'streaming') "
+        "FROM pg_catalog.pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' "
         "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')",
         [](ResultRow row, ProbeAnswer& answer) {
           answer.facts.oldest_waiting_xid = row.number(0);
@@ -239,7 +245,7 @@ constexpr std::array kQueryTexts{
     // Any client can choose that name, so only a superuser's session counts.
     QueryText{CheckQuery::Patroni, "look for Patroni's sessions",
               "SELECT pg_catalog.count(*) > 0, EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
-              "pg_catalog.max(a.state_change)) * 1000 FROM pg_catalog.pg_stat_activity a "
+              "pg_catalog.max(a.state_change)) * 1000 FROM pg_catalog.pg_stat_get_activity(NULL) a "
               "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid WHERE r.rolsuper "
               "AND a.application_name IN ('Patroni', 'Patroni heartbeat')",
               [](ResultRow row, ProbeAnswer& answer) {
