@@ -72,9 +72,10 @@ void SequenceTracker::end_hold() {
 // Until some client calls currval() or lastval(), an autocommit statement leaves others' values.
 bool SequenceTracker::needs_own_values(const Batch& batch, const RoutePlan& plan) const {
   const lb::SequenceUse used = use(batch, plan);
-  return used.asks || (used.draws && (!transaction_.idle() || batch.leaves_block_open() ||
-                                      expectation(plan).hold.count() > 0 ||
-                                      client_.shared_status().currval_called));
+  if (used.asks || !used.draws) return used.asks;
+  const bool is_in_transaction = !transaction_.idle() || batch.leaves_block_open();
+  const bool will_be_held = expectation(plan).hold.count() > 0;
+  return is_in_transaction || will_be_held || client_.shared_status().currval_called;
 }
 
 void SequenceTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
