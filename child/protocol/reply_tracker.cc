@@ -112,11 +112,12 @@ Progress ReplyTracker::error() {
   // ReadyForQuery follows
   if (head() == Sent::Query || head() == Sent::FunctionCall || head() == Sent::Sync)
     return progress;
-  // pgweir adds no Sync behind a Query if its own messages cannot fail. So their error is FATAL,
-  // and the client still expects that Query's ReadyForQuery.
+  // pgweir adds no Sync behind a Query if it has only closed statements, which cannot fail. So this
+  // error is FATAL, and the client still expects that Query's ReadyForQuery.
   const auto rest = std::span(queue_).subspan(head_);
   const auto next = std::ranges::find(rest, false, &Item::hidden);
-  const bool keeps_next = next != rest.end() && !next->ready_hidden &&
+  const bool is_own_close = head() == Sent::Close && queue_[head_].hidden;
+  const bool keeps_next = is_own_close && next != rest.end() && !next->ready_hidden &&
                           (next->what == Sent::Query || next->what == Sent::FunctionCall);
   while (!idle() && (keeps_next ? queue_[head_].hidden : head() != Sent::Sync)) {
     if (head() == Sent::Parse) ++progress.skipped_parses;

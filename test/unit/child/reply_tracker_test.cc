@@ -158,6 +158,7 @@ constexpr Row kRows[] = {
     {"... nor a FunctionCall", ">~C >~C >F 3c Ee", "1/1"},
     {"... nor the batch that is sent next", ">~C >Q Ee >B >E >S", "2/2"},
     {"... but the rest of an extended batch", ">~C >B >E >Q Ee", "idle skipping"},
+    {"pgweir's own Describe can fail, and skips the Query", ">P >~d >Q 1p Ee", "idle skipping"},
     {"an error out of turn", "Ee", "idle"},
     {"... and what was sent then", "Ee >Q Cd Zr", "idle"},
     // COPY.
