@@ -127,7 +127,9 @@ void BatchReader::take_chunk(std::size_t size) {
 BatchReader::Event BatchReader::skip_message(const wire::FrameHeader& header) {
   take_chunk(header.total());
   dropping_ = true;
-  skipping_ = header.tag != 'S';
+  // A Query is skipped only after an error. If it gets that error itself, it ends the exchange.
+  const bool gets_error = error_ != nullptr && is_one_of(header.tag, 'Q', 'F');
+  skipping_ = header.tag != 'S' && !gets_error;
   return skipping_ ? Event::Skipped : Event::SkippedSync;
 }
 

@@ -65,6 +65,15 @@ private:
   std::vector<std::size_t> doubtful_;
 };
 
+// Only a server can answer another statement, even a plain read, which `did` leaves out.
+bool is_only_rollback(const LostExchange& exchange) {
+  const std::vector<Sent>& messages = exchange.unanswered;
+  const auto statements =
+      std::ranges::count(messages, Sent::Execute) + std::ranges::count(messages, Sent::Query);
+  if (exchange.did != std::vector{Did::Rollback} || statements != 1) return false;
+  return std::ranges::count(messages, Sent::Parse) <= std::ranges::count(messages, Sent::Bind);
+}
+
 } // namespace
 
 void add_what_was_done(const parser::StatementFacts* facts, std::vector<Did>& did) {
@@ -118,8 +127,7 @@ LostAnswers answer_lost(const std::vector<LostExchange>& exchanges, char status)
     const bool known = before == 'E' && span.open && span.first == span.last;
     LostAnswers::Answer answer;
     answer.status = span.open ? 'E' : 'I';
-    answer.rolls_back = !span.open && !exchanges[i].unanswered.empty() &&
-                        exchanges[i].did == std::vector{Did::Rollback};
+    answer.rolls_back = !span.open && is_only_rollback(exchanges[i]);
     if (exchanges[i].asks && !answer.rolls_back) {
       answer.sqlstate = known ? sqlstate::kInFailedTransaction
                         : transactions.in_doubt(span.first, span.last)

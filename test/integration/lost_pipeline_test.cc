@@ -157,6 +157,49 @@ TEST_P(LostPipelineTest, a_batch_without_its_sync) {
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
+TEST_P(LostPipelineTest, a_query_after_an_answered_flush) {
+  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
+  client_.send(run("INSERT INTO written(v) VALUES ('lost flush')") + flush());
+  EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:INSERT 0 1");
+  end("lost flush", false);
+  expect_soon("pgweir knows", [&] { return weir_.logged("lost in the middle of a request"); });
+  EXPECT_EQ(outline(client_.ask(query("COMMIT"))), "E:40001 Z:E");
+  EXPECT_EQ(outline(client_.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I");
+  expect_well();
+}
+
+TEST_P(LostPipelineTest, a_rollback_without_its_sync_skips_nothing) {
+  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
+  client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"));
+  client_.send(query(kSleep) + run("ROLLBACK") + flush());
+  end("pg_sleep(60)");
+  EXPECT_EQ(next(), "E:40001 Z:E");
+  EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:ROLLBACK");
+  EXPECT_EQ(outline(client_.ask(run("SELECT 'runs'") + sync())), "1 2 D:runs C:SELECT 1 Z:I");
+}
+
+TEST_P(LostPipelineTest, a_read_is_not_answered_as_the_rollback_behind_it) {
+  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
+  client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"));
+  client_.send(query(kSleep) + run("SELECT 1") + run("ROLLBACK") + sync());
+  end("pg_sleep(60)");
+  EXPECT_EQ(next(), "E:40001 Z:E");
+  EXPECT_EQ(next(), "E:40001 Z:I");
+  expect_well();
+}
+
+// JDBC sends such a Query for autosave.
+TEST_P(LostPipelineTest, a_query_inside_a_batch_is_skipped_with_it) {
+  const std::string insert = "INSERT INTO written(v) VALUES ('lost pipeline')";
+  client_.send(query(kSleep) + run(insert) + query("SELECT 'inside'"));
+  expect_soon("it is sent", [&] { return weir_.logged("SELECT 'inside'"); });
+  end("pg_sleep(60)");
+  EXPECT_EQ(next(), "E:40003 Z:I");
+  EXPECT_EQ(outline(client_.ask(run(insert) + sync())), "E:40003 Z:I") << "a Query commits";
+  expect_well();
+  EXPECT_EQ(rows("lost pipeline"), 0);
+}
+
 // A block that has only read yet is on a standby. What ends on the primary meanwhile, or just when
 // the block moves there, is none of its.
 TEST_P(LostPipelineTest, a_block_moves_to_a_new_connection) {

@@ -19,6 +19,13 @@ bool runs_statement(Sent what) {
   return is_one_of(what, Sent::Execute, Sent::Query, Sent::FunctionCall);
 }
 
+// The error for an earlier message of the exchange makes a server skip a Query too. A Close cannot
+// fail, so drivers send no Sync for it.
+bool is_skipped(Sent what, const LostExchange& exchange) {
+  return is_one_of(what, Sent::Query, Sent::FunctionCall) &&
+         std::ranges::any_of(exchange.unanswered, [](Sent one) { return one != Sent::Close; });
+}
+
 const std::string& cause_of_loss(const Backend& backend, const Error& error) {
   return backend.farewell.message.empty() ? error.message : backend.farewell.message;
 }
@@ -286,17 +293,21 @@ std::vector<LostExchange> Recovery::outstanding() const {
     add_next();
   for (const Sent message : messages) {
     if (runs_statement(message) && !running.empty()) add_next();
+    const bool skipped = is_skipped(message, all.back());
+    // The server may have run it, and then it has committed without a Sync.
+    if (skipped)
+      std::ranges::replace(all.back().did, LostExchange::Did::Write,
+                           LostExchange::Did::WriteAtOnce);
     if (message != Sent::Sync) all.back().unanswered.push_back(message);
     all.back().asks = !all.back().unanswered.empty();
-    if (ends_exchange(message)) all.emplace_back().asks = false;
+    if (ends_exchange(message) && !skipped) all.emplace_back().asks = false;
   }
   all[0].asks = !core_.exchange.failed();
   if (core_.exchange.failed()) all[0].did.clear(); // the server skipped the rest
 
   all.back().ended = false;
-  if (all.size() > 1 && !core_.exchange.replies().unsynced() &&
-      !core_.exchange.replies().skipping())
-    all.pop_back();
+  const bool is_open = core_.exchange.replies().unsynced() || core_.exchange.replies().skipping();
+  if (all.size() > 1 && !is_open && !all.back().asks) all.pop_back();
   return all;
 }
 
@@ -328,6 +339,7 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
     const auto& [code, rolls_back, status] = lost.answers[i];
     for (const Sent message : rolls_back ? exchanges[i].unanswered : std::vector<Sent>())
       encode_empty_reply(out, message, "ROLLBACK");
+    if (rolls_back && !exchanges[i].ended) break; // without an error, nothing is skipped
     end_lost_exchange(
         out, code.empty() ? nullptr : std::make_unique<Error>(lost_error(code, backend, error)),
         exchanges[i].ended, status);
