@@ -90,7 +90,10 @@ void CommandRelay::collect(const ClusterState& cluster, bool quorum, Monotonic n
   const bool to_all = sent_->command.to < 0;
   std::string text;
   for (const int id : std::set(sent_->awaited)) {
-    const PeerReply* reply = reply_to(sent_->command.id, cluster.member(id));
+    // This member's own reply must not depend on etcd, which a stopping member takes away.
+    const std::optional<PeerReply>& own = received_[self_].reply;
+    const bool has_own = id == self_ && own && own->id == sent_->command.id;
+    const PeerReply* reply = has_own ? &*own : reply_to(sent_->command.id, cluster.member(id));
     if (reply != nullptr && !reply->accepted) return finish(false, reply->text);
     if (reply != nullptr) {
       text = reply->text;

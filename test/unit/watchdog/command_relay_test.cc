@@ -85,6 +85,24 @@ TEST_F(CommandRelayTest, a_lost_or_legacy_leader_is_reported) {
   EXPECT_NE(outcome().find("older release"), std::string::npos);
 }
 
+TEST_F(CommandRelayTest, a_member_gets_its_own_reply_without_etcd) {
+  CommandRelay::Reply reply;
+  relays_[0] = std::make_unique<CommandRelay>(
+      *boards_[0], 0, "run",
+      CommandRelay::Parent{
+          [] {}, [](int) {},
+          [&](const PeerCommand&, CommandRelay::Reply to) { reply = std::move(to); }});
+  state_.members.at(0).record.format = kHandoverFormat;
+  state_.members.at(0).record.vip_is_set = true;
+  pass();
+  send(NodeAction::HandOver, -1);
+  pass();
+  ASSERT_TRUE(reply);
+  reply(false, "member 1 is stopping");
+  relays_[0]->update(state_, false, now_);
+  EXPECT_EQ(outcome(), "refused member 1 is stopping");
+}
+
 TEST_F(CommandRelayTest, a_restarted_member_does_not_stop_again) {
   send(NodeAction::SignalPeers, SIGINT);
   pass(1);
