@@ -11,19 +11,28 @@
 namespace weir::child {
 namespace {
 
-bool ends_exchange(Sent what) {
-  return is_one_of(what, Sent::Sync, Sent::Query, Sent::FunctionCall);
-}
-
 bool runs_statement(Sent what) {
   return is_one_of(what, Sent::Execute, Sent::Query, Sent::FunctionCall);
 }
 
-// The error for an earlier message of the exchange makes a server skip a Query too. A Close cannot
-// fail, so drivers send no Sync for it.
-bool is_skipped(Sent what, const LostExchange& exchange) {
-  return is_one_of(what, Sent::Query, Sent::FunctionCall) &&
-         std::ranges::any_of(exchange.unanswered, [](Sent one) { return one != Sent::Close; });
+// True if the client expects a ReadyForQuery after this message. It does not after a Query that is
+// skipped because an earlier message gets the error. Drivers take it that a Close cannot fail.
+bool add_unanswered(Sent what, LostExchange& exchange) {
+  if (what == Sent::Sync) return true;
+  const bool follows_error =
+      std::ranges::any_of(exchange.unanswered, [](Sent one) { return one != Sent::Close; });
+  exchange.unanswered.push_back(what);
+  exchange.asks = true;
+  if (!is_one_of(what, Sent::Query, Sent::FunctionCall)) return false;
+  // The server may have run it all the same, and has then committed without a Sync.
+  std::ranges::replace(exchange.did, LostExchange::Did::Write, LostExchange::Did::WriteAtOnce);
+  return !follows_error;
+}
+
+// There is no error, so nothing is skipped if its Sync is still to come.
+void encode_rollback(std::string& out, const LostExchange& exchange) {
+  for (const Sent message : exchange.unanswered) encode_empty_reply(out, message, "ROLLBACK");
+  if (exchange.ended) wire::encode_ready_for_query(out, 'I');
 }
 
 const std::string& cause_of_loss(const Backend& backend, const Error& error) {
@@ -293,14 +302,7 @@ std::vector<LostExchange> Recovery::outstanding() const {
     add_next();
   for (const Sent message : messages) {
     if (runs_statement(message) && !running.empty()) add_next();
-    const bool skipped = is_skipped(message, all.back());
-    // The server may have run it, and then it has committed without a Sync.
-    if (skipped)
-      std::ranges::replace(all.back().did, LostExchange::Did::Write,
-                           LostExchange::Did::WriteAtOnce);
-    if (message != Sent::Sync) all.back().unanswered.push_back(message);
-    all.back().asks = !all.back().unanswered.empty();
-    if (ends_exchange(message) && !skipped) all.emplace_back().asks = false;
+    if (add_unanswered(message, all.back())) all.emplace_back().asks = false;
   }
   all[0].asks = !core_.exchange.failed();
   if (core_.exchange.failed()) all[0].did.clear(); // the server skipped the rest
@@ -337,9 +339,10 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   std::string out;
   for (std::size_t i = 0; i < exchanges.size(); ++i) {
     const auto& [code, rolls_back, status] = lost.answers[i];
-    for (const Sent message : rolls_back ? exchanges[i].unanswered : std::vector<Sent>())
-      encode_empty_reply(out, message, "ROLLBACK");
-    if (rolls_back && !exchanges[i].ended) break; // without an error, nothing is skipped
+    if (rolls_back) {
+      encode_rollback(out, exchanges[i]);
+      continue;
+    }
     end_lost_exchange(
         out, code.empty() ? nullptr : std::make_unique<Error>(lost_error(code, backend, error)),
         exchanges[i].ended, status);
