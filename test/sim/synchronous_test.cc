@@ -78,17 +78,21 @@ private:
                .timeline = timeline_,
                .pid = ++last_pid_};
   }
-  // A namesake of a listed standby is noticed only by the next reports, so it is left out here.
+  // Two namesakes are noticed only by the reports after their next confirmation, as the manual
+  // says, and are left out here: that of a listed standby, and one at the very position of its
+  // node.
   void endanger(Standby& standby, Hazard hazard) {
     const auto names_it = [&](const SynchronousSet& set) {
       return set.names.contains(standby.name);
     };
     const bool is_listed = file_.contains(standby.name) || loaded_.contains(standby.name) ||
                            names_it(stored_) || std::ranges::any_of(offers_, names_it);
-    if (!has(hazard) || standby.hazard != Hazard::None || (hazard == Hazard::Namesake && is_listed))
-      return;
+    const bool is_noticed_late =
+        hazard == Hazard::Namesake && (is_listed || standby.flushed == written_);
+    if (!has(hazard) || standby.hazard != Hazard::None || is_noticed_late) return;
     standby.hazard = hazard;
     standby.usable = standby.flushed;
+    if (hazard == Hazard::Namesake) standby.sent = standby.flushed = written_;
     standby.pid = ++last_pid_;
     standby.confirms = loaded_.contains(standby.name);
   }
