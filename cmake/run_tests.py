@@ -42,8 +42,10 @@ def read_patterns(file: Path) -> list[str]:
 
 def selection(scope: str, labels: str, arguments: list[str]) -> list[str]:
     """Returns the ctest arguments that leave out what should not run."""
-    if scope == "long" or any(argument in SELECTORS for argument in arguments):
+    if any(argument in SELECTORS for argument in arguments):
         return []
+    if scope == "long":
+        return ["-E", "^lint$"]  # lint.all_checks includes it
     if scope == "guarantees":
         return ["-R", "|".join(read_patterns(GUARANTEES)), "-LE", "repeated"]
     return ["-E", "|".join(read_patterns(LISTS / "long_tests.txt")),

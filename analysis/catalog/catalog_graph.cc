@@ -238,6 +238,7 @@ std::vector<CatalogFact> CatalogGraph::take_facts() {
   return facts;
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): its elements are moved
 void CatalogGraph::add(std::vector<CatalogObject> objects, std::span<const std::int64_t> versions) {
   for (std::size_t i = 0; i < std::min(versions.size(), requests_.size()); ++i)
     catalog_.versions.emplace(requests_[i], versions[i]);
