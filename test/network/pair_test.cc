@@ -305,12 +305,11 @@ TEST_F(PairTest, AFullDiskOnOneMemberDoesNotPreventAFailover) {
       0);
   start(1);
   expect_all_present();
-  ASSERT_FALSE(weir(1).logged("so that etcd can continue")) << "the filler would take the reserve";
-  const std::string filler = folder.path("state/filler");
-  expect_soon("the disk is filled", [&] {
-    const auto free_bytes = std::filesystem::space(folder.path("state")).available;
-    return run({.argv = {"/usr/bin/fallocate", "-l", std::to_string(free_bytes), filler}}).code ==
-           0;
+  ASSERT_FALSE(weir(1).logged("so that etcd can continue")) << "it is freed too early";
+  // A file would fill the disk gradually, and could then take the reserve's place too.
+  expect_soon("the disk is full", [&] {
+    const auto space = std::filesystem::space(folder.path("state"));
+    return disk.resize(static_cast<int>((space.capacity - space.free) >> 20U) + 1);
   });
   expect_soon("the reserve is freed", [&] { return weir(1).logged("so that etcd can continue"); });
   expect_soon(
