@@ -168,6 +168,22 @@ TEST_P(LostPipelineTest, a_query_after_an_answered_flush) {
   expect_well();
 }
 
+TEST_P(LostPipelineTest, a_transaction_that_has_only_prepared_since_ends_at_once) {
+  for (const auto& [last, replies] :
+       {std::pair{"ROLLBACK", "C:ROLLBACK Z:I"}, {"COMMIT", "E:40001 Z:I"}}) {
+    const std::string insert = std::string("INSERT INTO written(v) VALUES ('lost ") + last + "')";
+    client_.ask(query("BEGIN; " + insert));
+    client_.send(parse(last, "SELECT 1") + flush());
+    client_.read_to('1');
+    const std::size_t logged = weir_.log_size();
+    end(insert, false);
+    expect_soon("pgweir knows",
+                [&] { return weir_.log().find("was lost", logged) != std::string::npos; });
+    EXPECT_EQ(outline(client_.ask(query(last))), replies);
+    EXPECT_EQ(outline(client_.ask(bind("", last) + execute("") + sync())), "2 D:1 C:SELECT 1 Z:I");
+  }
+}
+
 TEST_P(LostPipelineTest, a_rollback_without_its_sync_skips_nothing) {
   ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
   client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"));

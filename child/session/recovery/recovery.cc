@@ -29,6 +29,14 @@ bool add_unanswered(Sent what, LostExchange& exchange) {
   return !follows_error;
 }
 
+// The client has all replies, and has run nothing since its last ReadyForQuery. asyncpg stays like
+// that after it has prepared a statement.
+bool is_idle_in_transaction(const SessionCore& core) {
+  const Exchange& exchange = core.exchange;
+  return !core.transaction.idle() && exchange.idle() && !exchange.replies().skipping() &&
+         !exchange.completed_any();
+}
+
 // There is no error, so nothing is skipped if its Sync is still to come.
 void encode_rollback(std::string& out, const LostExchange& exchange) {
   for (const Sent message : exchange.unanswered) encode_empty_reply(out, message, "ROLLBACK");
@@ -336,6 +344,10 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   if (const std::string_view code = worst_loss(lost);
       !code.empty() && client_.disconnects_on_loss())
     return {Action::Disconnect, client_.as_server_loss(lost_error(code, backend, error))};
+  if (is_idle_in_transaction(core_)) {
+    core_.transaction.on_lost(lost_error(first, backend, error));
+    return {Action::Answered};
+  }
   std::string out;
   for (std::size_t i = 0; i < exchanges.size(); ++i) {
     const auto& [code, rolls_back, status] = lost.answers[i];
