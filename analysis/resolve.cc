@@ -277,13 +277,4 @@ Verified verify(const Unverified& use, const ResolveInput& input, const ObjectLi
   return verdict;
 }
 
-std::optional<TableSet> tables_behind(const Name& relation, const ResolveInput& input,
-                                      const ObjectLists& policy, const shmem::CatalogView& catalog,
-                                      std::vector<Missing>& missing) {
-  Judgement judgement = Judge(input, policy, catalog).judge(NameUse::Read, relation);
-  if (!judgement.must_ask) return std::move(judgement.reads);
-  add_missing_of(missing, NameUse::Read, relation);
-  return std::nullopt;
-}
-
 } // namespace weir::lb

@@ -138,9 +138,4 @@ struct Verified {
 Verified verify(const Unverified& use, const ResolveInput& input, const ObjectLists& policy,
                 const shmem::CatalogView& catalog, std::vector<Missing>* missing = nullptr);
 
-// The tables that a read of this relation counts for. Nothing if `missing` must be looked up first.
-std::optional<TableSet> tables_behind(const parser::Name& relation, const ResolveInput& input,
-                                      const ObjectLists& policy, const shmem::CatalogView& catalog,
-                                      std::vector<Missing>& missing);
-
 } // namespace weir::lb

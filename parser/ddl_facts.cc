@@ -105,33 +105,6 @@ std::string_view unused_database(const Message& statement, const Statement& fact
              : "";
 }
 
-// These forms of ALTER TABLE do not wait for readers.
-bool takes_weak_lock(const PgQuery__Node* node) {
-  if (node->node_case != PG_QUERY__NODE__NODE_ALTER_TABLE_CMD) return false;
-  switch (node->alter_table_cmd->subtype) {
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_AttachPartition:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_ClusterOn:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrig:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_EnableTrig:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics:
-  case PG_QUERY__ALTER_TABLE_TYPE__AT_ValidateConstraint: return true;
-  default: return false;
-  }
-}
-
-bool locks_exclusively(const Message& statement) {
-  constexpr int kAccessExclusiveLock = 8;
-  if (const auto* lock = as<PgQuery__LockStmt>(statement))
-    return lock->mode == kAccessExclusiveLock;
-  if (const auto* alter = as<PgQuery__AlterTableStmt>(statement))
-    return !std::all_of(alter->cmds, alter->cmds + alter->n_cmds, takes_weak_lock);
-  if (const auto* drop = as<PgQuery__DropStmt>(statement))
-    return drop->remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
-  return is_any_of(statement, {"TruncateStmt", "RenameStmt", "AlterObjectSchemaStmt"});
-}
-
 // A relation that is temporary by its own words, whatever the search path is.
 bool is_temp(const PgQuery__RangeVar* relation) {
   return relation != nullptr &&
@@ -189,7 +162,6 @@ TempUse temp_use(const Message& statement, const Statement& facts) {
 } // namespace
 
 void read_ddl(const Message& statement, Statement& out) {
-  out.locks_exclusively = locks_exclusively(statement);
   out.temp_use = temp_use(statement, out);
   out.on_commit_drop = drops_on_commit(statement);
   if (out.kind != StatementKind::Ddl && !out.select_into) return;

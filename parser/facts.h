@@ -197,8 +197,6 @@ struct Statement {
   // It fails while other connections to the database `identifier` exist.
   bool needs_unused_database = false;
   bool returning = false; // INSERT ... RETURNING
-  // It takes ACCESS EXCLUSIVE locks on `written_relations`, or drops `changed_objects`.
-  bool locks_exclusively = false;
   bool makes_only_temp() const { return creates_temp && temp_use == TempUse::Names; }
   bool operator==(const Statement&) const = default;
 };

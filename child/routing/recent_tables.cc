@@ -61,26 +61,6 @@ TableKeys write_keys(std::string_view database, const lb::TableSet& tables) {
   return keys;
 }
 
-TableKeys lock_keys(std::string_view database, const parser::Statement& statement,
-                    std::span<const std::string> search_path) {
-  TableKeys keys;
-  if (!statement.locks_exclusively) return keys;
-  const auto add = [&](const std::string& name, std::span<const std::string> schemas) {
-    keys.push_back(schemas.empty() ? key_of(database, name) : some_schema_key(database, name));
-    for (const std::string& schema : schemas)
-      keys.push_back(key_of(database, lb::table_in_schema(name, schema)));
-  };
-  for (const parser::Name& table : statement.written_relations)
-    add(table.name, table.schema.empty() ? search_path : std::span(&table.schema, 1));
-  if (keys.empty() && statement.changed_objects) {
-    for (const std::string& name : *statement.changed_objects) {
-      if (!name.empty()) add(name, {});
-    }
-  }
-  if (!keys.empty()) keys.push_back(key_of(database, kSomeTable));
-  return keys;
-}
-
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database) {
   return {key_of(database, kAllTables), key_of(database, kSomeTable)};
 }
@@ -119,18 +99,6 @@ std::int64_t RecentTables::last_possible_write(std::span<const std::uint64_t> re
   std::int64_t last = 0;
   for (const std::uint64_t key : read) last = std::max(last, pending_.pending_until(key));
   for (const std::uint64_t key : read) last = std::max(last, table_.find(key).last);
-  return last;
-}
-
-void RecentTables::note_locks(std::span<const std::uint64_t> keys) const {
-  shmem::TableLocks& locks = runtime_.context().mapping->status().table_locks;
-  for (const std::uint64_t key : keys) locks.note(key, monotonic_milliseconds(monotonic_now()));
-}
-
-std::int64_t RecentTables::last_lock(std::span<const std::uint64_t> read) const {
-  const shmem::TableLocks& locks = runtime_.context().mapping->status().table_locks;
-  std::int64_t last = 0;
-  for (const std::uint64_t key : read) last = std::max(last, locks.last(key));
   return last;
 }
 

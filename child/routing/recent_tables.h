@@ -18,10 +18,6 @@ using TableKeys = boost::container::small_vector<std::uint64_t, 4>;
 // A write meets a read if they have a key in common.
 TableKeys read_keys(std::string_view database, const lb::Resolved& read);
 TableKeys write_keys(std::string_view database, const lb::TableSet& tables);
-// Of the tables that the statement locks exclusively. A name without a schema counts in each schema
-// of `search_path`, or in all if that is empty.
-TableKeys lock_keys(std::string_view database, const parser::Statement& statement,
-                    std::span<const std::string> search_path);
 // Of a write whose targets are unknown.
 std::array<std::uint64_t, 2> unknown_write_keys(std::string_view database);
 // Has the bits that all keys of the database have in common: see shmem::PendingWrites.
@@ -48,9 +44,6 @@ public:
   std::int64_t last_possible_write(std::span<const std::uint64_t> read) const;
   std::int64_t last_note(std::uint64_t key) const { return table_.find(key).last; }
   std::int64_t started_at() const { return table_.created_at(); }
-  // See shmem::TableLocks.
-  void note_locks(std::span<const std::uint64_t> keys) const;
-  std::int64_t last_lock(std::span<const std::uint64_t> read) const;
   // dml_adaptive_global keeps the read on the primary.
   bool is_recent(const TableKeys& read) const;
 

@@ -205,15 +205,6 @@ lb::Verified Resolver::verify(const lb::Unverified& use, ContextId context) {
   return verdict;
 }
 
-std::optional<lb::TableSet> Resolver::tables_behind(const parser::Name& relation,
-                                                    ContextId context) {
-  catalog_.set_now(fact_time(runtime_.loop().now()));
-  std::vector<lb::Missing> missing;
-  auto tables = lb::tables_behind(relation, input(context), runtime_.policy(), catalog_, missing);
-  if (!missing.empty()) lookup_.want(contexts_[context].database, missing);
-  return tables;
-}
-
 bool Resolver::may_have_relation(std::string_view name, ContextId context) {
   const std::string& database = contexts_[context].database;
   catalog_.set_now(fact_time(runtime_.loop().now()));

@@ -102,8 +102,6 @@ public:
   // For facts that no other text will have: lives until the next call.
   const Resolution& resolve_once(const FactsPtr& facts, ContextId context);
   lb::Verified verify(const lb::Unverified& use, ContextId context);
-  // See lb::tables_behind(). It starts the lookup.
-  std::optional<lb::TableSet> tables_behind(const parser::Name& relation, ContextId context);
   // False if the catalog is known to have no permanent relation with that name in any schema.
   bool may_have_relation(std::string_view name, ContextId context);
   // Empty if it is unknown.

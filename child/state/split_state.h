@@ -5,10 +5,6 @@
 // all of its reads, as on one server.
 #pragma once
 
-#include <algorithm>
-#include <span>
-#include <vector>
-
 #include "common/base/clock.h"
 #include "lb/eligible.h"
 
@@ -54,20 +50,13 @@ public:
   }
   void end_reads() { reads_ = Reads::Ended; }
 
-  // A read of these tables is sent to a standby. The keys are those of shmem::RecentWrites.
-  void add_read(int node, std::span<const std::uint64_t> keys, std::int64_t now_ms) {
-    if (!has_read()) first_read_ms_ = now_ms;
+  // A read of a table is sent to a standby. It takes no lock on the primary.
+  void add_read(int node) {
+    has_read_ = true;
     if (anchor_ == Anchor::None) anchor_ = Anchor::Missing;
     unconfirmed_.set(static_cast<std::size_t>(node));
-    for (const std::uint64_t key : keys) {
-      if (keys_.size() < kMaxKeys && std::ranges::find(keys_, key) == keys_.end())
-        keys_.push_back(key);
-    }
   }
-  bool has_read() const { return first_read_ms_ != 0; }
-  std::int64_t first_read_ms() const { return first_read_ms_; }
-  std::span<const std::uint64_t> read_keys() const { return keys_; }
-  void forget_read_keys() { keys_.clear(); }
+  bool has_read() const { return has_read_; }
   // The standbys that may have shown it a commit which the primary does not show yet.
   const lb::NodeSet& unconfirmed() const { return unconfirmed_; }
   void confirm(int node) { unconfirmed_.reset(static_cast<std::size_t>(node)); }
@@ -76,22 +65,18 @@ public:
   void clear() {
     anchor_ = Anchor::None;
     reads_ = Reads::Undecided;
-    first_read_ms_ = 0;
+    has_read_ = false;
     unconfirmed_.reset();
-    keys_.clear();
   }
 
 private:
-  static constexpr std::size_t kMaxKeys = 1024;
-
-  std::vector<std::uint64_t> keys_;
   lb::NodeSet unconfirmed_;
-  std::int64_t first_read_ms_ = 0;
   std::uint64_t connection_ = 0; // Backend::serial
   Monotonic anchored_at_{};
   int node_ = -1;
   Anchor anchor_ = Anchor::None;
   Reads reads_ = Reads::Undecided;
+  bool has_read_ = false;
   bool lifts_idle_timeout_ = false;
 };
 

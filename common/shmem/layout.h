@@ -39,7 +39,6 @@
 #include "common/shmem/server_reports.h"
 #include "common/shmem/service_row.h"
 #include "common/shmem/session_rows.h"
-#include "common/shmem/table_locks.h"
 #include "common/shmem/usage_table.h"
 #include "common/shmem/views/wal_positions.h"
 #include "common/shmem/warnings.h"
@@ -82,7 +81,6 @@ struct ServerStatus {
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
-  TableLocks table_locks{};
   std::atomic<std::int64_t> pooler_changed_at{0};  // PoolerState::changed_at, after it is published
   std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
   // Clients that children have disconnected for max_total_client_state_size.

@@ -149,83 +149,48 @@ TEST_F(SplitTransactionTest, a_silent_standby_delays_the_write_only_until_a_time
   cluster_.thaw(node);
 }
 
-TEST_F(SplitTransactionTest, a_migration_after_the_read_fails_the_write) {
-  for (const char* migration :
-       {"ALTER TABLE acct ALTER bal TYPE bigint USING bal * 100",
-        "BEGIN; LOCK public.acct; UPDATE acct SET bal = bal * 100; COMMIT",
-        "BEGIN; CREATE TABLE new AS SELECT id, bal * 100 AS bal FROM acct; "
-        "ALTER TABLE acct RENAME TO old; ALTER TABLE new RENAME TO acct; COMMIT"}) {
-    SCOPED_TRACE(migration);
-    start_pool();
-    Connection client = connect();
-    ASSERT_GT(begin_and_read(client), 0);
-    connect().must(migration);
-    EXPECT_EQ(client.exec(kWrite).sqlstate, "40001");
-    EXPECT_EQ(client.exec("COMMIT").tag, "ROLLBACK");
-    EXPECT_EQ(direct_.value(kRead), "500");
-    EXPECT_EQ(begin_and_read(client), 0) << "the retry holds its lock on the primary";
-    client.must(kWrite);
-    client.must("COMMIT");
-  }
-}
-
-TEST_F(SplitTransactionTest, only_a_lock_on_a_table_that_was_read_is_a_conflict) {
-  start_pool();
-  Connection client = connect();
-  ASSERT_GT(begin_and_read(client), 0);
-  connect().must("ALTER TABLE written ADD x int; ALTER TABLE acct SET (fillfactor = 90)");
-  client.must("INSERT INTO written(v) VALUES ('late')");
-  connect().must("BEGIN; LOCK acct; COMMIT");
-  EXPECT_EQ(client.exec("COMMIT").sqlstate, "40001");
-  EXPECT_EQ(client.transaction(), 'I');
-  EXPECT_EQ(client.value("SELECT count(*) FROM written WHERE v = 'late'"), "0");
-
-  ASSERT_TRUE(weir_->reaches_standby(client, "TABLE plain"));
-  client.must("BEGIN");
-  EXPECT_GT(weir_->node_of(client, "TABLE plain"), 0);
-  client.must("LOCK plain");
-  client.must(kWrite);
-  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT") << "its own lock";
-}
-
-TEST_F(SplitTransactionTest, a_lock_on_a_partition_or_a_view_counts_for_its_table) {
-  direct_.must("CREATE TABLE whole (bal int) PARTITION BY RANGE (bal); "
-               "CREATE TABLE part PARTITION OF whole DEFAULT; CREATE VIEW shown AS TABLE acct");
+TEST_F(SplitTransactionTest, ddl_fails_no_other_transaction) {
+  direct_.must("CREATE VIEW shown AS TABLE acct");
+  sql(0, "CREATE ROLE stranger LOGIN");
   cluster_.wait_replayed();
-  for (const auto& [read, locked] : {std::pair("whole", "part"), std::pair("acct", "shown")}) {
-    SCOPED_TRACE(locked);
-    start_pool();
-    Connection client = connect();
-    Connection migration = connect();
-    const std::string query = std::string("TABLE ") + read;
-    ASSERT_TRUE(weir_->reaches_standby(client, query));
-    client.must("BEGIN");
-    ASSERT_GT(weir_->node_of(client, query), 0);
-    migration.must(std::string("BEGIN; LOCK ") + locked);
-    Connection observer = connect();
-    const std::string route = std::string("SHOW ROUTE 'TABLE ") + locked + "'";
-    expect_soon("the lookup",
-                [&] { return observer.exec(route).text().find("PlainRead") != route.npos; });
-    migration.must("COMMIT");
-    EXPECT_EQ(client.exec(kWrite).sqlstate, "40001");
+  start_pool();
+  Connection client = connect();
+  for (const auto& [user, ddl] : std::initializer_list<std::pair<const char*, const char*>>{
+           {"app", "ALTER TABLE acct ADD note text"},
+           {"app", "ALTER TABLE acct ADD IF NOT EXISTS note text"},
+           {"app", "ALTER TABLE acct ADD FOREIGN KEY (bal) REFERENCES absent NOT VALID"},
+           {"app", "BEGIN; LOCK shown; COMMIT"},
+           {"app", "CREATE TEMP TABLE own (); DROP TABLE own"},
+           {"stranger", "TRUNCATE acct"},
+           {"app", "TRUNCATE acct"}}) {
+    SCOPED_TRACE(ddl);
+    cluster_.wait_replayed();
+    ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+    ASSERT_GT(begin_and_read(client), 0) << "earlier DDL keeps no transaction on the primary";
+    Connection(weir_->conninfo(user)).exec(ddl);
+    EXPECT_EQ(client.exec("INSERT INTO written(v) VALUES ('late')").tag, "INSERT 0 1");
+    EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
   }
 }
 
-TEST_F(SplitTransactionTest, a_lock_in_another_tenants_schema_is_no_conflict) {
-  direct_.must("CREATE SCHEMA tenant; CREATE TABLE tenant.acct (id int)");
+TEST_F(SplitTransactionTest, an_import_keeps_its_rows_while_a_migration_waits_for_it) {
   start_pool();
-  Connection client = connect();
+  Connection import = connect();
   Connection migration = connect();
-  migration.must("SET search_path = tenant");
-  ASSERT_GT(begin_and_read(client), 0);
-  migration.must("TRUNCATE acct");
-  client.must(kWrite);
-  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
-
-  ASSERT_GT(begin_and_read(client), 0);
-  migration.must("SET search_path = public; TRUNCATE acct");
-  EXPECT_EQ(client.exec(kWrite).sqlstate, "40001");
-  client.must("ROLLBACK");
+  ASSERT_GT(begin_and_read(import), 0);
+  const auto add_row = [&] {
+    for (const char* step : {"SAVEPOINT s", "INSERT INTO written(v) VALUES ('counted')", "RELEASE s"})
+      import.must(step);
+  };
+  add_row();
+  import.must(kWrite);
+  const Pending alter(migration, "ALTER TABLE acct ADD note text");
+  expect_soon("the migration waits",
+              [&] { return sql(0, "SELECT count(*) FROM pg_locks WHERE NOT granted") == "1"; });
+  add_row();
+  EXPECT_EQ(import.exec("COMMIT").tag, "COMMIT");
+  EXPECT_TRUE(alter.answer().ok());
+  EXPECT_EQ(sql(0, kCount), "2");
 }
 
 TEST_F(SplitTransactionTest, a_hint_a_pattern_or_a_setting_keeps_it_on_the_primary) {

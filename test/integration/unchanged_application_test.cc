@@ -142,14 +142,13 @@ TEST_F(UnchangedApplicationTest, advice_names_what_moved_a_transaction) {
   EXPECT_EQ(std::ranges::count(console("SHOW ADVICE").rows.at(0), "BeginReadWrite"), 1)
       << "a parameter comes first";
 
-  client.must("ALTER TABLE written ADD note text");
   expect_soon("the cause of a move", [&] {
     console("RESET STATEMENTS");
     client.must("BEGIN");
     const bool began_on_standby = weir_->node_of(client, kRead) > 0;
-    client.must(kCount);
+    client.must(std::string("/*pgweir: primary*/ ") + kCount);
     client.must("COMMIT");
-    return began_on_standby && advises("RecentlyLocked");
+    return began_on_standby && advises("HintPrimary");
   });
 }
 

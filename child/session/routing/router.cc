@@ -319,7 +319,7 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
   const lb::Target target = target_of(batch, items, all_known);
   split_.on_routed(batch, target);
   std::optional<lb::Reason> cause = protocol_objection(batch, plan, target.read_only);
-  if (!cause) cause = split_.objection(batch, plan, target);
+  if (!cause) cause = split_.objection(batch, target);
   if (cause) {
     if (core_.transaction.on_standby()) return move_to_primary(*cause);
     core_.attempt.require_primary(*cause);

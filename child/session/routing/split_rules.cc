@@ -10,15 +10,6 @@ namespace {
 using Anchor = SplitState::Anchor;
 using parser::StatementKind;
 
-// An application that locks a table regularly then gets no further conflicts, and a read waits for
-// a running ALTER TABLE as on one server.
-constexpr Milliseconds kRecentLock{60'000};
-
-std::span<const std::uint64_t> read_keys_of(const RoutePlan::Entry& entry) {
-  const TableKeys& keys = (entry.executed != nullptr ? entry.executed : entry.text)->reads;
-  return {keys.data(), keys.size()};
-}
-
 bool may_write(const Batch& batch, const RoutePlan& plan) {
   return batch.kind == Batch::Kind::Function || plan.any([](const RoutePlan::Entry& one) {
     return one.executed != nullptr
@@ -63,13 +54,6 @@ Error began_without_primary() {
       "Nothing was committed. Retry the transaction.");
 }
 
-Error table_was_locked() {
-  return make_error(
-      sqlstate::kSerializationFailure, "could not serialize access due to a concurrent table lock",
-      "Another client has altered or locked a table that this transaction has read on a standby.",
-      "Nothing was committed. Retry the transaction.");
-}
-
 } // namespace
 
 bool SplitRules::applies(const Batch& batch, const lb::Target& target) const {
@@ -104,7 +88,7 @@ bool SplitRules::is_unopened() const {
   return is_off_primary && is_on() && !has_read_only_mode() && core_.anchor() == nullptr;
 }
 
-std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RoutePlan& plan,
+std::optional<lb::Reason> SplitRules::objection(const Batch& batch,
                                                 const lb::Target& target) const {
   const bool may_use_standby = is_one_of(target.scope, lb::Scope::AnyReadable, lb::Scope::Node) ||
                                target.reason == lb::Reason::BlockOnStandby;
@@ -112,13 +96,8 @@ std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RouteP
   if (core_.transaction.on_standby() && is_on() && !target.read_only &&
       reads_in_next_transaction(batch))
     return lb::Reason::TransactionControl;
-  if (!applies(batch, target)) return std::nullopt;
-  if (split_.anchor() == Anchor::Refused) return lb::Reason::BeginReadWrite;
-  const std::int64_t since = std::max<std::int64_t>(client_.now_ms() - kRecentLock.count(), 0);
-  const bool is_locked = plan.any([&](const RoutePlan::Entry& one) {
-    return client_.services.recent_tables.last_lock(read_keys_of(one)) > since;
-  });
-  return is_locked && expects_primary() ? std::optional(lb::Reason::RecentlyLocked) : std::nullopt;
+  const bool needs_other_level = split_.anchor() == Anchor::Refused && applies(batch, target);
+  return needs_other_level ? std::optional(lb::Reason::BeginReadWrite) : std::nullopt;
 }
 
 bool SplitRules::allows_reads_aside() const {
@@ -136,21 +115,12 @@ std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& p
   if (has_failed) return std::nullopt;
   const bool runs_nothing = batch.extended() && !batch.has_execute();
   if (runs_nothing) return std::nullopt;
-  // What follows the end of the transaction is no part of it.
-  const bool ends_first = begins_with_end(batch);
-  const bool writes = !ends_first && may_write(batch, plan);
   const bool lacks_anchor = split_.anchor() == Anchor::Missing ||
                             (split_.anchor() == Anchor::Open && core_.anchor() == nullptr);
-  const bool goes_on_unanchored = lacks_anchor && !has_read_only_mode() && !ends_first;
-  if (goes_on_unanchored && (writes || uses_transaction_time(batch, plan)))
-    return client_.as_server_loss(began_without_primary());
-  const bool commits_write = writes_.has_known_write() && batch.any_executed([](auto& one) {
-    return one.kind == StatementKind::Commit;
-  });
-  if (!writes && !commits_write) return std::nullopt;
-  const bool locked_since_read =
-      client_.services.recent_tables.last_lock(split_.read_keys()) >= split_.first_read_ms();
-  return locked_since_read ? std::optional(table_was_locked()) : std::nullopt;
+  // What follows the end of the transaction is no part of it.
+  if (!lacks_anchor || has_read_only_mode() || begins_with_end(batch)) return std::nullopt;
+  if (!may_write(batch, plan) && !uses_transaction_time(batch, plan)) return std::nullopt;
+  return client_.as_server_loss(began_without_primary());
 }
 
 void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
@@ -163,15 +133,11 @@ void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
 
 void SplitRules::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
   if (!client_.is_writable(backend)) {
-    if (!core_.attempt.reads_tables() || !applies(batch, core_.attempt.target())) return;
-    for (const RoutePlan::Entry& entry : plan.entries)
-      split_.add_read(backend.node(), read_keys_of(entry), client_.now_ms());
+    if (core_.attempt.reads_tables() && applies(batch, core_.attempt.target()))
+      split_.add_read(backend.node());
     return;
   }
   if (!is_in_transaction(batch)) return;
-  // From here on the transaction has locks of its own, which would count as another client's.
-  if (plan.any_statement([](auto& one) { return one.locks_exclusively; }))
-    split_.forget_read_keys();
   const bool is_known =
       batch.kind != Batch::Kind::Function && batch.complete() && !batch.leaves_portal();
   if (!is_known || plan.any(std::not_fn(leaves_no_trace))) split_.end_reads();

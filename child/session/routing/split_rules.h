@@ -1,6 +1,5 @@
 // The rules of transaction_routing = split (rule 51): when a transaction needs its anchor, when its
-// reads may leave the primary, and when it must fail because one server would have given another
-// result. The state is in SplitState.
+// reads may leave the primary, and when it must fail because it has read without an anchor. The state is in SplitState.
 #pragma once
 
 #include "child/routing/route_plan.h"
@@ -24,7 +23,7 @@ public:
   // The transaction may write and has no anchor yet, so now() would follow a cached read.
   bool is_unopened() const;
   // Why a batch with this target must use the primary after all.
-  std::optional<lb::Reason> objection(const Batch& batch, const RoutePlan& plan,
+  std::optional<lb::Reason> objection(const Batch& batch,
                                       const lb::Target& target) const;
   // The transaction is on the primary, but has done nothing there that a standby would miss.
   bool allows_reads_aside() const;

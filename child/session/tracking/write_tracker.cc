@@ -56,7 +56,6 @@ void WriteTracker::before_send(const Backend& backend, const Batch& batch, const
     add(entry.executed != nullptr ? *entry.executed : *entry.text, entry.executed != nullptr,
         &batch);
   }
-  locks_.on_sent(plan);
   // A read that a standby has refused may write after all.
   const bool refused =
       core_.attempt.resent() && core_.attempt.primary_only() && core_.attempt.is_read();
@@ -209,7 +208,6 @@ void WriteTracker::on_transaction_end() {
   if (opening_ != 0)
     client_.services.write_predictor.record(std::exchange(opening_, 0), !keys_.empty(),
                                             std::exchange(read_work_, 0));
-  locks_.on_transaction_end();
   if (idle()) return;
   if (!keys_.empty()) publish();
   if (core_.exchange.replies().exchanges() > 0 || core_.exchange.replies().unsynced()) return;

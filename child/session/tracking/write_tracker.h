@@ -1,10 +1,10 @@
 // What a session has written, for causal reads, disable_load_balance_on_write and predict_writes.
 #pragma once
 
+#include "child/routing/recent_tables.h"
 #include "analysis/written_tables.h"
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
-#include "child/session/tracking/held_locks.h"
 #include "child/session/tracking/pending_write.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
@@ -85,7 +85,6 @@ private:
   const ClientContext& client_;
   const SideEffectTracker& effects_;
   PendingWrite pending_{client_};
-  HeldLocks locks_{core_};
   // These five are of the current transaction.
   std::uint64_t opening_ = 0;  // see RoutePlan
   std::int64_t read_work_ = 0; // see WritePredictor
