@@ -32,8 +32,11 @@ NodeWorkReporter::NodeWorkReporter(Runtime& runtime, const Cluster& cluster, Ses
 
 void NodeWorkReporter::update() {
   shmem::ChildRow& row = runtime_.context().mapping->child_row(runtime_.context().slot);
-  if (report_drains(row)) poll_.arm(kDrainPoll);
-  if (report_switchover(row)) poll_.arm(kSwitchoverPoll);
+  const bool blocks_switchover = report_switchover(row);
+  const bool blocks_drain = report_drains(row);
+  row.work_epoch.store(cluster_.nodes().epoch, std::memory_order_release);
+  if (blocks_switchover || blocks_drain)
+    poll_.arm(blocks_switchover ? kSwitchoverPoll : kDrainPoll);
 }
 
 bool NodeWorkReporter::report_switchover(shmem::ChildRow& row) {
@@ -65,7 +68,6 @@ bool NodeWorkReporter::report_drains(shmem::ChildRow& row) {
     count.publish(row.work.at(static_cast<std::size_t>(id)));
     busy = busy || count.clients > 0;
   }
-  row.work_epoch.store(nodes.epoch, std::memory_order_release);
   return busy;
 }
 

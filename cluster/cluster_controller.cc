@@ -33,13 +33,14 @@ void ClusterController::update() {
   while (cluster_.drains.settle(cluster_.config(), cluster_.stored.primary(), cluster_.layout(),
                                 cluster_.proven_standbys()))
     cluster_.publish();
+  members.share_overdue_drain(cluster_.drains.is_overdue(cluster_.config()));
 
   // Then the decisions that need a current table. Each publishes what it changes.
   if (config::knows_roles(cluster_.config())) {
     upkeep_.update(change_.state());
     followers_.repoint_latecomers(change_.state().is_free());
     change_.update();
-    keeper_.update(change_.state().holds_clients() && change_.state().step != ChangeStep::Draining);
+    keeper_.update(change_.state().holds_clients() && change_.state().step >= ChangeStep::Fencing);
     reporter_.update();
   } else {
     // A reload may have removed the check user in the middle of a change.

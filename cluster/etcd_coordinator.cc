@@ -81,6 +81,7 @@ void EtcdCoordinator::synchronize() {
   collect_answers();
   if (!word_.known) return;
   apply_decisions();
+  if (word_.other_is_overdue) nodes_.abandon_anchors();
   settle_agreement();
   propose();
 }
@@ -155,11 +156,21 @@ void EtcdCoordinator::settle_agreement() {
   }
   const bool accepted = agreement.serial > 0;
   if (accepted && word_.known_by_all >= agreement.serial) return finish_agreement({});
-  if (monotonic_now() < agreement.deadline) return;
-  finish_agreement(switching_ >= 0 && accepted
+  if (monotonic_now() < agreement.deadline + (awaits_clients() ? kAbandonTime : Milliseconds()))
+    return;
+  finish_agreement(awaits_clients()
                        ? "a client of another member had a transaction open "
                          "for too long; the switchover is canceled"
                        : "the watchdog members did not agree in time; see SHOW POOL_WATCHDOG");
+}
+
+bool EtcdCoordinator::awaits_clients() const {
+  return switching_ >= 0 && agreement_ && agreement_->serial > 0;
+}
+
+void EtcdCoordinator::share_overdue_drain(bool is_overdue) {
+  const bool overdue = is_overdue || (awaits_clients() && monotonic_now() >= agreement_->deadline);
+  if (std::exchange(own_.overdue, overdue) != overdue) notify();
 }
 
 void EtcdCoordinator::finish_agreement(const std::string& refusal) {

@@ -32,6 +32,7 @@ public:
   void forward(const shmem::NodeRequest& request, const Answer& answer) override;
   std::int64_t share_pause(std::int64_t stamp) override;
   std::string share_obstacle(const std::string& own) override;
+  void share_overdue_drain(bool is_overdue) override;
   void offer_synchronous(const shmem::SynchronousOffer& offer) override;
   shmem::SharedSynchronous shared_synchronous() const override { return word_.synchronous; }
   void synchronize() override;
@@ -53,6 +54,8 @@ private:
   void collect_answers();
   void apply_decisions();
   void settle_agreement();
+  // The members have accepted a switchover, and their open transactions are finishing.
+  bool awaits_clients() const;
   void finish_agreement(const std::string& refusal);
   void propose();
   void send(const NodeProposal& proposal);

@@ -311,6 +311,7 @@ private:
     board_.parent.read(word_);
     pgweir_->applied(word_.applied);
     pgweir_->pause(word_.pause_stamp);
+    pgweir_->report_overdue(word_.overdue);
     pgweir_->offer(word_.synchronous);
     pgweir_->report_obstacle(word_.obstacle.view());
     const bool no_clients = word_.stage == ParentWord::Stage::Leave;
@@ -387,6 +388,7 @@ private:
       const Member* leader = cluster.member(next.leader);
       next.leaders_obstacle.assign(leader != nullptr ? leader->record.obstacle : "");
       next.drains = peer_drains(table_, cluster, next.self);
+      next.other_is_overdue = other_is_overdue(cluster, next.self);
       next.findings = checks_->look(config_->delegate_ip.empty() || vip_->keeper().held() ||
                                         vip_->keeper().is_locked_elsewhere(),
                                     monotonic_now());
@@ -399,7 +401,8 @@ private:
     const auto news = [](const WatchdogWord& word) {
       return std::tuple(word.state, word.known, word.left, word.leader, word.leads_until_ms != 0,
                         word.serial, word.known_by_all, word.wish_answered, word.alone,
-                        word.pause_stamp, word.synchronous, word.has_address);
+                        word.pause_stamp, word.synchronous, word.has_address,
+                        word.other_is_overdue);
     };
     const bool is_news = news(next) != news(published_) || next.drains != published_.drains;
     if (next.alone != published_.alone)

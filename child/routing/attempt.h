@@ -37,6 +37,7 @@ public:
   void use(int node, bool aside = false) {
     node_ = node;
     aside_ = aside;
+    awaits_anchor_ = false;
   }
   void choose_again() { node_ = -1; }
   void exclude(int node) {
@@ -102,7 +103,14 @@ public:
     arrived_at_us_ = 0;
     writes_epoch_.reset();
     awaits_replay_ = false;
+    awaits_anchor_ = true;
     choose_again();
+  }
+  bool awaits_anchor() const { return awaits_anchor_; }
+  // Its wait for a standby begins now.
+  void on_anchor_missing() {
+    awaits_anchor_ = false;
+    deadline_ = {};
   }
   int drawn() const { return drawn_; }
   bool awaits_replay() const { return awaits_replay_; }
@@ -206,6 +214,7 @@ private:
   bool tied_ = false;
   bool reads_tables_ = false;
   bool awaits_replay_ = false;
+  bool awaits_anchor_ = false;
   bool resent_ = false;
   bool may_restart_ = false;
   bool restarted_ = false;

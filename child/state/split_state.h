@@ -17,13 +17,10 @@ public:
     Open,     // unless its connection has been lost since
     Complete, // the transaction is on the primary, and began there before its reads
     Refused,  // the primary's default is not READ COMMITTED, so no read may use a standby
-    Missing,  // it has read without one
+    Missing,  // it reads without one, because there was no primary for too long
   };
   // Whether its reads return to the standbys while it is on the primary.
   enum class Reads : std::uint8_t { Undecided, Aside, Ended };
-  // A switchover or a drain waits for an anchor until it has this age, so that short transactions
-  // can still write and long readers delay nothing.
-  static constexpr Milliseconds kAnchorGrace{1000};
 
   Anchor anchor() const { return anchor_; }
   // These three are of an Open anchor.
@@ -31,13 +28,9 @@ public:
     return anchor_ == Anchor::Open && connection == connection_;
   }
   bool lifts_idle_timeout() const { return lifts_idle_timeout_; }
-  // -1 if there is none, or it is older than kAnchorGrace.
-  int young_anchor_node(Monotonic now) const {
-    return anchor_ == Anchor::Open && now - anchored_at_ < kAnchorGrace ? node_ : -1;
-  }
-  void open_anchor(int node, std::uint64_t connection, Monotonic now, bool lifts_idle_timeout) {
+  Monotonic anchored_at() const { return anchored_at_; }
+  void open_anchor(std::uint64_t connection, Monotonic now, bool lifts_idle_timeout) {
     anchor_ = Anchor::Open;
-    node_ = node;
     connection_ = connection;
     anchored_at_ = now;
     lifts_idle_timeout_ = lifts_idle_timeout;
@@ -73,7 +66,6 @@ private:
   lb::NodeSet unconfirmed_;
   std::uint64_t connection_ = 0; // Backend::serial
   Monotonic anchored_at_{};
-  int node_ = -1;
   Anchor anchor_ = Anchor::None;
   Reads reads_ = Reads::Undecided;
   bool has_read_ = false;

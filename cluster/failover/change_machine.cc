@@ -4,6 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "cluster/failover/drain_state.h"
+
 namespace weir::cluster {
 namespace {
 
@@ -15,7 +17,8 @@ constexpr Milliseconds kObjectionLife = 5s;
 constexpr Milliseconds kFirstRetry = 10s; // doubles with each failure, five times
 constexpr Milliseconds kFailedCommandGrace = 10s;
 constexpr Milliseconds kSeenAfterPromote = 10s;
-constexpr Milliseconds kUnchangedFor = 1s; // longer than a promotion can go unnoticed
+constexpr Milliseconds kLeastAfterDrain = 5s; // for the steps up to the promotion
+constexpr Milliseconds kUnchangedFor = 1s;    // longer than a promotion can go unnoticed
 
 void add_once(std::vector<int>& nodes, NodeId node) {
   if (node.known() && std::ranges::count(nodes, node.number()) == 0) nodes.push_back(node.number());
@@ -65,6 +68,11 @@ private:
     if (step != Verifying) state_.since = facts_.now;
     // A switchover has its whole time again after the other members have drained.
     if (step == Probing || step == Draining) limit(limits_.switchover);
+    if (step == Abandoning) limit(kAbandonTime);
+    // A transaction that has ended just in time must not make the later steps fail.
+    if (step == Fencing && is(ChangeKind::Switchover) && state_.deadline)
+      state_.deadline =
+          std::max(*state_.deadline, facts_.now + std::min(kLeastAfterDrain, limits_.switchover));
     if (step == Agreeing) limit(is(ChangeKind::Failover) ? limits_.promotion : 0ms);
     if (step == Promoting) {
       const bool by_command = is(ChangeKind::Failover) && facts_.mandate == Mandate::RunCommand;
@@ -247,6 +255,7 @@ private:
 
   void run_command() {
     const ChangeFailure failure = command_failure();
+    if (failure == ChangeFailure::Timeout && state_.step == Draining) return enter(Abandoning);
     // Until the promotion everything can be undone. After it, success outweighs a failure.
     const bool can_undo = state_.step < Promoting;
     if (failure != ChangeFailure::None && (can_undo || !step_is_done())) return abort(failure);
@@ -259,7 +268,7 @@ private:
   }
 
   bool step_is_done() const {
-    if (state_.step == Draining) return facts_.drained;
+    if (state_.step == Draining || state_.step == Abandoning) return facts_.drained;
     if (state_.step != Verifying) return facts_.task == TaskState::Done;
     // In a switchover the old primary keeps its place in the node table until it is fenced.
     return is(ChangeKind::Switchover) ? facts_.target_writable && !facts_.target_lost
@@ -275,7 +284,8 @@ private:
     if (needs_primary && facts_.primary_lost) return ChangeFailure::PrimaryLost;
     if (uses_servers && facts_.target_lost) return ChangeFailure::TargetLost;
     if (task_failed) return ChangeFailure::TaskFailed;
-    return timed_out() ? ChangeFailure::Timeout : ChangeFailure::None;
+    const bool has_writers = state_.step == Abandoning && facts_.counted && !facts_.drained;
+    return timed_out() || has_writers ? ChangeFailure::Timeout : ChangeFailure::None;
   }
 
   void abort(ChangeFailure failure) {

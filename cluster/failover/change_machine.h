@@ -8,6 +8,7 @@
 //   Agreeing       x         x         x       the other members stop using the old primary
 //   Rechecking     x                           the target has their last commits (synchronous_mode)
 //   Draining                           x       new writes wait, and open transactions finish
+//   Abandoning                         x       after the timeout, those that only read are given up
 //   Fencing                  x         x       the old primary is fenced, or made read-only
 //   Following                          x       the target replays the last WAL
 //   Cascading                          x       the other standbys leave the old primary
@@ -40,6 +41,7 @@ enum class ChangeStep : std::uint8_t {
   Agreeing,
   Rechecking,
   Draining,
+  Abandoning,
   Fencing,
   Following,
   Cascading,
@@ -50,7 +52,8 @@ enum class ChangeStep : std::uint8_t {
 };
 enum class ChangeFailure : std::uint8_t { None, TaskFailed, Timeout, PrimaryLost, TargetLost };
 BOOST_DESCRIBE_ENUM(ChangeStep, Idle, Checking, Probing, Choosing, Agreeing, Rechecking, Draining,
-                    Fencing, Following, Cascading, Promoting, Verifying, Repointing, Reopening)
+                    Abandoning, Fencing, Following, Cascading, Promoting, Verifying, Repointing,
+                    Reopening)
 BOOST_DESCRIBE_ENUM(ChangeFailure, None, TaskFailed, Timeout, PrimaryLost, TargetLost)
 
 // Failed: the server is unchanged. Uncertain: a promotion failed, but may still take effect.
@@ -106,6 +109,7 @@ struct ChangeFacts {
   bool target_lost = false;
   bool target_writable = false;
   bool drained = false;
+  bool counted = false;   // `drained` reflects the current node table
   bool unchanged = false; // the old primary is back, and the target streams from it
   bool needs_recheck = false;
   TaskState task = TaskState::Running; // of the current step

@@ -9,7 +9,7 @@ std::string timeout_reply(const FailedChange& failed) {
   if (state.failed_step == ChangeStep::Probing)
     return fmt::format("node {} or node {} did not respond within {} s", state.primary,
                        state.target, limit);
-  if (state.failed_step == ChangeStep::Draining)
+  if (state.failed_step == ChangeStep::Abandoning)
     return fmt::format("{} client{} had a transaction open on node {} for longer than {} s",
                        failed.open_transactions, failed.open_transactions == 1 ? "" : "s",
                        state.primary, limit);
@@ -70,6 +70,7 @@ std::string_view step_text(ChangeStep step) {
   case ChangeStep::Agreeing: return "waiting for any other watchdog members to agree";
   case ChangeStep::Rechecking: return "reading the standbys' positions again";
   case ChangeStep::Draining: return "holding new writes until open transactions finish";
+  case ChangeStep::Abandoning: return "giving up the transactions that have only read";
   case ChangeStep::Fencing: return "stopping writes on the old primary";
   case ChangeStep::Following: return "waiting for the standby to replay the remaining WAL";
   case ChangeStep::Cascading: return "moving the other standbys behind the target";

@@ -169,6 +169,7 @@ ChangeFacts PrimaryChange::facts() const {
   facts.primary_lost = is_lost(state_.primary);
   facts.target_lost = is_lost(state_.target);
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
+  facts.counted = all_children_counted(cluster_.host.mapping, cluster_.view().epoch);
   facts.drained = drain_state(cluster_.host.mapping, held_epoch_).drained;
   facts.unchanged =
       is_unchanged(cluster_.view(), seen, state_.target.number(), state_.primary.number());
@@ -220,7 +221,7 @@ void PrimaryChange::apply(Transition transition) {
   const ChangeState before = std::exchange(state_, std::move(transition.next));
   const bool switchover = before.runs_command() && before.kind == ChangeKind::Switchover;
   log_outage(before, transition.message);
-  if (before.step == ChangeStep::Draining)
+  if (before.step == ChangeStep::Abandoning)
     open_transactions_ = drain_state(cluster_.host.mapping, held_epoch_).clients;
 
   // One node table carries the fence and the end of the hold, and is stored before the next task.
@@ -277,6 +278,7 @@ void PrimaryChange::start_task() {
     held_at_ = monotonic_now();
     held_epoch_ = cluster_.view().epoch;
     return;
+  case Abandoning: cluster_.nodes.abandon_anchors(); return cluster_.publish();
   case Fencing:
     return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : done({});
   case Following: return servers_->follow(done);

@@ -99,7 +99,7 @@ private:
   Monotonic held_at_{};
   Monotonic blockers_logged_at_{};
   std::uint64_t held_epoch_ = 0;
-  std::uint32_t open_transactions_ = 0; // when Draining failed
+  std::uint32_t open_transactions_ = 0; // when Abandoning failed
 };
 
 } // namespace weir::cluster

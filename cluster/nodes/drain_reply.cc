@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "cluster/failover/drain_state.h"
 #include "cluster/failover/failover_plan.h"
 
 namespace weir::cluster {
@@ -68,6 +69,10 @@ std::optional<shmem::NodeOutcome> drain_reply(const DrainFacts& facts) {
     return outcome;
   }
   if (facts.limit.count() == 0 || facts.waited < facts.limit) return std::nullopt;
+  // Only anchors may be left, here or on another member.
+  const bool has_other_work = facts.counted_without_anchors && facts.work.clients > 0;
+  if (facts.is_primary && !has_other_work && facts.waited < facts.limit + kAbandonTime)
+    return std::nullopt;
   return shmem::refusal(
       fmt::format("node {} is not idle after {} s: {}. It keeps draining until ATTACH NODE {}",
                   facts.node, facts.limit.count(), obstacle, facts.node));

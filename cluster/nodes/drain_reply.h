@@ -21,6 +21,7 @@ struct DrainFacts {
   shmem::Drain drain;
   bool is_primary = false;
   NodeWorkSum work;
+  bool counted_without_anchors = false;    // see shmem::NodeView::abandons_anchors
   std::optional<shmem::PeerDrain> members; // with use_watchdog
   bool lacks_quorum = false;
   bool is_synchronous = false; // synchronous_mode has not removed it from the list yet

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "cluster/failover/drain_state.h"
 #include "cluster/failover/failover_pause.h"
 #include "common/base/log.h"
 #include "common/config/topology.h"
@@ -14,15 +15,6 @@ namespace {
 constexpr std::chrono::seconds kFinalSampleLimit{2};
 constexpr std::chrono::seconds kDrainLogPeriod{10};
 constexpr std::chrono::seconds kStartAfterAttach{10};
-
-// A child that has not seen this table may still begin a transaction.
-bool all_children_counted(shmem::Mapping& mapping, std::uint64_t epoch) {
-  for (int slot = 0; slot < mapping.children(); ++slot) {
-    const shmem::ChildRow& row = mapping.child_row(slot);
-    if (row.pid != 0 && row.work_epoch.load(std::memory_order_acquire) < epoch) return false;
-  }
-  return true;
-}
 
 } // namespace
 
@@ -79,7 +71,8 @@ bool NodeDrains::settle(const config::Config& config,
                         const std::optional<LastPrimary>& last_primary,
                         const ReplicationLayout& layout, const StandbyNames& proven) {
   watch_primary(last_primary);
-  bool changed = false;
+  bool changed = !nodes_.view().abandons_anchors && is_overdue(config);
+  if (changed) nodes_.abandon_anchors();
   for (int node = 0; node < nodes_.view().count; ++node) {
     const shmem::Drain drain = nodes_.view().at(node).drain;
     if (!drain.waits() || !has_become_idle(node, config)) continue;
@@ -92,6 +85,17 @@ bool NodeDrains::settle(const config::Config& config,
   std::erase_if(commands_,
                 [&](Command& command) { return try_answer(command, config, layout, proven); });
   return false;
+}
+
+// Without a limit, one client that is idle in its transaction would hold all writes for ever.
+bool NodeDrains::is_overdue(const config::Config& config) const {
+  const shmem::NodeView& view = nodes_.view();
+  return std::ranges::any_of(commands_, [&](const Command& command) {
+    const std::chrono::seconds limit =
+        command.limit.count() > 0 ? command.limit : std::chrono::seconds(config.switchover_timeout);
+    const bool drains_primary = command.node == view.primary && !primary_takes_new_work(view);
+    return drains_primary && monotonic_now() - command.since >= limit;
+  });
 }
 
 bool NodeDrains::has_become_idle(int node, const config::Config& config) {
@@ -133,6 +137,8 @@ bool NodeDrains::try_answer(Command& command, const config::Config& config,
   if (view.has(command.node)) facts.drain = view.at(command.node).drain;
   facts.is_primary = command.node == view.primary;
   facts.work = sum_work(mapping_, command.node);
+  facts.counted_without_anchors =
+      view.abandons_anchors && all_children_counted(mapping_, view.epoch);
   if (config.use_watchdog) facts.members = members_.at(static_cast<std::size_t>(command.node));
   facts.lacks_quorum = config.use_watchdog && !has_quorum_;
   facts.waited = std::chrono::duration_cast<Milliseconds>(now - command.since);

@@ -32,6 +32,18 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);
 }
 
+// Continues the two fields that describe a primary's absence.
+void follow_outage(shmem::NodeView& view, const shmem::NodeView& old) {
+  view.abandons_anchors = old.abandons_anchors && !primary_takes_new_work(view);
+  if (view.has(view.primary)) {
+    const shmem::Node& primary = view.at(view.primary);
+    const bool is_drained = primary.drain.active() && primary.drain.idle;
+    if (primary.keeps_connections() && !is_drained) return;
+  }
+  view.primary_lost_at_ms = old.primary_lost_at_ms != 0 ? old.primary_lost_at_ms
+                                                        : monotonic_milliseconds(monotonic_now());
+}
+
 // The checks see the servers one after the other, so a change briefly shows two primaries, and
 // standbys on the wrong timeline. Those nodes stay out of service, but are not reported as faulty.
 constexpr std::chrono::seconds kTransition{3};
@@ -71,6 +83,7 @@ bool NodeTableWriter::update(const config::Config& config) {
     if (config.primary_weight >= 0) primary.weight = config.primary_weight;
     note_primary(primary, seen.at(static_cast<std::size_t>(next->primary)));
   }
+  follow_outage(*next, view_);
   // On the other members, a switchover begins with the fencing of a working primary.
   const bool is_deposed = view_.has(view_.primary) && view_.at(view_.primary).fenced();
   if (view_.held || view_.successor.node >= 0 || is_deposed)
@@ -203,6 +216,11 @@ void NodeTableWriter::set_drain(int node, shmem::Drain drain) {
 void NodeTableWriter::hold(bool held) {
   admin_changed_ = admin_changed_ || view_.held != held;
   view_.held = held;
+}
+
+void NodeTableWriter::abandon_anchors() {
+  if (primary_takes_new_work(view_) || std::exchange(view_.abandons_anchors, true)) return;
+  admin_changed_ = true;
 }
 
 bool NodeTableWriter::announce(shmem::Successor successor) {

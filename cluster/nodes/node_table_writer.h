@@ -32,6 +32,8 @@ public:
   void set_drain(int node, shmem::Drain drain);
   // Clients wait for the primary as if there were none: it is about to be another.
   void hold(bool held);
+  // See shmem::NodeView::abandons_anchors. No effect while the primary takes new work.
+  void abandon_anchors();
   // True if that is a change.
   bool announce(shmem::Successor successor);
   // Another takes the place of NODE as the primary: it is detached, and marked. As an operator's

@@ -40,6 +40,7 @@ void RivalArbiter::look(Policy policy) {
   case Phase::Confirming:
     enter(Phase::Draining);
     cluster_.nodes.hold(true);
+    cluster_.nodes.abandon_anchors(); // any write would rule out the rival
     cluster_.publish();
     held_epoch_ = view.epoch;
     break;

@@ -25,6 +25,8 @@ void NodeTable::publish(NodeView& view, const std::function<void()>& midway) {
   copy.count.store(count, std::memory_order_relaxed);
   copy.primary.store(view.primary, std::memory_order_relaxed);
   copy.held.store(view.held, std::memory_order_relaxed);
+  copy.abandons_anchors.store(view.abandons_anchors, std::memory_order_relaxed);
+  copy.primary_lost_at_ms.store(view.primary_lost_at_ms, std::memory_order_relaxed);
   copy.successor.store(view.successor.node, std::memory_order_relaxed);
   copy.is_promoting.store(view.successor.is_promoting, std::memory_order_relaxed);
   for (std::size_t id = 0; id < count; ++id) {
@@ -46,6 +48,8 @@ bool NodeTable::read(NodeView& view, const std::function<void()>& midway) const 
         clamp_count(static_cast<std::int64_t>(copy.count.load(std::memory_order_relaxed)));
     const auto primary = static_cast<std::int32_t>(copy.primary.load(std::memory_order_relaxed));
     const bool held = copy.held.load(std::memory_order_relaxed);
+    const bool abandons_anchors = copy.abandons_anchors.load(std::memory_order_relaxed);
+    const std::int64_t lost_at_ms = copy.primary_lost_at_ms.load(std::memory_order_relaxed);
     const Successor successor{copy.successor.load(std::memory_order_relaxed),
                               copy.is_promoting.load(std::memory_order_relaxed)};
     words.resize(count * kNodeWords);
@@ -63,6 +67,8 @@ bool NodeTable::read(NodeView& view, const std::function<void()>& midway) const 
     view.count = static_cast<std::int32_t>(count);
     view.primary = epoch == 0 ? -1 : primary;
     view.held = held;
+    view.abandons_anchors = abandons_anchors;
+    view.primary_lost_at_ms = lost_at_ms;
     view.successor = epoch == 0 ? Successor{} : successor;
     return true;
   }

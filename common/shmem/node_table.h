@@ -32,7 +32,9 @@ private:
   struct Copy {
     std::atomic<std::uint64_t> count;
     std::atomic<std::int64_t> primary;
+    std::atomic<std::int64_t> primary_lost_at_ms;
     std::atomic<bool> held;
+    std::atomic<bool> abandons_anchors;
     std::atomic<bool> is_promoting;
     std::atomic<std::int32_t> successor;
     std::array<std::atomic<std::uint64_t>, kNodeWords * kMaxNodes> words;

@@ -72,6 +72,7 @@ struct ParentWord {
   FixedText<64> who;
   std::int64_t applied = 0;     // all decisions up to that serial are in effect here
   std::int64_t pause_stamp = 0; // cluster/failover/failover_pause.h
+  bool overdue = false; // a drain or switchover has waited its timeout for the others' clients
   SynchronousOffer synchronous;
   ObstacleText obstacle;
 };
@@ -117,10 +118,11 @@ struct WatchdogWord {
   bool known = false; // the agreed state is known
   bool left = false;  // the others were told that this pgweir stops
   bool wish_accepted = false;
-  bool has_address = false;     // or leads, if there is none
-  bool alone = false;           // it is one of a pair, and cannot reach the other
-  std::int64_t pause_stamp = 0; // as stored in etcd
-  std::int32_t self = -1;       // of pgpool_node_id
+  bool has_address = false;      // or leads, if there is none
+  bool alone = false;            // it is one of a pair, and cannot reach the other
+  bool other_is_overdue = false; // see ParentWord::overdue
+  std::int64_t pause_stamp = 0;  // as stored in etcd
+  std::int32_t self = -1;        // of pgpool_node_id
   std::int32_t leader = -1;
   std::int64_t leads_until_ms = 0; // by the monotonic clock; 0: it does not
   std::int64_t serial = 0;         // of the last decision

@@ -179,7 +179,8 @@ TEST_F(SplitTransactionTest, an_import_keeps_its_rows_while_a_migration_waits_fo
   Connection migration = connect();
   ASSERT_GT(begin_and_read(import), 0);
   const auto add_row = [&] {
-    for (const char* step : {"SAVEPOINT s", "INSERT INTO written(v) VALUES ('counted')", "RELEASE s"})
+    for (const char* step :
+         {"SAVEPOINT s", "INSERT INTO written(v) VALUES ('counted')", "RELEASE s"})
       import.must(step);
   };
   add_row();
@@ -306,13 +307,110 @@ TEST_F(SplitTransactionTest, clients_take_turns_and_leave_their_connections_open
   reader.must("COMMIT");
 }
 
-TEST_F(SplitTransactionTest, a_reader_survives_a_switchover_and_does_not_delay_it) {
+TEST_F(SplitTransactionTest, it_waits_for_a_drained_primary_and_the_drain_waits_for_it) {
+  start_pool();
+  Connection open = connect();
+  Connection later = connect();
+  Connection report = connect();
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  ASSERT_GT(begin_and_read(open), 0);
+  const Pending drain(admin, "DRAIN NODE 0");
+  expect_logged("node 0 is draining");
+  later.must("BEGIN");
+  const Pending read(later, kRead);
+  EXPECT_GT(begin_and_read(report, "BEGIN READ ONLY"), 0);
+  report.must("SELECT pg_sleep(1.2)");
+  EXPECT_TRUE(drain.running());
+  EXPECT_TRUE(read.running());
+  open.must(kWrite);
+  EXPECT_EQ(open.exec("COMMIT").tag, "COMMIT");
+  ASSERT_TRUE(drain.answer().ok());
+  cluster_.stop(0);
+  cluster_.start(0);
+  admin.must("ATTACH NODE 0");
+  EXPECT_EQ(read.answer().value(), "6");
+  later.must(kWrite);
+  EXPECT_EQ(later.exec("COMMIT").tag, "COMMIT");
+}
+
+TEST_F(SplitTransactionTest, a_drain_gives_up_a_reader_at_its_timeout_but_no_writer) {
+  start_pool({{"switchover_timeout", "1"}});
+  for (const char* drain : {"DRAIN NODE 0 TIMEOUT 1", "DRAIN NODE 0"}) {
+    Connection reader = connect();
+    expect_soon("a read on a standby", [&] { return weir_->node_of(reader, kRead) > 0; });
+    ASSERT_GT(begin_and_read(reader), 0);
+    const Answer drained = console(drain);
+    EXPECT_TRUE(drained.ok()) << drained.text();
+    EXPECT_EQ(reader.value(kRead), "5");
+    EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
+    console("ATTACH NODE 0");
+    expect_soon("the primary is back", [&] { return insert(); });
+  }
+  Connection writer = connect();
+  writer.must(std::string("BEGIN; ") + kWrite);
+  EXPECT_FALSE(console("DRAIN NODE 0 TIMEOUT 1").ok());
+  EXPECT_EQ(writer.exec("COMMIT").tag, "COMMIT");
+}
+
+TEST_F(SplitTransactionTest, a_switchover_waits_for_a_transaction_that_has_read) {
   start_pool({{"backend_weight1", "0"}});
+  Connection client = connect();
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  ASSERT_EQ(begin_and_read(client), 2);
+  const Pending switchover(admin, "SWITCHOVER TO 1 TIMEOUT 60");
+  expect_logged("holding new writes");
+  client.must("SELECT pg_sleep(1.2)");
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  EXPECT_TRUE(switchover.answer().ok());
+  EXPECT_EQ(sql(1, kRead), "6");
+}
+
+TEST_F(SplitTransactionTest, a_primary_that_is_slow_at_logins_still_opens_transactions) {
+  start_pool({{"health_check_timeout", "3"}, {"connect_timeout", "1000"}});
+  Connection client = connect();
+  const pid_t postmaster =
+      std::stoi(sql(0, "SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)"));
+  ::kill(postmaster, SIGSTOP);
+  expect_reason(0, "refuses new connections");
+  EXPECT_GT(begin_and_read(client), 0);
+  EXPECT_EQ(client.exec(kWrite).tag, "UPDATE 1");
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  ::kill(postmaster, SIGCONT);
+}
+
+TEST_F(SplitTransactionTest, it_waits_for_the_next_primary) {
+  start_pool({{"backend_weight1", "0"}});
+  Connection client = connect();
+  cluster_.stop(0);
+  expect_soon("no primary", [&] { return is_down(*weir_, 0); });
+  client.must("BEGIN");
+  const Pending read(client, kRead);
+  expect_soon("it waits", [&] {
+    return std::ranges::any_of(console("SHOW ACTIVITY").rows,
+                               [](auto& row) { return std::ranges::count(row, "primary") > 0; });
+  });
+  cluster_.promote(1);
+  EXPECT_EQ(read.answer().value(), "5");
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+}
+
+class AbandonedReaderTest
+    : public SplitTransactionTest,
+      public testing::WithParamInterface<std::pair<const char*, const char*>> {};
+// transaction_outage_timeout, and the TIMEOUT of the switchover.
+INSTANTIATE_TEST_SUITE_P(Timeouts, AbandonedReaderTest,
+                         testing::Values(std::pair("30s", "2"), std::pair("0", "600")),
+                         [](const auto& one) { return std::string("outage_") + one.param.first; });
+
+TEST_P(AbandonedReaderTest, it_survives_a_switchover_and_cannot_make_it_fail) {
+  start_pool({{"backend_weight1", "0"}, {"transaction_outage_timeout", GetParam().first}});
   Connection reader = connect();
   Connection writer = connect();
   EXPECT_EQ(begin_and_read(reader), 2);
   EXPECT_EQ(begin_and_read(writer), 2);
-  const Answer switched = console("SWITCHOVER TO 1 TIMEOUT 60");
+  const Answer switched = console(std::string("SWITCHOVER TO 1 TIMEOUT ") + GetParam().second);
   ASSERT_TRUE(switched.ok()) << switched.text();
   EXPECT_EQ(reader.value(kRead), "5");
   EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
@@ -323,9 +421,17 @@ TEST_F(SplitTransactionTest, a_reader_survives_a_switchover_and_does_not_delay_i
   EXPECT_EQ(writer.exec("COMMIT").tag, "COMMIT");
 }
 
-TEST_F(SplitTransactionTest, it_reads_without_a_primary_and_cannot_write_later) {
-  start_pool(
-      {{"causal_reads", "session"}, {"causal_reads_outage_timeout", "0"}, {"auto_failback", "on"}});
+class LongOutageTest : public SplitTransactionTest,
+                       public testing::WithParamInterface<const char*> {};
+INSTANTIATE_TEST_SUITE_P(Timeouts, LongOutageTest,
+                         testing::Values("transaction_outage_timeout", "query_wait_timeout"),
+                         [](const auto& one) { return std::string(one.param); });
+
+TEST_P(LongOutageTest, it_reads_without_a_primary_and_cannot_write_later) {
+  start_pool({{"causal_reads", "session"},
+              {"causal_reads_outage_timeout", "0"},
+              {"auto_failback", "on"},
+              {GetParam(), "2s"}});
   Connection before = connect();
   Connection during = connect();
   EXPECT_GT(begin_and_read(before), 0);

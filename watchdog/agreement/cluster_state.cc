@@ -79,6 +79,12 @@ shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self)
   return shared;
 }
 
+bool other_is_overdue(const ClusterState& cluster, int self) {
+  return std::ranges::any_of(cluster.members, [self](const auto& one) {
+    return one.first != self && one.second.record.overdue;
+  });
+}
+
 std::vector<NodeDrain> own_drains(const shmem::NodeView& view) {
   std::vector<NodeDrain> drains;
   for (int node = 0; node < view.count; ++node) {

@@ -65,6 +65,9 @@ std::vector<NodeDrain> own_drains(const shmem::NodeView& view);
 std::array<shmem::PeerDrain, shmem::kMaxNodes> peer_drains(const shmem::NodeView& view,
                                                            const ClusterState& cluster, int self);
 
+// See shmem::ParentWord::overdue.
+bool other_is_overdue(const ClusterState& cluster, int self);
+
 // ANSWER: of all keys under the prefix. OLD: what was read before; values that have not changed are
 // not parsed again.
 ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const ClusterState& old);

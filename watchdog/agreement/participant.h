@@ -72,6 +72,7 @@ public:
   void claim(const VipClaim& vip) { own_.vip = vip; }
   void list_backends(std::vector<std::int32_t> pids) { own_.backend_pids = std::move(pids); }
   void list_drains(std::vector<NodeDrain> drains) { own_.drains = std::move(drains); }
+  void report_overdue(bool overdue) { own_.overdue = overdue; }
   void relay(PeerCommand command, std::vector<PeerReply> replies);
   void etcd_works(bool works) { own_.etcd_works = works; }
   void vip_is_set(bool is_set) { own_.vip_is_set = is_set; }

@@ -180,6 +180,7 @@ struct MemberRecord {
   PeerCommand command;
   std::vector<PeerReply> replies;
   std::vector<NodeDrain> drains;         // of the nodes that were ever drained
+  bool overdue = false;                  // see shmem::ParentWord
   std::int64_t synchronous_version = -1; // see shmem::SynchronousOffer
   bool overrules_synchronous = false;
   bool vip_is_set = false; // `vip.held` is only the right to set it

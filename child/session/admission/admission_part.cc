@@ -26,7 +26,7 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
   if (uses_standby && needs_anchor) return open_anchor(batch, plan, choice.drawn);
   if (Step step = choice.avoids_lag ? admit_lagging(choice, plan) : Step::Next; step != Step::Next)
     return step;
-  if (!is_admitted(client_, core_.transaction, node)) return await_admission(plan);
+  if (!is_admitted(core_, node)) return await_admission(plan);
   on_admitted(choice);
   return Step::Next;
 }
@@ -96,7 +96,7 @@ Step AdmissionPart::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
 Step AdmissionPart::admit_lagging(const Router::Choice& choice, const RoutePlan& plan) {
   const bool falls_back = choice.node == client_.nodes().primary;
   if (choice.waits()) return routing_.replay_wait.await(choice, choice.drawn);
-  if (is_admitted(client_, core_.transaction, choice.node)) {
+  if (is_admitted(core_, choice.node)) {
     if (falls_back) core_.attempt.override_reason(lb::Reason::NotReplayed);
     return Step::Next;
   }
@@ -117,7 +117,7 @@ Step AdmissionPart::open_anchor(const Batch& batch, const RoutePlan& plan, int d
   core_.attempt.on_awaits_anchor(drawn);
   const int node =
       core_.transaction.on_primary() ? core_.transaction.node() : client_.nodes().primary;
-  if (!is_admitted(client_, core_.transaction, node)) return await_admission(plan);
+  if (!is_admitted(core_, node)) return await_admission(plan);
   Backend* primary = core_.connections.at(node);
   if (primary == nullptr) return Step::acquire(node);
   if (core_.connections.is_busy(*primary)) return Step::Wait;
@@ -140,9 +140,10 @@ Step AdmissionPart::await_admission(const RoutePlan& plan) {
 }
 
 Step AdmissionPart::await_primary() {
-  core_.attempt.use(-1);
   client_.services.roles.offer(client_.identity.key, client_.secret);
   std::optional<Error> error = admission_error(client_, core_.wait_deadline());
+  if (error && core_.read_without_anchor()) return Step::Restart;
+  core_.attempt.use(-1);
   return error ? Step::refuse(std::move(*error)) : Step::park(ClientState::AwaitPrimary);
 }
 
@@ -166,7 +167,7 @@ Step AdmissionPart::admit_on_standby(const Batch& batch, const RoutePlan& plan) 
     core_.attempt.use(choice.node);
     return Step::Next;
   }
-  if (!is_admitted(client_, core_.transaction, choice.node)) return Step::AwaitPrimary;
+  if (!is_admitted(core_, choice.node)) return Step::AwaitPrimary;
   if (takes_unchecked_snapshot(core_, routing_.causal)) {
     const bool has_locks = core_.transaction.progress() == Transaction::Progress::Locks;
     if (has_locks || !core_.state.block_is_repeatable())

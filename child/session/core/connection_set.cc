@@ -46,6 +46,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
   const auto index = static_cast<std::size_t>(node);
   if (groups.size() <= index) groups.resize(index + 1);
   waiter_ = &waiter;
+  requested_node_ = node;
   return client_.services.backends.acquire(
       {.key = &client_.identity.key,
        .group = &groups[index],

@@ -49,6 +49,8 @@ public:
                                  const Attempt& attempt, PoolStatement statement,
                                  BackendWaiter& waiter);
   bool acquiring() const { return waiter_ != nullptr; }
+  // While acquiring().
+  int requested_node() const { return requested_node_; }
   void withdraw();
   void request_failed() { waiter_ = nullptr; }
   Backend& add(std::unique_ptr<Backend> backend);
@@ -76,6 +78,7 @@ private:
   Backend* active_ = nullptr;
   BackendWaiter* waiter_ = nullptr;
   CustomSettingUse custom_settings_;
+  int requested_node_ = -1;
   Pin counted_pin_ = Pin::None;
 };
 

@@ -8,6 +8,22 @@ Error canceled_by_user() {
   return make_error(sqlstate::kQueryCanceled, "canceling statement due to user request");
 }
 
+const Backend* SessionCore::awaited_anchor() const {
+  constexpr Milliseconds kGraceWithoutTimeout{1000};
+  const SplitState& split = transaction.split();
+  if (split.anchor() != SplitState::Anchor::Open || client.nodes().abandons_anchors) return nullptr;
+  const bool is_given_up = client.config().transaction_outage_timeout == 0 &&
+                           client.now() - split.anchored_at() >= kGraceWithoutTimeout;
+  return is_given_up ? nullptr : anchor();
+}
+
+bool SessionCore::read_without_anchor() {
+  if (!attempt.awaits_anchor() || anchor() != nullptr || transaction.on_primary()) return false;
+  transaction.split().set_anchor(SplitState::Anchor::Missing);
+  attempt.on_anchor_missing();
+  return true;
+}
+
 Step SessionCore::await_replies() {
   if (exchange.take_flush()) connections.active()->send(std::string_view("H\0\0\0\4", 5));
   return Step::Wait;

@@ -47,6 +47,9 @@ struct SessionCore {
     return connections.find(
         [this](Backend& one) { return transaction.split().is_anchor(one.serial); });
   }
+  // The anchor, unless a drain or switchover has stopped waiting for it. The transaction may then
+  // continue there only like a new one.
+  const Backend* awaited_anchor() const;
   ServerTimeouts server_timeouts() const {
     return child::server_timeouts(state, client.login->timeouts);
   }
@@ -55,6 +58,10 @@ struct SessionCore {
   Monotonic wait_deadline() {
     return attempt.deadline(client.now(), client.login->limits.query_wait);
   }
+
+  // Where a write would now be refused, a batch that waits for its anchor reads without one.
+  // False for any other batch.
+  bool read_without_anchor();
 
   Step await_replies();
   // Ends an exchange that has all its replies but no Sync from the client.

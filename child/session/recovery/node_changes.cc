@@ -9,9 +9,8 @@ const Backend* NodeChanges::busy_on(int node) const {
   const Backend* backend = core_.connections.at(node);
   if (backend == nullptr || client_.identity.is_replication())
     return nullptr; // streaming never ends
-  const bool is_old_anchor =
-      backend == core_.anchor() && core_.transaction.split().young_anchor_node(client_.now()) < 0;
-  if (is_old_anchor && !core_.connections.is_busy(*backend)) return nullptr;
+  const bool is_abandoned = backend == core_.anchor() && core_.awaited_anchor() == nullptr;
+  if (is_abandoned && !core_.connections.is_busy(*backend)) return nullptr;
   return backend->status != 'I' || core_.is_in_use(*backend) ? backend : nullptr;
 }
 

@@ -438,6 +438,7 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
   const bool waits =
       is_one_of(failure.login.kind, Login::Unreachable, Login::NotUsable, Login::Timeout) &&
       !failure.give_up && client_.now() < deadline;
+  if (!waits && failure.login.is_outage() && core_.read_without_anchor()) return {Action::Continue};
   return {waits ? Action::AwaitPrimary : Action::Refuse, failure.login.error};
 }
 
@@ -467,8 +468,7 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
     core_.output.error(error);
     return {Action::FailTransaction};
   }
-  if (!on_server && core_.transaction.node() >= 0 &&
-      !is_admitted(client_, core_.transaction, core_.transaction.node()))
+  if (!on_server && core_.transaction.node() >= 0 && !is_admitted(core_, core_.transaction.node()))
     return {Action::DropTransaction, std::move(error)};
   // The client and the server would disagree about what has failed.
   if (!core_.exchange.at_sync_point() || (core_.transaction.on_primary() && !on_server))

@@ -99,7 +99,8 @@ std::optional<Error> RecoveryPart::answer_commit(std::string_view status) {
 bool RecoveryPart::on_nodes_changed(bool grown) {
   balancer_.on_nodes_changed(grown);
   // A batch that has chosen a drained node, but has not started there, chooses again.
-  const int node = core_.attempt.node();
+  const int node =
+      core_.connections.acquiring() ? core_.connections.requested_node() : core_.attempt.node();
   if (!client_.nodes().has(node) || !client_.node(node).drain.active()) return false;
   if (nodes.busy_on(node) != nullptr || commit.pending() || core_.closing()) return false;
   core_.attempt.choose_again();

@@ -5,8 +5,7 @@
 #include "child/pool/limit_errors.h"
 #include "child/routing/catalog_lookup.h"
 #include "child/routing/route_plan.h"
-#include "child/session/core/client_context.h"
-#include "child/state/transaction.h"
+#include "child/session/core/session_core.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -20,11 +19,14 @@ inline bool awaits_new_primary(const ClientContext& client) {
 
 // A switchover holds new transactions. Without contact to the watchdog's quorum an open one stops
 // too, because the primary may have been replaced and its commit would be lost.
-inline bool is_admitted(const ClientContext& client, const Transaction& transaction, int node) {
+inline bool is_admitted(const SessionCore& core, int node) {
+  const ClientContext& client = core.client;
+  const Transaction& transaction = core.transaction;
   const ServerGroup& servers = *client.servers;
   if (node < 0) return false;
   if (client.standby_only && client.node(node).role == shmem::NodeRole::Standby) return true;
-  const bool is_anchor = node == transaction.split().young_anchor_node(client.now());
+  const Backend* anchor = core.awaited_anchor();
+  const bool is_anchor = anchor != nullptr && anchor->node() == node;
   if (node != transaction.node() && !is_anchor)
     return node != servers.nodes().primary ||
            (!servers.nodes().held && !servers.is_out_of_touch() && !awaits_new_primary(client));

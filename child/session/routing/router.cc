@@ -414,9 +414,7 @@ Router::Choice Router::choose_node() {
   if (target.scope == lb::Scope::SameNode && current_node() >= 0) return {{current_node()}};
   if (core_.attempt.tied() && target.aside) return {{target.node}};
   const int primary = client_.nodes().primary;
-  // While the primary is drained, or another member runs a switchover.
-  Choice choice{
-      {primary >= 0 ? primary : core_.transaction.split().young_anchor_node(client_.now())}};
+  Choice choice{{primary}};
   if (!client_.servers->replicates()) return choice;
   if (target.scope == lb::Scope::AnyReadable && !core_.attempt.primary_only()) {
     choice = balancer_.choose(target.prefer_standby);
@@ -425,6 +423,9 @@ Router::Choice Router::choose_node() {
     choice = balancer_.choose_named(target.node, target.aside);
   }
   if (target.aside && choice.node == primary) choice.node = core_.transaction.node();
+  // The primary is drained, or another member runs a switchover. Both wait for this transaction.
+  const Backend* anchor = choice.node < 0 ? core_.awaited_anchor() : nullptr;
+  if (anchor != nullptr) choice.node = anchor->node();
   return choice;
 }
 

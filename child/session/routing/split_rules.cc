@@ -50,7 +50,8 @@ bool reads_in_next_transaction(const Batch& batch) {
 Error began_without_primary() {
   return make_error(
       sqlstate::kSerializationFailure, "the transaction cannot continue on the primary",
-      "It has read on a standby, and the primary was lost, replaced or unavailable in that time.",
+      "It has read on a standby, and meanwhile the primary was lost or replaced, or there was none "
+      "for longer than transaction_outage_timeout.",
       "Nothing was committed. Retry the transaction.");
 }
 
@@ -65,12 +66,16 @@ bool SplitRules::applies(const Batch& batch, const lb::Target& target) const {
 
 bool SplitRules::expects_primary() const {
   const shmem::NodeView& nodes = client_.nodes();
+  if (split_.anchor() == Anchor::Missing) return false;
   if (nodes.held) return true;
-  if (!client_.services.cluster.node_accepts(nodes.primary) || client_.servers->is_out_of_touch() ||
-      awaits_new_primary(client_))
-    return false;
-  const Backend* held = core_.connections.at(nodes.primary);
-  return held == nullptr || client_.is_writable(*held); // else all nodes are standbys
+  const bool all_are_standbys =
+      nodes.primary >= 0 && nodes.at(nodes.primary).role == shmem::NodeRole::Standby;
+  if (all_are_standbys) return false;
+  const std::int64_t limit_ms = client_.config().transaction_outage_timeout;
+  if (limit_ms == 0) return nodes.primary_lost_at_ms == 0 && is_admitted(core_, nodes.primary);
+  const bool promotion_is_near = nodes.successor.node >= 0;
+  return nodes.primary_lost_at_ms == 0 || promotion_is_near ||
+         client_.now_ms() - nodes.primary_lost_at_ms < limit_ms;
 }
 
 bool SplitRules::needs_anchor(const Batch& batch) const {

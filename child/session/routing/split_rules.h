@@ -1,5 +1,6 @@
 // The rules of transaction_routing = split (rule 51): when a transaction needs its anchor, when its
-// reads may leave the primary, and when it must fail because it has read without an anchor. The state is in SplitState.
+// reads may leave the primary, and when it must fail because it has read without an anchor. The
+// state is in SplitState.
 #pragma once
 
 #include "child/routing/route_plan.h"
@@ -17,14 +18,13 @@ public:
     return client_.transaction_routing() == config::TransactionRouting::Split &&
            client_.servers->replicates() && !client_.standby_only;
   }
-  // The batch may not use a standby before its transaction is open on the primary. False while
-  // there is no primary, except during a switchover.
+  // The batch may not use a standby before its transaction is open on the primary. False once
+  // there has been no primary for transaction_outage_timeout.
   bool needs_anchor(const Batch& batch) const;
   // The transaction may write and has no anchor yet, so now() would follow a cached read.
   bool is_unopened() const;
   // Why a batch with this target must use the primary after all.
-  std::optional<lb::Reason> objection(const Batch& batch,
-                                      const lb::Target& target) const;
+  std::optional<lb::Reason> objection(const Batch& batch, const lb::Target& target) const;
   // The transaction is on the primary, but has done nothing there that a standby would miss.
   bool allows_reads_aside() const;
   // The error that ends the transaction instead of the batch.

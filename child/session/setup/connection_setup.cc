@@ -112,6 +112,7 @@ SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch)
       return result.error ? SetupOutcome::Refuse : SetupOutcome::Continue;
     });
   }
+  if (auto query = check_role(primary)) return query;
   if (auto query = sync_.replay(primary, batch)) return query;
   const bool lifts = core_.server_timeouts().idle_in_transaction.count() > 0;
   const bool checks = !names_isolation_level(core_, batch);
@@ -123,7 +124,7 @@ SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch)
     if (checks && !is_read_committed(result)) {
       core_.transaction.split().set_anchor(Refused);
     } else {
-      core_.transaction.split().open_anchor(primary.node(), primary.serial, client_.now(), lifts);
+      core_.transaction.split().open_anchor(primary.serial, client_.now(), lifts);
     }
     return SetupOutcome::Continue;
   });
@@ -147,7 +148,7 @@ SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
   if (!in_transaction && backend.status != 'I') return roll_back_abandoned();
   if (must_discard_plans(backend, plan)) return discard_plans(backend);
   if (in_transaction) return nullptr;
-  if (auto query = check_role(backend)) return query;
+  if (auto query = core_.attempt.is_read() ? nullptr : check_role(backend)) return query;
   plan_prelude(backend, batch, plan);
   return sync_.replay(backend, batch);
 }
@@ -179,8 +180,8 @@ SetupQueryPtr ConnectionSetup::discard_plans(Backend& backend) {
 // The health checks call the node the primary, but it last reported being a standby. Any reply
 // carries its current role.
 SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
-  if (core_.attempt.is_read() || client_.is_home(backend) ||
-      !client_.services.cluster.knows_roles() || client_.node(backend.node()).always_primary)
+  if (client_.is_home(backend) || !client_.services.cluster.knows_roles() ||
+      client_.node(backend.node()).always_primary)
     return nullptr;
   if (client_.is_primary(backend)) {
     // All nodes are standbys, and none is expected to become writable.

@@ -1,8 +1,8 @@
 // What a session has written, for causal reads, disable_load_balance_on_write and predict_writes.
 #pragma once
 
-#include "child/routing/recent_tables.h"
 #include "analysis/written_tables.h"
+#include "child/routing/recent_tables.h"
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
 #include "child/session/tracking/pending_write.h"

@@ -118,6 +118,12 @@ struct NodeView {
   // the primary is about to be another: nothing new begins there, and clients wait as if there were
   // none
   bool held = false;
+  // A drain or switchover has reached its timeout, and no longer waits for transactions that have
+  // only read on a standby. This lasts until a primary takes new work again.
+  bool abandons_anchors = false;
+  // Since when no primary has worked, on the monotonic clock; 0: one does. A drained primary counts
+  // as lost once it is idle.
+  std::int64_t primary_lost_at_ms = 0;
   Successor successor;
   std::array<Node, kMaxNodes> nodes{};
 
@@ -127,6 +133,10 @@ struct NodeView {
   const Node& at(int id) const { return nodes.at(static_cast<std::size_t>(id)); }
   Node& at(int id) { return nodes.at(static_cast<std::size_t>(id)); }
 };
+
+inline bool primary_takes_new_work(const NodeView& view) {
+  return view.has(view.primary) && !view.held && !view.at(view.primary).drain.active();
+}
 
 // No health check can log in, so there are no WAL positions either.
 inline bool has_client_roles(const NodeView& view) {

@@ -70,13 +70,13 @@ TEST(Attempt, LimitsFailuresAndKeepsItsFirstDeadline) {
 }
 
 TEST_F(AdmissionTest, ASwitchoverHoldsOnlyNewTransactionsOnThePrimary) {
-  EXPECT_TRUE(is_admitted(client, transaction, 0));
+  EXPECT_TRUE(is_admitted(core, 0));
   view->held = true;
   publish_nodes();
-  EXPECT_FALSE(is_admitted(client, transaction, 0));
-  EXPECT_TRUE(is_admitted(client, transaction, 1));
+  EXPECT_FALSE(is_admitted(core, 0));
+  EXPECT_TRUE(is_admitted(core, 1));
   transaction.on_ready('T', false, 0, true);
-  EXPECT_TRUE(is_admitted(client, transaction, 0));
+  EXPECT_TRUE(is_admitted(core, 0));
   EXPECT_FALSE(admission_error(client, Monotonic::max()));
   EXPECT_EQ(admission_error(client, client.now())->sqlstate, "57P03");
 }

@@ -82,7 +82,9 @@ Trial command_at(ChangeKind kind, ChangeStep step) {
   run.facts.primary_lost = kind == ChangeKind::Promotion;
   if (kind == ChangeKind::Switchover) run.facts.primary = NodeId(0);
   for (int i = 0; i < 10 && run.state.step != step; ++i) {
-    run.facts.drained = run.state.step == Draining;
+    const bool times_out = run.state.step == Draining && step == Abandoning;
+    if (times_out) run.facts.now += kLimits.switchover;
+    run.facts.drained = run.state.step == Draining && !times_out;
     run.step(task(TaskState::Done));
   }
   run.facts.drained = false;
@@ -231,7 +233,11 @@ TEST(ChangeMachine, switchover) {
          {Agreeing, {after(1h)}, "Agreeing"},
          {Draining, {done}, "Draining"},
          {Draining, {set(&ChangeFacts::drained)}, "Fencing"},
-         {Draining, {after(8s)}, "Idle Timeout"},
+         {Draining, {after(8s)}, "Abandoning"},
+         {Abandoning, {}, "Abandoning"},
+         {Abandoning, {set(&ChangeFacts::counted), set(&ChangeFacts::drained)}, "Fencing"},
+         {Abandoning, {set(&ChangeFacts::counted)}, "Idle Timeout"},
+         {Abandoning, {after(2s)}, "Idle Timeout"},
          {Draining, {old_lost}, "Idle PrimaryLost"},
          {Draining, {target_lost}, "Idle TargetLost"},
          {Fencing, {failed}, "Reopening TaskFailed"},
@@ -254,6 +260,14 @@ TEST(ChangeMachine, switchover) {
          {Verifying, {writable, old_lost, after(5s)}, "Repointing fence0"},
          {Verifying, {writable, target_lost}, "Reopening TargetLost"}},
         [](ChangeStep step) { return command_at(ChangeKind::Switchover, step); });
+}
+
+TEST(ChangeMachine, a_switchover_has_time_left_after_a_late_drain) {
+  Trial run = command_at(ChangeKind::Switchover, Draining);
+  run.step(after(kLimits.switchover - 1ms));
+  EXPECT_EQ(run.step(set(&ChangeFacts::drained)), "Fencing");
+  EXPECT_EQ(run.step(after(4s)), "Fencing");
+  EXPECT_EQ(run.step(after(1s)), "Reopening Timeout");
 }
 
 TEST(ChangeMachine, a_target_that_was_told_to_promote_is_fenced_when_the_switchover_is_undone) {

@@ -22,6 +22,21 @@ DrainFacts idle_node() {
   return facts;
 }
 
+TEST(DrainReplyTest, the_primary_fails_only_for_work_that_is_no_anchor) {
+  DrainFacts facts = idle_node();
+  facts.is_primary = true;
+  facts.drain.idle = false;
+  facts.work = {1, 123, 0};
+  facts.waited = facts.limit = 5s;
+  EXPECT_EQ(reply(facts), "waits");
+  facts.counted_without_anchors = true;
+  EXPECT_TRUE(reply(facts).starts_with("no: "));
+  facts.work = {};
+  EXPECT_EQ(reply(facts), "waits");
+  facts.waited = 7s;
+  EXPECT_TRUE(reply(facts).starts_with("no: "));
+}
+
 TEST(DrainReplyTest, waits_for_clients_until_the_limit) {
   DrainFacts facts = idle_node();
   facts.drain.idle = false;
