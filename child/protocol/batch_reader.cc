@@ -95,11 +95,6 @@ void BatchReader::restart() {
   batch_.clear();
 }
 
-void BatchReader::skip_to_sync(std::unique_ptr<Error> unreported) {
-  skipping_ = true;
-  error_ = std::move(unreported);
-}
-
 BatchReader::Event BatchReader::next() {
   if (unread_.empty()) return Event::NeedMore;
   if (mid_message()) {
@@ -127,9 +122,7 @@ void BatchReader::take_chunk(std::size_t size) {
 BatchReader::Event BatchReader::skip_message(const wire::FrameHeader& header) {
   take_chunk(header.total());
   dropping_ = true;
-  // A Query is skipped only after an error. If it gets that error itself, it ends the exchange.
-  const bool gets_error = error_ != nullptr && is_one_of(header.tag, 'Q', 'F');
-  skipping_ = header.tag != 'S' && !gets_error;
+  skipping_ = header.tag != 'S';
   return skipping_ ? Event::Skipped : Event::SkippedSync;
 }
 

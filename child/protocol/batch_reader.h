@@ -56,9 +56,8 @@ public:
   void split_sync();
   // Reads the current batch again, and drops the rest of a partly forwarded message.
   void restart();
-  // Discards input up to the next Sync, as a server does after an error. take_error() returns
-  // `unreported` when the next message arrives.
-  void skip_to_sync(std::unique_ptr<Error> unreported = nullptr);
+  // Discards input up to the next Sync, as a server does after an error.
+  void skip_to_sync() { skipping_ = true; }
   std::unique_ptr<Error> take_error() { return std::move(error_); }
 
   // Raw access for the login and the console.

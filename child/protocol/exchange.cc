@@ -62,7 +62,20 @@ void Exchange::start(const Batch& batch) {
   }
 }
 
+void Exchange::note_shape(const BatchItem& item) {
+  const bool is_simple = is_one_of(item.what, Sent::Query, Sent::FunctionCall);
+  now_.pipelined |= tracker_.exchanges() > 0 || (is_simple && now_.has_extended);
+  now_.has_extended |= !is_simple;
+  now_.has_portal |= is_one_of(item.what, Sent::Bind, Sent::Execute);
+  now_.awaits_named |= item.parses_named();
+  if (item.what != Sent::Execute) return;
+  const parser::Statement* only = only_statement(item.text_facts());
+  now_.pipelined |= now_.has_statement;
+  now_.has_statement |= only == nullptr || !is_begin(*only);
+}
+
 void Exchange::sent(const BatchItem& item, bool added_sync) {
+  note_shape(item);
   if (added_sync && item.what == Sent::Query) {
     tracker_.sent_query_and_sync();
   } else if (item.naming == Naming::AlreadyThere) {
@@ -85,6 +98,9 @@ Progress Exchange::feed(char tag) {
   const Progress progress = tracker_.feed(tag);
   if (opening() && progress.hidden && progress.event == Progress::Event::StatementDone)
     --now_.opening;
+  using enum Progress::Event;
+  if (now_.awaits_named && !progress.hidden && is_one_of(progress.event, Parsed, ParsedAlready))
+    now_.awaits_named = false;
   return progress;
 }
 

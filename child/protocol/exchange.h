@@ -56,6 +56,12 @@ public:
   bool begins_transaction() const;
   // Applies to running(). Looks at each message once, however long the pipeline is.
   bool may_change_settings() const;
+  // Since the connection was last idle, the client has sent more than one request, several
+  // statements besides BEGIN, or a named Parse whose reply it has not awaited before the Execute.
+  // Drivers differ in what they take for done when an error interrupts that.
+  bool is_pipeline() const { return now_.pipelined || (now_.awaits_named && now_.has_statement); }
+  // The client has all replies to an exchange without Sync, and no portal is open.
+  bool has_only_prepared() const { return idle() && !tracker_.skipping() && !now_.has_portal; }
   // Counts the finished exchanges.
   std::uint64_t number() const { return number_; }
 
@@ -128,7 +134,14 @@ private:
     bool client_flushed = false;
     bool flushed = false;
     bool forwarded_fatal = false;
+    // Of the client's own messages.
+    bool has_extended = false;
+    bool has_portal = false;
+    bool has_statement = false;
+    bool awaits_named = false;
+    bool pipelined = false;
   };
+  void note_shape(const BatchItem& item);
 
   ReplyTracker tracker_;
   std::vector<Running> running_;

@@ -1,7 +1,6 @@
 #include "child/protocol/lost_exchange.h"
 
 #include <algorithm>
-#include <cstddef>
 
 #include "common/base/sqlstate.h"
 
@@ -10,59 +9,42 @@ namespace {
 
 using Did = LostExchange::Did;
 
-// The transactions that the client has sent, by number: what was done in one is done if its COMMIT
-// was sent too.
-class Transactions {
-public:
-  explicit Transactions(char status) : open_(status != 'I'), failed_(status == 'E') {}
+// Follows the transactions that the client has sent. Their work is in doubt if a COMMIT was sent
+// too.
+struct Transactions {
+  bool open = false;
+  bool failed = false;
+  bool uses_savepoints = false; // the open one does
+  bool has_changed = false;     // one has begun or ended
+  bool in_doubt = false;
 
-  // ENDED: the end of its exchange was sent, which commits what stands alone.
+  // `ended`: the end of its exchange was sent, which commits what stands alone.
   void add(Did did, bool ended) {
     switch (did) {
     case Did::Begin:
-      if (!open_) begin();
+      if (!open) change(true);
       break;
     case Did::Commit:
     case Did::CommitAndChain:
-      if (!failed_) doubtful();
-      return end(did == Did::CommitAndChain);
+      in_doubt |= !failed;
+      return change(open && did == Did::CommitAndChain);
     case Did::Rollback:
-    case Did::RollbackAndChain: return end(did == Did::RollbackAndChain);
-    case Did::Write:
-    case Did::WriteAtOnce:
-      if (!open_ && (ended || did == Did::WriteAtOnce)) doubtful();
+    case Did::RollbackAndChain: return change(open && did == Did::RollbackAndChain);
+    case Did::Savepoint: // ROLLBACK TO can make a failed transaction commit after all
+      uses_savepoints = true;
+      failed = false;
       break;
-    case Did::Anything: doubtful(); break;
+    case Did::Write: in_doubt |= !open && ended; break;
+    case Did::WriteAtOnce: in_doubt |= !open; break;
+    case Did::Anything: in_doubt = true; break;
     }
   }
-  // What stands alone is done at the end of its exchange.
-  void exchange_ends() {
-    if (!open_) ++current_;
-  }
-  bool open() const { return open_; }
-  std::size_t current() const { return current_; }
-  bool in_doubt(std::size_t first, std::size_t last) const {
-    return std::any_of(doubtful_.begin(), doubtful_.end(),
-                       [&](std::size_t one) { return one >= first && one <= last; });
-  }
 
-private:
-  void begin() {
-    ++current_;
-    open_ = true;
-    failed_ = false;
+  void change(bool is_open) {
+    has_changed |= open || is_open;
+    open = is_open;
+    failed = uses_savepoints = false;
   }
-  void end(bool chain) {
-    if (open_) ++current_;
-    open_ = open_ && chain;
-    failed_ = false;
-  }
-  void doubtful() { doubtful_.push_back(current_); }
-
-  bool open_;
-  bool failed_;
-  std::size_t current_ = 0;
-  std::vector<std::size_t> doubtful_;
 };
 
 // Only a server can answer another statement, even a plain read, which `did` leaves out.
@@ -89,6 +71,9 @@ void add_what_was_done(const parser::StatementFacts* facts, std::vector<Did>& di
     case StatementKind::Rollback:
       did.push_back(chain ? Did::RollbackAndChain : Did::Rollback);
       break;
+    case StatementKind::Savepoint:
+    case StatementKind::Release:
+    case StatementKind::RollbackTo: did.push_back(Did::Savepoint); break;
     case StatementKind::TwoPhase: // PREPARE TRANSACTION ends a block; the others stand alone
       did.push_back(Did::WriteAtOnce);
       did.push_back(Did::Commit);
@@ -105,39 +90,29 @@ void add_what_was_done(const parser::StatementFacts* facts, std::vector<Did>& di
   }
 }
 
-LostAnswers answer_lost(const std::vector<LostExchange>& exchanges, char status) {
-  struct Span {
-    std::size_t first;
-    std::size_t last;
-    bool open;
-  };
-  Transactions transactions(status);
-  std::vector<Span> spans;
+LostAnswer answer_lost(const std::vector<LostExchange>& exchanges, const LostSession& session) {
+  using Reply = LostAnswer::Reply;
+  Transactions sent{.open = session.status != 'I',
+                    .failed = session.status == 'E',
+                    .uses_savepoints = session.has_savepoints};
   for (const LostExchange& exchange : exchanges) {
-    const std::size_t first = transactions.current();
-    for (const Did did : exchange.did) transactions.add(did, exchange.ended);
-    spans.push_back({first, transactions.current(), transactions.open()});
-    if (exchange.ended) transactions.exchange_ends();
+    for (const Did did : exchange.did) sent.add(did, exchange.ended);
   }
-  LostAnswers all;
-  for (std::size_t i = 0; i < exchanges.size(); ++i) {
-    const Span& span = spans[i];
-    // The client knows by now that this transaction has failed, and goes on with it.
-    const char before = i > 0 ? all.answers.back().status : status;
-    const bool known = before == 'E' && span.open && span.first == span.last;
-    LostAnswers::Answer answer;
-    answer.status = span.open ? 'E' : 'I';
-    answer.rolls_back = !span.open && is_only_rollback(exchanges[i]);
-    if (exchanges[i].asks && !answer.rolls_back) {
-      answer.sqlstate = known ? sqlstate::kInFailedTransaction
-                        : transactions.in_doubt(span.first, span.last)
-                            ? sqlstate::kStatementCompletionUnknown
-                            : sqlstate::kSerializationFailure;
-    }
-    all.answers.push_back(answer);
+  LostAnswer answer{.sqlstate = sent.in_doubt ? sqlstate::kStatementCompletionUnknown
+                                              : sqlstate::kSerializationFailure,
+                    .status = sent.open ? 'E' : 'I',
+                    .same_block = sent.open && !sent.has_changed};
+  const LostExchange& request = exchanges.front();
+  const bool is_one_request = exchanges.size() == 1 && request.ended && !session.is_pipeline;
+  // After an error, the client would return to a savepoint and count on its earlier work.
+  if (!is_one_request || (sent.open && sent.uses_savepoints)) return answer;
+  if (!sent.open && is_only_rollback(request)) {
+    answer.reply = Reply::Rollback;
+  } else {
+    answer.reply = request.asks ? Reply::Error : Reply::Ready;
   }
-  all.same_block = status != 'I' && transactions.open() && transactions.current() == 0;
-  return all;
+  if (answer.same_block && sent.failed) answer.sqlstate = sqlstate::kInFailedTransaction;
+  return answer;
 }
 
 } // namespace weir::child

@@ -1,6 +1,6 @@
-// What a client is told of the exchanges that were under way when their server was lost, one after
-// the other: rule 17 of the session rules. Pure; see test/unit/child/lost_exchange_test.cc for the
-// table.
+// What a client is told when its server is lost during a request (rules 17 and 56). pgweir sends an
+// error only where a server could have sent one, and otherwise closes the connection. Pure; see
+// test/unit/child/lost_exchange_test.cc for the table.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +18,7 @@ struct LostExchange {
   enum class Did : std::uint8_t {
     Write,
     WriteAtOnce, // may commit by itself: VACUUM, CALL
+    Savepoint,   // also RELEASE and ROLLBACK TO
     Begin,
     Commit,
     CommitAndChain,
@@ -35,18 +36,28 @@ struct LostExchange {
 // Appends what FACTS may have done; null: they are not known.
 void add_what_was_done(const parser::StatementFacts* facts, std::vector<LostExchange::Did>& did);
 
-struct LostAnswers {
-  struct Answer {
-    std::string_view sqlstate; // of its ERROR; empty: there is none
-    bool rolls_back = false;   // it is a ROLLBACK, and as good as done
-    char status = 'I';         // of its ReadyForQuery
-  };
-  std::vector<Answer> answers; // one for each exchange
-  bool same_block = false;     // the block that has failed was open before the first of them
+// The session before the first lost exchange.
+struct LostSession {
+  char status = 'I';
+  bool has_savepoints = false;
+  bool is_pipeline = false; // see Exchange::is_pipeline()
 };
 
-// STATUS: of the transaction before the first of them. A block that is not known to have ended has
-// failed: else the client's next writes would be transactions of their own.
-LostAnswers answer_lost(const std::vector<LostExchange>& exchanges, char status);
+struct LostAnswer {
+  enum class Reply : std::uint8_t {
+    Error,    // followed by ReadyForQuery
+    Ready,    // the client already has an error, or has sent only a Sync
+    Rollback, // the request is a ROLLBACK, and as good as done
+    Disconnect,
+  };
+  Reply reply = Reply::Disconnect;
+  std::string_view sqlstate; // 40003 if anything may have been committed
+  char status = 'I';         // of the ReadyForQuery
+  bool same_block = false;   // the transaction that has failed was open before the request
+};
+
+// A transaction that is not known to have ended has failed. Otherwise the client's next writes
+// would commit by themselves. `exchanges` is not empty.
+LostAnswer answer_lost(const std::vector<LostExchange>& exchanges, const LostSession& session);
 
 } // namespace weir::child

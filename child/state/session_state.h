@@ -172,11 +172,6 @@ public:
   const parser::TransactionModes& block_modes() const { return block_.modes(); }
   // Those of them that a block chained to this one has even if this one has failed.
   const parser::TransactionModes& inherited_modes() const { return block_.inherited_modes(); }
-  // What was done before them is gone with its server: there is nothing to return to.
-  void forget_savepoints() {
-    if (!savepoints_.empty()) block_.truncate(savepoints_.front().block_size - 1);
-    savepoints_.clear();
-  }
   bool has_savepoints() const { return !savepoints_.empty(); }
   bool has_savepoint(std::string_view name) const {
     return latest_savepoint(name) != savepoints_.rend();

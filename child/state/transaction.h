@@ -6,6 +6,7 @@
 #include "child/state/split_state.h"
 #include "child/state/standby_ties.h"
 #include "common/base/error.h"
+#include "common/base/invariant.h"
 #include <memory>
 #include <span>
 
@@ -98,13 +99,15 @@ public:
     enter(status_ == 'T' ? Phase::Deferred : Phase::Lost);
   }
   // It was lost while the client was silent. `error` answers the client's next statement.
+  // It must have no savepoint, because ROLLBACK TO would seem to keep the work before that.
   void on_lost(Error error) {
+    (void)WEIR_INVARIANT(!state_.has_savepoints());
     state_.on_ready('E', true);
-    state_.forget_savepoints();
     enter(Phase::Lost);
     split_.clear();
     unreported_ = std::make_unique<Error>(std::move(error));
   }
+  const Error* unreported() const { return unreported_.get(); }
   std::unique_ptr<Error> take_unreported() { return std::move(unreported_); }
 
 private:

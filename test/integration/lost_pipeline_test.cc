@@ -1,9 +1,10 @@
-// Clients that send ahead, or a batch in parts, while their server's connection ends: they keep
-// their connection, and each thing that they have sent is answered in its order.
+// Clients that send ahead, send a batch in parts or use savepoints while their server connection
+// ends. They get an error only where a server could have sent one, and are otherwise disconnected.
 #include <gtest/gtest.h>
 
 #include <chrono>
 #include <csignal>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,7 +19,7 @@ using namespace msg; // NOLINT: the builders read as the protocol's own names
 class LostPipelineTest : public testing::TestWithParam<const char*> {
 protected:
   void SetUp() override {
-    client_.login();
+    client_->login();
     Connection(Cluster::shared().conninfo(0)).must("DELETE FROM written WHERE v LIKE '%lost%'");
   }
 
@@ -36,10 +37,18 @@ protected:
     super_.must("SELECT pg_terminate_backend(pid)" + who);
     expect_soon("it is gone", [&] { return super_.value("SELECT count(*)" + who) == "0"; });
   }
-  std::string next() { return outline(client_.read_to_ready()); }
+  std::string next() { return outline(client_->read_to_ready()); }
+  // The next error ends the connection. The client then logs in again.
+  void expect_closed(const std::string& part_of_message) {
+    const Message error = client_->read_to('E').back();
+    EXPECT_EQ(outline({error}), "E:08006");
+    EXPECT_NE(error.body.find(part_of_message), std::string::npos) << error.body;
+    EXPECT_TRUE(client_->wait_closed());
+    client_.emplace(weir_.port()).login();
+  }
   void expect_well() {
     EXPECT_EQ(
-        outline(client_.ask(query("SELECT 'still here' FROM written LIMIT 0; SELECT 'here'"))),
+        outline(client_->ask(query("SELECT 'still here' FROM written LIMIT 0; SELECT 'here'"))),
         "T C:SELECT 0 T D:here C:SELECT 1 Z:I");
   }
   int rows(const std::string& value) {
@@ -52,168 +61,113 @@ protected:
 
   Pgweir weir_{Cluster::shared(),
                {{"pool_mode", std::string("'") + GetParam() + "'"}, {"query_wait_timeout", "60"}}};
-  RawClient client_{weir_.port()};
+  std::optional<RawClient> client_{weir_.port()};
   Connection super_{Cluster::shared().conninfo(0, "postgres", "postgres")};
 };
 
 const std::string kSleep = "INSERT INTO written(v) SELECT 'lost pipeline' FROM pg_sleep(60)";
 
-TEST_P(LostPipelineTest, in_a_block) {
-  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  ASSERT_EQ(outline(client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"))),
-            "C:INSERT 0 1 Z:T");
-  client_.send(query(kSleep) + query("INSERT INTO written(v) VALUES ('lost pipeline')") +
-               run("SELECT 1") + sync() + query("ROLLBACK") + query("SHOW work_mem"));
-  end("pg_sleep(60)");
-  EXPECT_EQ(next(), "E:40001 Z:E");
-  EXPECT_EQ(next(), "E:25P02 Z:E");
-  EXPECT_EQ(next(), "E:25P02 Z:E");
-  EXPECT_EQ(next(), "C:ROLLBACK Z:I");
-  EXPECT_EQ(next(), "E:40001 Z:I") << "it was sent to the server that is gone";
-  expect_well();
+const std::string kInsert = "INSERT INTO written(v) VALUES ('lost pipeline')";
 
-  // The block stays a failed one for what the client sends later.
-  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  client_.send(run(kSleep) + sync() + query("SELECT 1"));
-  end("pg_sleep(60)");
-  EXPECT_EQ(next(), "1 2 E:40001 Z:E");
-  EXPECT_EQ(next(), "E:25P02 Z:E");
-  EXPECT_EQ(outline(client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"))),
-            "E:25P02 Z:E");
-  EXPECT_EQ(outline(client_.ask(run("COMMIT") + sync())), "1 2 C:ROLLBACK Z:I");
-
-  // A COMMIT that was on its way is in doubt, and so is all of its transaction.
-  client_.send(query("BEGIN; INSERT INTO written(v) VALUES ('lost pipeline')") + query(kSleep) +
-               query("COMMIT") + query("BEGIN"));
-  EXPECT_EQ(next(), "C:BEGIN C:INSERT 0 1 Z:T");
-  end("pg_sleep(60)");
-  EXPECT_EQ(next(), "E:40003 Z:E");
-  EXPECT_EQ(next(), "E:40003 Z:I");
-  EXPECT_EQ(next(), "E:40001 Z:E");
-  ASSERT_EQ(outline(client_.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I");
-  expect_well();
+TEST_P(LostPipelineTest, a_pipeline_ends_its_connection) {
+  const char* const no_effect = "had no effect";
+  const char* const in_doubt = "is unknown";
+  const std::string begin = query("BEGIN; " + kInsert);
+  const std::pair<std::string, const char*> pipelines[] = {
+      {begin + query(kSleep) + query(kInsert) + query("ROLLBACK"), no_effect},
+      {begin + query(kSleep) + query("COMMIT"), in_doubt},
+      {query(kSleep) + run(kInsert) + sync(), in_doubt},
+      {run(kInsert) + run(kSleep) + sync(), in_doubt},
+      {run(kSleep) + flush(), no_effect},
+      {close('S', "old") + query(kSleep), in_doubt}};
+  for (const auto& [messages, outcome] : pipelines) {
+    client_->send(messages);
+    end("pg_sleep(60)");
+    expect_closed(outcome);
+  }
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
-TEST_P(LostPipelineTest, one_by_one) {
-  client_.send(query(kSleep) + run("INSERT INTO written(v) VALUES ('lost pipeline')") + sync() +
-               sync() + query("SHOW work_mem"));
+TEST_P(LostPipelineTest, one_statement_gets_an_error) {
+  client_->send(parse("", kSleep) + describe('S', "") + flush());
+  client_->read_to('n');
+  client_->send(bind("", "") + execute("") + sync());
   end("pg_sleep(60)");
-  EXPECT_EQ(next(), "E:40003 Z:I");
-  EXPECT_EQ(next(), "E:40003 Z:I");
-  EXPECT_EQ(next(), "Z:I");
-  EXPECT_EQ(next(), "E:40001 Z:I");
+  EXPECT_EQ(next(), "2 E:40003 Z:I");
+  client_->ask(query("BEGIN; " + kInsert));
+  client_->send(run(kSleep) + sync());
+  end("pg_sleep(60)");
+  EXPECT_EQ(next(), "1 2 E:40001 Z:E");
+  EXPECT_EQ(outline(client_->ask(query(kInsert))), "E:25P02 Z:E");
+  EXPECT_EQ(outline(client_->ask(run("COMMIT") + sync())), "1 2 C:ROLLBACK Z:I");
   expect_well();
+}
+
+TEST_P(LostPipelineTest, a_transaction_with_savepoints_ends_its_connection) {
+  client_->ask(query("BEGIN; " + kInsert + "; SAVEPOINT s"));
+  client_->send(query(kSleep));
+  end("pg_sleep(60)");
+  expect_closed("had no effect");
+
+  client_->ask(query("BEGIN; " + kInsert + "; SAVEPOINT open"));
+  end("SAVEPOINT open", false);
+  expect_closed("was aborted");
+
+  // Between two nested transactions.
+  client_->ask(query("BEGIN; SAVEPOINT s; " + kInsert + "; RELEASE s"));
+  end("RELEASE s", false);
+  client_->send(query("SAVEPOINT s"));
+  expect_closed("server connection was lost");
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
 // What waits for the answers before it has not been sent yet.
 TEST_P(LostPipelineTest, what_was_not_sent_runs) {
-  client_.send(query("DEALLOCATE ALL; " + kSleep) +
-               query("INSERT INTO written(v) VALUES ('not lost')") + run("SELECT 'runs'") + sync());
+  client_->send(query("DEALLOCATE ALL; " + kSleep) +
+                query("INSERT INTO written(v) VALUES ('not lost')") + run("SELECT 'runs'") +
+                sync());
   end("pg_sleep(60)");
   EXPECT_EQ(next(), "C:DEALLOCATE ALL E:40003 Z:I");
   EXPECT_EQ(next(), "C:INSERT 0 1 Z:I");
   EXPECT_EQ(next(), "1 2 D:runs C:SELECT 1 Z:I");
   EXPECT_EQ(rows("not lost"), 1);
-  client_.ask(query("DELETE FROM written WHERE v = 'not lost'"));
+  client_->ask(query("DELETE FROM written WHERE v = 'not lost'"));
 }
 
-TEST_P(LostPipelineTest, a_batch_without_its_sync) {
-  const std::string insert = "INSERT INTO written(v) VALUES ('lost pipeline')";
-  client_.send(run(kSleep) + flush());
-  end("pg_sleep(60)");
-  EXPECT_EQ(outline(client_.read_to('E')), "1 2 E:40001") << "nothing is done before its Sync";
-  client_.send(run(insert) + flush() + run(insert) +
-               parse("", "SELECT '" + std::string(100000, 'x') + "'") + query(insert));
-  EXPECT_TRUE(client_.silent(std::chrono::milliseconds(200)));
-  EXPECT_EQ(outline(client_.ask(sync())), "Z:I");
-  expect_well();
-
-  // All of it was answered: the client is told with what it sends next.
-  client_.send(run(insert) + flush());
-  EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:INSERT 0 1");
-  end(insert, false);
-  EXPECT_TRUE(client_.silent(std::chrono::milliseconds(200)));
-  EXPECT_EQ(outline(client_.ask(run("SELECT 1") + sync())), "E:40001 Z:I");
-  expect_well();
-  client_.send(run(insert) + flush());
-  EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:INSERT 0 1");
-  end(insert, false);
-  const std::string told = outline(client_.ask(sync()));
-  EXPECT_TRUE(told == "E:40001 Z:I" || told == "E:40003 Z:I")
-      << told << ": in doubt if the Sync went out before the end was heard of";
-  EXPECT_EQ(rows("lost pipeline"), 0);
-
-  // In a block.
-  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  client_.send(run(kSleep) + flush());
-  end("pg_sleep(60)");
-  EXPECT_EQ(outline(client_.read_to('E')), "1 2 E:40001");
-  EXPECT_EQ(outline(client_.ask(run(insert) + sync())), "Z:E");
-  EXPECT_EQ(outline(client_.ask(run(insert) + sync())), "E:25P02 Z:E");
-  EXPECT_EQ(outline(client_.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I");
-  expect_well();
+TEST_P(LostPipelineTest, an_answered_statement_without_its_sync_ends_its_connection) {
+  client_->send(run(kInsert) + flush());
+  EXPECT_EQ(outline(client_->read_to('C')), "1 2 C:INSERT 0 1");
+  end(kInsert, false);
+  expect_closed("had no effect");
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
-TEST_P(LostPipelineTest, a_query_after_an_answered_flush) {
-  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  client_.send(run("INSERT INTO written(v) VALUES ('lost flush')") + flush());
-  EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:INSERT 0 1");
-  end("lost flush", false);
-  expect_soon("pgweir knows", [&] { return weir_.logged("lost in the middle of a request"); });
-  EXPECT_EQ(outline(client_.ask(query("COMMIT"))), "E:40001 Z:E");
-  EXPECT_EQ(outline(client_.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I");
-  expect_well();
+// As after asyncpg's prepare().
+TEST_P(LostPipelineTest, a_client_that_has_only_prepared_notices_nothing) {
+  const std::string insert = "INSERT INTO written(v) VALUES ('not lost: prepared')";
+  client_->send(parse("kept", insert) + flush());
+  client_->read_to('1');
+  const std::string who = " FROM pg_stat_activity WHERE usename = 'app'";
+  super_.must("SELECT pg_terminate_backend(pid)" + who);
+  expect_soon("it is gone", [&] { return super_.value("SELECT count(*)" + who) == "0"; });
+  EXPECT_TRUE(client_->silent(std::chrono::milliseconds(200)));
+  EXPECT_EQ(outline(client_->ask(bind("", "kept") + execute("") + sync())), "2 C:INSERT 0 1 Z:I");
 }
 
 TEST_P(LostPipelineTest, a_transaction_that_has_only_prepared_since_ends_at_once) {
   for (const auto& [last, replies] :
        {std::pair{"ROLLBACK", "C:ROLLBACK Z:I"}, {"COMMIT", "E:40001 Z:I"}}) {
     const std::string insert = std::string("INSERT INTO written(v) VALUES ('lost ") + last + "')";
-    client_.ask(query("BEGIN; " + insert));
-    client_.send(parse(last, "SELECT 1") + flush());
-    client_.read_to('1');
+    client_->ask(query("BEGIN; " + insert));
+    client_->send(parse(last, "SELECT 1") + flush());
+    client_->read_to('1');
     const std::size_t logged = weir_.log_size();
     end(insert, false);
     expect_soon("pgweir knows",
                 [&] { return weir_.log().find("was lost", logged) != std::string::npos; });
-    EXPECT_EQ(outline(client_.ask(query(last))), replies);
-    EXPECT_EQ(outline(client_.ask(bind("", last) + execute("") + sync())), "2 D:1 C:SELECT 1 Z:I");
+    EXPECT_EQ(outline(client_->ask(query(last))), replies);
+    EXPECT_EQ(outline(client_->ask(bind("", last) + execute("") + sync())), "2 D:1 C:SELECT 1 Z:I");
   }
-}
-
-TEST_P(LostPipelineTest, a_rollback_without_its_sync_skips_nothing) {
-  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"));
-  client_.send(query(kSleep) + run("ROLLBACK") + flush());
-  end("pg_sleep(60)");
-  EXPECT_EQ(next(), "E:40001 Z:E");
-  EXPECT_EQ(outline(client_.read_to('C')), "1 2 C:ROLLBACK");
-  EXPECT_EQ(outline(client_.ask(run("SELECT 'runs'") + sync())), "1 2 D:runs C:SELECT 1 Z:I");
-}
-
-TEST_P(LostPipelineTest, a_read_is_not_answered_as_the_rollback_behind_it) {
-  ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T");
-  client_.ask(query("INSERT INTO written(v) VALUES ('lost pipeline')"));
-  client_.send(query(kSleep) + run("SELECT 1") + run("ROLLBACK") + sync());
-  end("pg_sleep(60)");
-  EXPECT_EQ(next(), "E:40001 Z:E");
-  EXPECT_EQ(next(), "E:40001 Z:I");
-  expect_well();
-}
-
-// JDBC sends such a Query for autosave.
-TEST_P(LostPipelineTest, a_query_inside_a_batch_is_skipped_with_it) {
-  const std::string insert = "INSERT INTO written(v) VALUES ('lost pipeline')";
-  client_.send(query(kSleep) + run(insert) + query("SELECT 'inside'"));
-  expect_soon("it is sent", [&] { return weir_.logged("SELECT 'inside'"); });
-  end("pg_sleep(60)");
-  EXPECT_EQ(next(), "E:40003 Z:I");
-  EXPECT_EQ(outline(client_.ask(run(insert) + sync())), "E:40003 Z:I") << "a Query commits";
-  expect_well();
-  EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
 // A block that has only read yet is on a standby. What ends on the primary meanwhile, or just when

@@ -54,6 +54,12 @@ std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
 
 } // namespace
 
+Error as_broken_connection(Error error) {
+  error.severity = Severity::Fatal;
+  error.sqlstate = sqlstate::kConnectionFailure;
+  return error;
+}
+
 std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
   if (const std::size_t before = std::exchange(checked_memory, bytes); bytes > before)
     services.host.on_state_growth(bytes - before);
@@ -76,10 +82,7 @@ bool ClientContext::has_plain_lead(std::string_view sql) const {
 }
 
 Error ClientContext::as_server_loss(Error error) const {
-  if (!disconnects_on_loss()) return error;
-  error.severity = Severity::Fatal;
-  error.sqlstate = sqlstate::kConnectionFailure;
-  return error;
+  return disconnects_on_loss() ? as_broken_connection(std::move(error)) : error;
 }
 
 bool ClientContext::is_administrator() const {

@@ -18,6 +18,10 @@ namespace weir::child {
 
 using config::PoolMode;
 
+// The FATAL form of an error that a lost server has caused. Drivers take class 08 as a broken
+// connection.
+Error as_broken_connection(Error error);
+
 struct ClientContext {
   ClientContext(const SessionServices& shared, std::uint64_t session_number)
       : services(shared), number(session_number) {}
@@ -102,7 +106,7 @@ struct ClientContext {
     return route().client.server_loss_action == config::LossAction::Disconnect;
   }
   // The form in which the client gets an error that a lost server has caused. If that is FATAL, the
-  // caller must disconnect. Drivers take class 08 as a broken connection.
+  // caller must disconnect.
   Error as_server_loss(Error error) const;
   // By primary_routing_query_pattern_list or allow_sql_comments.
   bool keeps_on_primary(std::string_view sql) const {

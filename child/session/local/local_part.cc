@@ -17,6 +17,7 @@ Step LocalPart::answer(Batch& batch) {
     return send_reply(batch, LocalReply::Done, out);
   }
   if (!transaction.may_handle(batch)) return Step::Next;
+  if (auto error = transaction.fatal_loss(batch)) return Step::disconnect(std::move(*error));
   const LocalReply reply = transaction.execute(batch, out);
   return reply == LocalReply::NeedsServer ? Step::Next : send_reply(batch, reply, out);
 }

@@ -33,6 +33,16 @@ struct LocalTransaction::Draft {
       completed{};
 };
 
+std::optional<Error> LocalTransaction::fatal_loss(const Batch& batch) const {
+  const Error* loss = core_.transaction.unreported();
+  if (loss == nullptr || begins_with_rollback(batch)) return std::nullopt;
+  const bool uses_savepoint = batch.any_executed([](const parser::Statement& one) {
+    using enum parser::StatementKind;
+    return is_one_of(one.kind, Savepoint, Release, RollbackTo);
+  });
+  return uses_savepoint ? std::optional(as_broken_connection(*loss)) : std::nullopt;
+}
+
 LocalReply LocalTransaction::execute(const Batch& batch, std::string& out) {
   // The end of the transaction may change what the client was told.
   const SessionState& state = core_.state;

@@ -23,6 +23,9 @@ public:
     const bool whole = batch.complete() || batch.end == Batch::End::BeforeQuery;
     return core_.transaction.lost() || (core_.transaction.node() < 0 && whole);
   }
+  // A savepoint command must not get the error of a lost transaction. The client would take that
+  // for the failure of a nested transaction, and go on.
+  std::optional<Error> fatal_loss(const Batch& batch) const;
   // Answers all of the batch or nothing; `out` is meaningless in the second case. Does not append
   // ReadyForQuery.
   LocalReply execute(const Batch& batch, std::string& out);

@@ -15,32 +15,12 @@ bool runs_statement(Sent what) {
   return is_one_of(what, Sent::Execute, Sent::Query, Sent::FunctionCall);
 }
 
-// True if the client expects a ReadyForQuery after this message. It does not after a Query that is
-// skipped because an earlier message gets the error. Drivers take it that a Close cannot fail.
+// True if the message ends its exchange.
 bool add_unanswered(Sent what, LostExchange& exchange) {
   if (what == Sent::Sync) return true;
-  const bool follows_error =
-      std::ranges::any_of(exchange.unanswered, [](Sent one) { return one != Sent::Close; });
   exchange.unanswered.push_back(what);
   exchange.asks = true;
-  if (!is_one_of(what, Sent::Query, Sent::FunctionCall)) return false;
-  // The server may have run it all the same, and has then committed without a Sync.
-  std::ranges::replace(exchange.did, LostExchange::Did::Write, LostExchange::Did::WriteAtOnce);
-  return !follows_error;
-}
-
-// The client has all replies, and has run nothing since its last ReadyForQuery. asyncpg stays like
-// that after it has prepared a statement.
-bool is_idle_in_transaction(const SessionCore& core) {
-  const Exchange& exchange = core.exchange;
-  return !core.transaction.idle() && exchange.idle() && !exchange.replies().skipping() &&
-         !exchange.completed_any();
-}
-
-// There is no error, so nothing is skipped if its Sync is still to come.
-void encode_rollback(std::string& out, const LostExchange& exchange) {
-  for (const Sent message : exchange.unanswered) encode_empty_reply(out, message, "ROLLBACK");
-  if (exchange.ended) wire::encode_ready_for_query(out, 'I');
+  return is_one_of(what, Sent::Query, Sent::FunctionCall);
 }
 
 const std::string& cause_of_loss(const Backend& backend, const Error& error) {
@@ -62,22 +42,6 @@ Error lost_error(std::string_view code, const Backend& backend, const Error& err
 bool is_still_standby(const ClientContext& client, const Backend& backend) {
   return !client.is_writable(backend) &&
          client.node(backend.node()).role != shmem::NodeRole::Primary;
-}
-
-void rule_out_commits(LostAnswers& lost) {
-  for (LostAnswers::Answer& answer : lost.answers) {
-    if (answer.sqlstate == sqlstate::kStatementCompletionUnknown)
-      answer.sqlstate = sqlstate::kSerializationFailure;
-  }
-}
-
-// Empty if the client would not notice the loss.
-std::string_view worst_loss(const LostAnswers& lost) {
-  for (const std::string_view code :
-       {sqlstate::kStatementCompletionUnknown, sqlstate::kSerializationFailure}) {
-    if (std::ranges::count(lost.answers, code, &LostAnswers::Answer::sqlstate) > 0) return code;
-  }
-  return {};
 }
 
 // pgweir itself closed the connection, for example to enforce a lowered limit.
@@ -156,7 +120,11 @@ Recovery::Verdict Recovery::on_lost(const Backend& backend, bool active, const E
                        fmt::format("connection to node {} was lost in the middle of a message",
                                    backend.node()))};
   if (active && core_.exchange.forwarded_fatal()) return {Action::Close, backend.farewell};
-  return busy ? on_lost_exchange(backend, error) : on_lost_idle(backend, error);
+  if (!busy) return on_lost_idle(backend, error);
+  if (!core_.exchange.has_only_prepared()) return on_lost_exchange(backend, error);
+  // asyncpg stays like that after it has prepared a statement.
+  const Verdict verdict = on_lost_idle(backend, error);
+  return verdict.action == Action::Continue ? Verdict{Action::Answered} : verdict;
 }
 
 Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& error) {
@@ -175,8 +143,8 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
                              "server connection was lost; the transaction was aborted",
                              fmt::format("Node {}: {}.", backend.node(), error.message),
                              "Nothing was committed. Retry the transaction.");
-  if (client_.disconnects_on_loss())
-    return {Action::Disconnect, client_.as_server_loss(std::move(aborted))};
+  aborted = core_.as_transaction_loss(std::move(aborted));
+  if (aborted.severity == Severity::Fatal) return {Action::Disconnect, std::move(aborted)};
   core_.transaction.on_lost(std::move(aborted));
   return {};
 }
@@ -273,8 +241,8 @@ Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error
   Error lost = make_error(
       sqlstate::kSerializationFailure, "server connection was lost during a read",
       fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement.");
-  if (client_.disconnects_on_loss())
-    return {Action::Disconnect, client_.as_server_loss(std::move(lost))};
+  if (client_.disconnects_on_loss() || core_.exchange.is_pipeline())
+    return {Action::Disconnect, as_broken_connection(std::move(lost))};
   if (!core_.exchange.failed()) core_.output.error(lost);
   if (core_.attempt.aside()) return {Action::FailTransaction};
   core_.transaction.on_local_ready(
@@ -321,58 +289,47 @@ std::vector<LostExchange> Recovery::outstanding() const {
   return all;
 }
 
+LostAnswer Recovery::answer_for(const std::vector<LostExchange>& exchanges) const {
+  return answer_lost(exchanges, {.status = effective_status(),
+                                 .has_savepoints = core_.state.has_savepoints(),
+                                 .is_pipeline = core_.exchange.is_pipeline()});
+}
+
 bool Recovery::may_commit(const Backend& backend) const {
   return client_.is_writable(backend) && core_.exchange.may_write() &&
-         std::ranges::any_of(
-             answer_lost(outstanding(), effective_status()).answers,
-             [](auto& answer) { return answer.sqlstate == sqlstate::kStatementCompletionUnknown; });
+         answer_for(outstanding()).sqlstate == sqlstate::kStatementCompletionUnknown;
 }
 
 Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const Error& error) {
+  using Reply = LostAnswer::Reply;
   const std::vector<LostExchange> exchanges = outstanding();
-  LostAnswers lost = answer_lost(exchanges, effective_status());
-  if (client_.standby_only && is_still_standby(client_, backend)) rule_out_commits(lost);
+  LostAnswer answer = answer_for(exchanges);
+  const bool cannot_commit = client_.standby_only && is_still_standby(client_, backend);
+  if (cannot_commit && answer.sqlstate == sqlstate::kStatementCompletionUnknown)
+    answer.sqlstate = sqlstate::kSerializationFailure;
   const bool single = exchanges.size() == 1 && exchanges[0].ended;
   if (single && defer_lost_begin(exchanges[0])) return {Action::Completed};
   client_.write_log(log::Level::Log,
                     "connection to node {} was lost in the middle of a request: {}", backend.node(),
                     cause_of_loss(backend, error));
-  const std::string_view first = lost.answers[0].sqlstate;
-  if (single && first == sqlstate::kStatementCompletionUnknown && !core_.transaction.idle() &&
-      commit_.begin(backend.node(), lost_error(first, backend, error)))
+  Error lost = lost_error(answer.sqlstate, backend, error);
+  const bool is_in_doubt = answer.sqlstate == sqlstate::kStatementCompletionUnknown;
+  if (single && is_in_doubt && !core_.transaction.idle() && commit_.begin(backend.node(), lost))
     return {Action::ResolveCommit};
-  if (const std::string_view code = worst_loss(lost);
-      !code.empty() && client_.disconnects_on_loss())
-    return {Action::Disconnect, client_.as_server_loss(lost_error(code, backend, error))};
-  if (is_idle_in_transaction(core_)) {
-    core_.transaction.on_lost(lost_error(first, backend, error));
-    return {Action::Answered};
-  }
+  const bool would_notice =
+      answer.reply == Reply::Error && answer.sqlstate != sqlstate::kInFailedTransaction;
+  if (answer.reply == Reply::Disconnect || (would_notice && client_.disconnects_on_loss()))
+    return {Action::Disconnect, as_broken_connection(std::move(lost))};
   std::string out;
-  for (std::size_t i = 0; i < exchanges.size(); ++i) {
-    const auto& [code, rolls_back, status] = lost.answers[i];
-    if (rolls_back) {
-      encode_rollback(out, exchanges[i]);
-      continue;
-    }
-    end_lost_exchange(
-        out, code.empty() ? nullptr : std::make_unique<Error>(lost_error(code, backend, error)),
-        exchanges[i].ended, status);
+  if (answer.reply == Reply::Error) wire::encode_error(out, lost);
+  if (answer.reply == Reply::Rollback) {
+    for (const Sent message : exchanges[0].unanswered) encode_empty_reply(out, message, "ROLLBACK");
   }
+  wire::encode_ready_for_query(out, answer.status);
   core_.output.write(out);
-  if (!lost.same_block) core_.transaction.on_local_ready('I', true);
-  core_.transaction.on_local_ready(lost.answers.back().status, true);
-  core_.state.forget_savepoints();
+  if (!answer.same_block) core_.transaction.on_local_ready('I', true);
+  core_.transaction.on_local_ready(answer.status, true);
   return {Action::Answered};
-}
-
-void Recovery::end_lost_exchange(std::string& out, std::unique_ptr<Error> error, bool synced,
-                                 char status) {
-  // A client that waits for nothing gets the error with its next message.
-  if (error != nullptr && (!core_.exchange.idle() || core_.exchange.replies().skipping()))
-    wire::encode_error(out, *std::exchange(error, nullptr));
-  if (synced) return wire::encode_ready_for_query(out, status);
-  core_.reader.skip_to_sync(std::move(error));
 }
 
 // A lone BEGIN has done nothing, and drivers take its failure to mean that no transaction is open.
@@ -469,7 +426,8 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
     return {Action::FailTransaction};
   }
   if (!on_server && core_.transaction.node() >= 0 && !is_admitted(core_, core_.transaction.node()))
-    return {Action::DropTransaction, std::move(error)};
+    return {core_.state.has_savepoints() ? Action::Disconnect : Action::DropTransaction,
+            std::move(error)};
   // The client and the server would disagree about what has failed.
   if (!core_.exchange.at_sync_point() || (core_.transaction.on_primary() && !on_server))
     return {Action::Disconnect, std::move(error)};

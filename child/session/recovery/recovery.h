@@ -85,7 +85,7 @@ private:
   Verdict disconnect(const Backend& backend, const Error& error) const;
   Verdict answer_lost_read(const Backend& backend, const Error& error);
   Verdict answer_lost_exchanges(const Backend& backend, const Error& error);
-  void end_lost_exchange(std::string& out, std::unique_ptr<Error> error, bool synced, char status);
+  LostAnswer answer_for(const std::vector<LostExchange>& exchanges) const;
   bool defer_lost_begin(const LostExchange& lost);
   std::vector<LostExchange> outstanding() const;
   void add_possible_work(const FactsPtr& facts, LostExchange& lost) const;

@@ -48,11 +48,8 @@ Step RelayPart::read() {
     if (Backend* backend = core_.connections.active())
       sender.pass_through(*backend, core_.reader.chunk(), !core_.reader.mid_message());
     break;
-  case Event::Skipped:
-  case Event::SkippedSync:
-    if (const auto error = core_.reader.take_error()) core_.output.error(*error);
-    if (event == Event::SkippedSync) core_.output.ready(core_.transaction.status());
-    break;
+  case Event::Skipped: break;
+  case Event::SkippedSync: core_.output.ready(core_.transaction.status()); break;
   case Event::Terminate: return Step::Terminate;
   case Event::Violation: return Step::disconnect(*core_.reader.take_error());
   }

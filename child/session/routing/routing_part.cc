@@ -20,7 +20,7 @@ Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
 // The transaction is rolled back on all servers, and the batch is answered as after a lost one.
 Step RoutingPart::end_in_conflict(Error error) {
   if (!core_.exchange.at_sync_point()) return core_.reach_sync_point();
-  if (error.severity == Severity::Fatal) return Step::refuse(std::move(error));
+  if (error.severity == Severity::Fatal) return Step::disconnect(std::move(error));
   client_.write_log(log::Level::Log, "a transaction was aborted: {}", error.one_line());
   core_.transaction.on_lost(std::move(error));
   core_.attempt.choose_again();

@@ -125,7 +125,7 @@ std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& p
   // What follows the end of the transaction is no part of it.
   if (!lacks_anchor || has_read_only_mode() || begins_with_end(batch)) return std::nullopt;
   if (!may_write(batch, plan) && !uses_transaction_time(batch, plan)) return std::nullopt;
-  return client_.as_server_loss(began_without_primary());
+  return core_.as_transaction_loss(began_without_primary());
 }
 
 void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {

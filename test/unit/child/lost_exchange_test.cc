@@ -16,16 +16,17 @@ namespace {
 struct Row {
   char status;
   std::vector<std::string> exchanges;
-  const char* told; // SQLSTATE and status of each
+  const char* told; // SQLSTATE and status, or "closed" and SQLSTATE
   bool same_block = false;
+  bool has_savepoints = false;
 };
 
 const Row kRows[] = {
     // One alone.
     {'I', {"INSERT INTO t VALUES (1)"}, "40003I"},
     {'I', {"SHOW work_mem"}, "40001I"},
-    {'I', {"VACUUM ..."}, "40003I"},
-    {'I', {"INSERT INTO t VALUES (1) ..."}, "40001I"},
+    {'I', {"VACUUM ..."}, "closed 40003"},
+    {'I', {"INSERT INTO t VALUES (1) ..."}, "closed 40001"},
     {'I', {"BEGIN"}, "40001E"},
     {'I', {"BEGIN; INSERT INTO t VALUES (1)"}, "40001E"},
     {'I', {"BEGIN; INSERT INTO t VALUES (1); COMMIT"}, "40003I"},
@@ -39,23 +40,29 @@ const Row kRows[] = {
     {'T', {"this cannot be parsed"}, "40003E", true},
     {'E', {"SELECT 1"}, "25P02E", true},
     {'E', {"COMMIT"}, "40001I"},
-    // Several: what is committed by a later one is in doubt from its first on, and a block that has
-    // failed says so.
-    {'I', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"}, "40003I 40003I"},
-    {'I', {"SHOW work_mem", "INSERT INTO t VALUES (2)", "SHOW work_mem"}, "40001I 40003I 40001I"},
-    {'I', {"BEGIN", "INSERT INTO t VALUES (1)"}, "40001E 25P02E"},
-    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "40003E 25P02E 40003I"},
-    {'I',
-     {"BEGIN", "INSERT INTO t VALUES (1)", "ROLLBACK", "SHOW work_mem"},
-     "40001E 25P02E doneI 40001I"},
-    {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"}, "40001E 25P02E", true},
-    {'T',
-     {"INSERT INTO t VALUES (1)", "COMMIT", "INSERT INTO t VALUES (2)"},
-     "40003E 40003I 40003I"},
-    {'T', {"INSERT INTO t VALUES (1)", "COMMIT", "BEGIN"}, "40003E 40003I 40001E"},
-    {'E', {"COMMIT", "BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "40001I 40003E 25P02E 40003I"},
-    {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2) ..."}, "40001E 25P02E", true},
+    // Savepoints count only if their transaction would stay open.
+    {'T', {"INSERT INTO t VALUES (1)"}, "closed 40001", true, true},
+    {'T', {"SAVEPOINT a"}, "closed 40001", true},
+    {'E', {"ROLLBACK TO a"}, "closed 40001", true, true},
+    {'E', {"ROLLBACK TO a; COMMIT"}, "40003I", false, true},
+    {'T', {"COMMIT"}, "40003I", false, true},
+    {'T', {"ROLLBACK"}, "doneI", false, true},
+    // A pipeline is in doubt if any part of it is.
+    {'I', {"SHOW work_mem", "INSERT INTO t VALUES (2)", "SHOW work_mem"}, "closed 40003"},
+    {'I', {"BEGIN", "INSERT INTO t VALUES (1)"}, "closed 40001"},
+    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "closed 40003"},
+    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "ROLLBACK", "SHOW work_mem"}, "closed 40001"},
+    {'T', {"INSERT INTO t VALUES (1)", "COMMIT", "BEGIN"}, "closed 40003"},
+    {'E', {"COMMIT", "BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "closed 40003"},
+    {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2) ..."}, "closed 40001", true},
 };
+
+std::string text_of(const LostAnswer& answer) {
+  using Reply = LostAnswer::Reply;
+  if (answer.reply == Reply::Disconnect) return "closed " + std::string(answer.sqlstate);
+  if (answer.reply == Reply::Ready) return {answer.status};
+  return std::string(answer.reply == Reply::Rollback ? "done" : answer.sqlstate) + answer.status;
+}
 
 TEST(LostExchange, what_each_is_told) {
   for (const Row& row : kRows) {
@@ -71,12 +78,8 @@ TEST(LostExchange, what_each_is_told) {
       exchange.unanswered = {Sent::Query};
       exchanges.push_back(exchange);
     }
-    const LostAnswers lost = answer_lost(exchanges, row.status);
-    std::string told;
-    for (const auto& answer : lost.answers)
-      told += (told.empty() ? "" : " ") +
-              std::string(answer.rolls_back ? "done" : answer.sqlstate) + answer.status;
-    EXPECT_EQ(told, row.told) << name;
+    const LostAnswer lost = answer_lost(exchanges, {row.status, row.has_savepoints});
+    EXPECT_EQ(text_of(lost), row.told) << name;
     EXPECT_EQ(lost.same_block, row.same_block) << name;
   }
 }
@@ -84,10 +87,9 @@ TEST(LostExchange, what_each_is_told) {
 TEST(LostExchange, a_sync_alone_has_no_error) {
   LostExchange sync;
   sync.asks = false;
-  const LostAnswers lost = answer_lost({sync}, 'T');
-  ASSERT_EQ(lost.answers.size(), 1U);
-  EXPECT_EQ(lost.answers[0].sqlstate, "");
-  EXPECT_EQ(lost.answers[0].status, 'E');
+  EXPECT_EQ(text_of(answer_lost({sync}, {'T'})), "E");
+  EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .has_savepoints = true})), "closed 40001");
+  EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .is_pipeline = true})), "closed 40001");
 }
 
 TEST(LostExchange, what_pgweir_has_sent_is_not_the_clients) {
