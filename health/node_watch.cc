@@ -235,6 +235,9 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
   // Without pg_stat_wal_receiver, a standby's next timeline would go unnoticed.
   if (!writable && answer.receiver_pid < 0) seen_.timeline = 0;
   if (answer.fresh || answer.system != 0) seen_.system = answer.system;
+  const bool is_new_postmaster =
+      answer.started_at != 0 && seen_.started_at != 0 && answer.started_at != seen_.started_at;
+  if (is_new_postmaster) seen_.gone_at_ms = now_ms();
   if (answer.fresh || answer.started_at != 0) seen_.started_at = answer.started_at;
   seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
   seen_.in_recovery = static_cast<std::int8_t>(answer.in_recovery);
@@ -343,6 +346,7 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
     const Monotonic since = fresh != nullptr ? fresh->begun : asked.value_or(loop_.now());
     health_ = judge(before, finding, policy.rules, now_ms(), monotonic_milliseconds(since));
   }
+  note_postmaster(finding);
   if (fresh != nullptr) {
     tally_.tried(monotonic_milliseconds(fresh->begun), is_good(finding),
                  health_.belief == shmem::Belief::Down, now_ms(), epoch_seconds(wall_now()));
@@ -380,6 +384,15 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   // A server that shuts down in its "smart" way waits for its last client to leave.
   if (finding == Finding::Starting && kept_.idle()) kept_.close();
   if (fresh != nullptr) next_.arm(until_next_check(health_, kept_.is_established(), policy.times));
+}
+
+// The children use these times to tell why a connection has ended.
+void NodeWatch::note_postmaster(Finding finding) {
+  if (kept_.take_crash_warning() || finding == Finding::Starting) seen_.crashed_at_ms = now_ms();
+  if (is_good(finding) || finding == Finding::Starting) seen_.alive_at_ms = now_ms();
+  const bool stays_silent = finding == Finding::Silent && health_.belief == shmem::Belief::Down;
+  if (finding == Finding::Refused || finding == Finding::Garbled || stays_silent)
+    seen_.gone_at_ms = now_ms();
 }
 
 void NodeWatch::publish() {

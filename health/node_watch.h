@@ -81,6 +81,7 @@ private:
   void unresolved();
   // `moved`: the host name is the same, but has lost the address in use.
   void begin_anew(const ProbeTarget& target, bool moved);
+  void note_postmaster(Finding finding);
   void publish();
   std::int64_t now_ms() const { return monotonic_milliseconds(loop_.now()); }
 

@@ -106,6 +106,7 @@ public:
   }
   // It has a connection that has completed a check.
   bool is_established() const { return idle() || unanswered_since(); }
+  bool take_crash_warning() { return connection_.take_crash_warning(); }
   // A new connection is being tried.
   bool connecting() const { return state_ != State::Closed && !is_established(); }
 

@@ -15,6 +15,7 @@
 #include "common/base/sqlstate.h"
 #include "common/process/socket_options.h"
 #include "common/shmem/mapping.h"
+#include "common/wire/backend.h"
 #include "common/wire/encode.h"
 #include "common/wire/frame.h"
 
@@ -177,6 +178,15 @@ void Backend::lost(Error error, CloseCause cause, bool by_server) {
   if (state_ == BackendState::Closing) return;
   let_go(by_server || stream_ == nullptr, cause);
   if (user_ != nullptr) user_->on_backend_lost(*this, error);
+}
+
+bool Backend::note_farewell(Bytes notice) {
+  const auto fields = wire::parse_error_fields(notice.subspan(5));
+  if (!fields || fields->severity != "WARNING") return false;
+  if (fields->sqlstate != sqlstate::kAdminShutdown && fields->sqlstate != sqlstate::kCrashShutdown)
+    return false;
+  farewell = fields->to_error();
+  return true;
 }
 
 void Backend::read_failed(Stream::Outcome outcome) {

@@ -171,6 +171,9 @@ public:
   void close(CloseCause cause);
   // As if the server had closed the connection: the user hears of it.
   void give_up(Error error, CloseCause cause) { lost(std::move(error), cause); }
+  // A server that stops or recovers from a crash warns each of its clients first. True if the
+  // NoticeResponse is that warning, which then becomes `farewell`.
+  bool note_farewell(Bytes notice);
   // Set once the connection has ended. It was counted under this cause.
   std::optional<CloseCause> close_cause() const { return close_cause_; }
   // The connection is closed for this cause when it is released. The first cause stays.

@@ -44,6 +44,7 @@ private:
         return bytes.size();
       }
       if (header.total() > rest.size()) return taken;
+      if (header.tag == 'N') backend.note_farewell(rest.first(header.total()));
       if (header.tag == 'S') {
         if (const auto parameter =
                 wire::parse_parameter_status(rest.subspan(5, header.total() - 5))) {

@@ -15,6 +15,11 @@ inline bool is_recovery_conflict(std::string_view sqlstate) {
   return sqlstate == "40001" || sqlstate == "40P01" || sqlstate == "57P04";
 }
 
+// By statement_timeout or a cancel request, lock_timeout, or transaction_timeout.
+inline bool has_timed_out(std::string_view sqlstate) {
+  return sqlstate == "57014" || sqlstate == "55P03" || sqlstate == "25P04";
+}
+
 // SQLSTATE is the standby's error before any of the answer was seen. REPEATABLE: it ran outside
 // of a block, or in one that can be opened anew elsewhere.
 inline bool may_retry(std::string_view sqlstate, bool fatal, bool repeatable, int retries) {

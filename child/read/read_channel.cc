@@ -92,6 +92,8 @@ std::int64_t ReadChannel::head_age_us(std::int64_t now_us) const {
 void ReadChannel::on_backend_lost(Backend& backend, const Error& /*error*/) {
   services_.cluster.suspect(backend.node());
   services_.cluster.on_connection_lost(backend.node());
+  if (head_ < sent_ && backend.close_cause() == CloseCause::ServerClosed)
+    decline(head_, DeclineCause::Lost);
   pool_.discard(close(), CloseCause::ServerClosed);
 }
 

@@ -34,6 +34,7 @@ public:
     Other,    // another read, or the connection
     OwnReply, // too large
     OwnRunTime,
+    Lost, // the connection has ended while the server ran this read
   };
   // The reply may have an error.
   virtual void on_reply(Backend& backend, Bytes reply, const Timing& timing) = 0;

@@ -1,6 +1,7 @@
 // Where the current batch goes, and what has been tried for it. Each batch starts with a new one.
 #pragma once
 
+#include "child/protocol/crash_rule.h"
 #include "child/protocol/retry.h"
 #include "common/base/clock.h"
 #include "lb/eligible.h"
@@ -145,6 +146,12 @@ public:
     reprepared_ |= reprepared;
     deadline_ = {};
   }
+  // See CrashGuard.
+  void set_repetition(Repetition repetition) { repetition_ = repetition; }
+  Repetition repetition() const { return repetition_; }
+  bool avoids_primary() const {
+    return repetition_ == Repetition::OnStandby || repetition_ == Repetition::OnStandbyForNow;
+  }
   // See RestartRule.
   void allow_restart(bool allowed) { may_restart_ = allowed; }
   bool may_restart() const { return may_restart_; }
@@ -208,6 +215,7 @@ private:
   int routings_ = 0;
   std::optional<lb::Reason> reason_;
   std::optional<lb::Reason> move_cause_;
+  Repetition repetition_ = Repetition::Anywhere;
   bool primary_only_ = false;
   bool rejected_lagging_ = false;
   bool aside_ = false;

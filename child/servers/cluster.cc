@@ -242,6 +242,21 @@ void Cluster::suspect(int node) {
   runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
 }
 
+void Cluster::request_check(int node) {
+  constexpr Milliseconds kBetweenChecks{100};
+  Monotonic& last = check_requested_at_.at(static_cast<std::size_t>(node));
+  if (runtime_.loop().now() - last < kBetweenChecks) return;
+  last = runtime_.loop().now();
+  runtime_.context().mapping->looks().add(node);
+  runtime_.context().wakes->at(process::RoleContext::kHealthWake).notify();
+}
+
+shmem::Observation Cluster::observation(int node) const {
+  shmem::Observation seen;
+  runtime_.context().mapping->observations().read(node, seen);
+  return seen;
+}
+
 void Cluster::recall_idle(int node) {
   if (node == shmem::kDirectNode) return;
   Monotonic& last = recalled_.at(static_cast<std::size_t>(node));

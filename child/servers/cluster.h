@@ -13,6 +13,7 @@
 #include "child/runtime/shared_rows.h"
 #include "child/servers/isolation.h"
 #include "child/servers/primary_history.h"
+#include "common/shmem/observations.h"
 #include "common/shmem/views/node_view.h"
 #include "common/shmem/views/replication_delay.h"
 #include "common/shmem/views/wal_positions.h"
@@ -139,6 +140,10 @@ public:
 
   // Requests an early health check.
   void suspect(int node);
+  // The same without a suspicion, over the check's open connection. Rate limited.
+  void request_check(int node);
+  // Empty if the row cannot be read now.
+  shmem::Observation observation(int node) const;
   // The node is out of slots: asks each child to close one idle connection to it. Rate limited.
   void recall_idle(int node);
   // A statement needs the database to be unused: all children close their idle connections to it,
@@ -175,6 +180,7 @@ private:
   Monotonic loads_at_{};
   Monotonic statements_read_at_{};
   std::array<std::int64_t, shmem::kMaxNodes> connection_lost_at_us_{};
+  std::array<Monotonic, shmem::kMaxNodes> check_requested_at_{};
   std::array<Monotonic, shmem::kMaxNodes> recalled_{};
   std::array<std::uint64_t, shmem::kMaxNodes> recalls_seen_{};
 };

@@ -75,6 +75,9 @@ private:
   void serve_again_soon() override;
   void on_read_done(Monotonic sent_at) override;
   void on_channel_offered() override;
+  void on_shared_lost(const Backend& backend, Monotonic sent_at) override {
+    recovery.on_shared_lost(backend, sent_at);
+  }
 
   // Waiting, setup queries and failures.
   bool take(Step step);

@@ -1,5 +1,6 @@
 #include "common/pgclient/async_connection.h"
 
+#include "common/base/sqlstate.h"
 #include "common/security/password_request.h"
 
 namespace weir {
@@ -18,8 +19,12 @@ void AsyncConnection::connect(PGVerbosity verbosity) {
   connection_.reset(PQconnectStart(security::service_conninfo(login_).c_str()));
   if (PQstatus(get()) == CONNECTION_BAD) return handler_(Outcome::LoginFailed);
   PQsetErrorVerbosity(get(), verbosity);
-  PQsetNoticeProcessor(
-      get(), [](void*, const char*) {}, nullptr);
+  const auto on_notice = [](void* self, const PGresult* notice) {
+    const char* code = PQresultErrorField(notice, PG_DIAG_SQLSTATE);
+    if (code != nullptr && code == sqlstate::kCrashShutdown)
+      static_cast<AsyncConnection*>(self)->has_crash_warning_ = true;
+  };
+  PQsetNoticeReceiver(get(), on_notice, this);
   socket_.watch_write(loop_, PQsocket(get()), [this] { poll(); });
 }
 
@@ -54,6 +59,7 @@ bool AsyncConnection::await_results(int sent) {
 void AsyncConnection::read() {
   if (PQconsumeInput(get()) == 0 || PQstatus(get()) != CONNECTION_OK)
     return handler_(Outcome::Lost);
+  if (!awaits_results_) PQisBusy(get()); // libpq reports a notice only when it parses its input
   // PQgetResult() blocks unless the next result has arrived completely.
   while (awaits_results_ && PQisBusy(get()) == 0) {
     LibpqResult result(PQgetResult(get()));

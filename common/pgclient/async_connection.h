@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <utility>
 
 #include "common/base/io/event.h"
 #include "common/pgclient/libpq.h"
@@ -35,6 +36,8 @@ public:
   // How far the last login came.
   bool was_accepted() const { return was_accepted_; }
   bool began_tls() const { return began_tls_; }
+  // True once after a server has warned that another of its processes has crashed.
+  bool take_crash_warning() { return std::exchange(has_crash_warning_, false); }
 
 private:
   void poll();
@@ -49,6 +52,7 @@ private:
   bool awaits_results_ = false;
   bool was_accepted_ = false;
   bool began_tls_ = false;
+  bool has_crash_warning_ = false;
 };
 
 } // namespace weir

@@ -82,6 +82,11 @@ struct Observation {
   std::int32_t other_clients = 0;  // included in reserved_connections
   std::int32_t failed_queries = 0; // optional queries of the check that currently fail
   std::int64_t started_at = 0;     // of the postmaster, in epoch microseconds; 0: unknown
+  // On the monotonic clock, or 0: when a check last found the postmaster alive, found it gone or
+  // replaced, and saw it end all sessions to recover from a crash.
+  std::int64_t alive_at_ms = 0;
+  std::int64_t gone_at_ms = 0;
+  std::int64_t crashed_at_ms = 0;
   Receiver receiver = Receiver::Unknown;
   bool restores = false;           // restore_command is set
   std::uint64_t segment_bytes = 0; // wal_segment_size; 0: unknown

@@ -23,6 +23,7 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
                                                           : routing_.router.choose_node();
   const int node = choice.node;
   const bool uses_standby = choice.waits() || (node >= 0 && node != client_.nodes().primary);
+  if (core_.attempt.avoids_primary() && !uses_standby) return await_standby_after_crash();
   if (uses_standby && needs_anchor) return open_anchor(batch, plan, choice.drawn);
   if (Step step = choice.avoids_lag ? admit_lagging(choice, plan) : Step::Next; step != Step::Next)
     return step;
@@ -126,6 +127,16 @@ Step AdmissionPart::open_anchor(const Batch& batch, const RoutePlan& plan, int d
                                        : setup_.connection.open_anchor(*primary, batch));
 }
 
+// The crashed standby itself will do, once it has recovered.
+Step AdmissionPart::await_standby_after_crash() {
+  Attempt& attempt = core_.attempt;
+  const bool awaits_lookup = attempt.target().cause == lb::Reason::CatalogPending;
+  const bool needs_primary = (!attempt.is_read() && !awaits_lookup) || attempt.primary_only();
+  attempt.forget_exclusions();
+  attempt.choose_again();
+  return hold_after_crash(core_, needs_primary && attempt.repetition() == Repetition::OnStandby);
+}
+
 Step AdmissionPart::await_admission(const RoutePlan& plan) {
   // A retry may have left its anchor open, and a switchover would wait for that.
   if (auto rollback = setup_.connection.roll_back_abandoned()) {
@@ -162,6 +173,8 @@ Step AdmissionPart::admit_on_standby(const Batch& batch, const RoutePlan& plan) 
         !setup_.connection.can_pipeline(*core_.connections.active(), batch, plan))
       return core_.await_replies();
   }
+  const bool is_barred = core_.attempt.avoids_primary() && choice.node == client_.nodes().primary;
+  if (is_barred && !choice.waits()) return await_standby_after_crash();
   if (choice.node < 0) return await_standby(choice);
   if (!core_.exchange.at_sync_point()) {
     core_.attempt.use(choice.node);

@@ -29,6 +29,7 @@ private:
   Step open_anchor(const Batch& batch, const RoutePlan& plan, int drawn);
   Step await_admission(const RoutePlan& plan);
   Step await_standby(const Router::Choice& choice);
+  Step await_standby_after_crash();
   void on_admitted(const Router::Choice& choice);
 
   SessionCore& core_;

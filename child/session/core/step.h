@@ -22,7 +22,7 @@ enum class ClientState : std::uint8_t {
   AwaitFill,        // another session that fetches the same result for the query cache
   AwaitReplay,      // a standby, or a sample of the primary's position
   AwaitCommit,      // the outcome of a lost COMMIT
-  AwaitServerCheck, // see TerminationCheck
+  AwaitServerCheck, // see TerminationCheck and CrashGuard
 };
 
 // How an exchange has ended.

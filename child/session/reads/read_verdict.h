@@ -43,6 +43,8 @@ class ReadHost {
 public:
   // The client has its reply, and no exchange has recorded the read.
   virtual void on_read_done(Monotonic sent_at) = 0;
+  // The shared connection has ended while it ran the batch.
+  virtual void on_shared_lost(const Backend& backend, Monotonic sent_at) = 0;
   // The batch must be served again. Must not run the session's loop at once.
   virtual void serve_again_soon() = 0;
   // The batch should leave its pool's queue and be served again at once.

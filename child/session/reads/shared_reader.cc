@@ -128,7 +128,9 @@ void SharedReader::on_declined(Cause cause, std::int64_t stall_us) {
   client_.services.runtime.count_retry(cause == Cause::OwnReply ? RetryCause::PipelineReply
                                                                 : RetryCause::PipelineStalled);
   shmem::RecentRuns* runs = recorder_.recent_runs(std::exchange(statement_, 0));
-  if (runs != nullptr && cause != Cause::Other) runs->add_stall(stall_us, client_.now_ms());
+  if (runs != nullptr && is_one_of(cause, Cause::OwnReply, Cause::OwnRunTime))
+    runs->add_stall(stall_us, client_.now_ms());
+  if (cause == Cause::Lost) host_.on_shared_lost(backend, sent_at_);
   core_.attempt.on_declined();
   host_.serve_again_soon();
 }

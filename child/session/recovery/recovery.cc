@@ -66,7 +66,7 @@ Rerun Recovery::on_error(const Backend& backend, std::string_view sqlstate, bool
   // A read aside runs again inside its transaction, which then fails as it would directly.
   const bool again =
       core_.attempt.aside()
-          ? sqlstate != sqlstate::kQueryCanceled
+          ? !has_timed_out(sqlstate)
           : (core_.exchange.opening() && core_.attempt.failures() < kMaxRetries) ||
                 may_retry(sqlstate, fatal, core_.transaction.idle() || core_.transaction.can_move(),
                           core_.attempt.failures());
@@ -83,7 +83,7 @@ void Recovery::retry_after_error(int node) {
   if (rerun == Rerun::Reprepare) return runtime.count_retry(RetryCause::StatementLost);
   runtime.count_retry(rerun == Rerun::Elsewhere ? RetryCause::RecoveryConflict
                                                 : RetryCause::StandbyRefused);
-  prepare_retry(node, rerun);
+  prepare_retry(node, core_.attempt.aside() ? Rerun::OnPrimary : rerun);
 }
 
 void Recovery::prepare_retry(int node, Rerun rerun) {
@@ -93,7 +93,7 @@ void Recovery::prepare_retry(int node, Rerun rerun) {
   core_.attempt.override_reason(lb::Reason::RunAgain);
   core_.transaction.ties().drop_unconfirmed();
   if (core_.transaction.on_standby()) core_.transaction.detach();
-  if (rerun != Rerun::OnPrimary && !core_.attempt.aside()) return;
+  if (rerun != Rerun::OnPrimary) return;
   core_.attempt.require_primary(lb::Reason::RunAgain);
   core_.attempt.use(core_.attempt.aside() ? core_.transaction.node() : client_.nodes().primary);
 }
@@ -175,7 +175,9 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
     client_.services.runtime.count_retry(conflicts ? RetryCause::RecoveryConflict
                                                    : RetryCause::ConnectionLost);
     if (was_terminated_running(backend)) termination_ = TerminationCheck::join(client_, backend);
-    prepare_retry(backend.node(), Rerun::Elsewhere);
+    const bool may_have_crashed = crashes_.on_lost(backend);
+    prepare_retry(backend.node(),
+                  core_.attempt.aside() && !may_have_crashed ? Rerun::OnPrimary : Rerun::Elsewhere);
     return {Action::Retry};
   }
   if (standby_read) return answer_lost_read(backend, error);
@@ -207,6 +209,7 @@ Recovery::Verdict Recovery::restart(const Backend& backend, const Error& error) 
   client_.services.runtime.count_retry(RetryCause::ConnectionLost);
   if (backend.farewell.sqlstate == sqlstate::kAdminShutdown)
     termination_ = TerminationCheck::join(client_, backend);
+  crashes_.on_lost(backend);
   if (core_.transaction.idle()) core_.transaction.on_local_ready('I', true); // undoes its own BEGIN
   core_.transaction.detach();
   core_.transaction.split().clear();
@@ -403,7 +406,8 @@ Recovery::Verdict Recovery::on_standby_failed(int node, const AcquireFailure& fa
   core_.attempt.exclude(node);
   // It waits for a standby as other clients wait for the primary.
   const bool is_refused = failure.kind == AcquireFailure::Kind::Login && failure.login.is_refusal();
-  if (client_.standby_only && !is_refused) return {Action::Continue};
+  if ((client_.standby_only || core_.attempt.avoids_primary()) && !is_refused)
+    return {Action::Continue};
   return {core_.attempt.count_failure() ? Action::Continue : Action::Refuse, failure.login.error};
 }
 

@@ -5,6 +5,7 @@
 #include "child/protocol/lost_exchange.h"
 #include "child/session/core/session_core.h"
 #include "child/session/recovery/commit_resolver.h"
+#include "child/session/recovery/crash_guard.h"
 #include "child/session/recovery/termination_check.h"
 #include "child/session/tracking/side_effect_tracker.h"
 
@@ -31,8 +32,9 @@ public:
     Error error{};
   };
 
-  Recovery(SessionCore& core, SideEffectTracker& effects, CommitResolver& commit)
-      : core_(core), client_(core.client), effects_(effects), commit_(commit) {}
+  Recovery(SessionCore& core, SideEffectTracker& effects, CommitResolver& commit,
+           CrashGuard& crashes)
+      : core_(core), client_(core.client), effects_(effects), commit_(commit), crashes_(crashes) {}
 
   // Whether a server's error is hidden and the batch sent again. `reprepare`: the error concerns
   // only a shared statement.
@@ -100,6 +102,7 @@ private:
   const ClientContext& client_;
   SideEffectTracker& effects_;
   CommitResolver& commit_;
+  CrashGuard& crashes_;
   std::shared_ptr<const TerminationCheck> termination_;
 };
 

@@ -10,11 +10,13 @@ namespace weir::child {
 
 struct RecoveryComponents {
   RecoveryComponents(SessionCore& core, TrackingComponents& tracking)
-      : commit(core), restart(core), failures(core, tracking.effects, commit),
+      : commit(core), restart(core), crashes(core),
+        failures(core, tracking.effects, commit, crashes),
         nodes(core, tracking.effects, tracking.writes) {}
 
   CommitResolver commit;
   RestartRule restart;
+  CrashGuard crashes;
   Recovery failures;
   NodeChanges nodes;
 };
@@ -30,9 +32,18 @@ public:
 
   Step on_batch() {
     restart.on_batch();
-    return failures.termination() != nullptr ? await_termination_cause() : Step::Next;
+    if (Step step = failures.termination() != nullptr ? await_termination_cause() : Step::Next;
+        step != Step::Next)
+      return step;
+    return crashes.has_losses() ? crashes.review() : Step::Next;
   }
-  void next_batch() { failures.forget_termination(); }
+  void next_batch() {
+    failures.forget_termination();
+    crashes.next_batch();
+  }
+  void on_shared_lost(const Backend& backend, Monotonic sent_at) {
+    crashes.on_shared_lost(backend, sent_at);
+  }
 
   // Closes the connection. `cause` applies if it is still open.
   Recovery::Verdict on_lost(Backend& backend, const Error& error, CloseCause cause);

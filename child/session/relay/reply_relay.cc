@@ -28,14 +28,6 @@ bool points_at_text(Bytes error) {
   return false;
 }
 
-// A server that stops tells each of its clients so. Here the client stays, and its end of the
-// connection is dealt with as such.
-bool is_farewell(Bytes notice) {
-  const auto fields = wire::parse_error_fields(notice.subspan(5));
-  return fields && fields->severity == "WARNING" &&
-         (fields->sqlstate == sqlstate::kAdminShutdown || fields->sqlstate == "57P02");
-}
-
 // After this warning the server reports success for a commit that no standby has confirmed.
 bool ends_commit_wait(char tag, Bytes message, const ClientContext& client) {
   if (tag != 'N' || !client.has_synchronous_commits()) return false;
@@ -223,7 +215,7 @@ void ReplyRelay::amend_signal_reply(char tag, Bytes message, Run& run) {
 // True if the client gets the message.
 bool ReplyRelay::on_asynchronous(Backend& backend, char tag, Bytes message) {
   if (tag == 'N') {
-    if (is_farewell(message)) return false;
+    if (backend.note_farewell(message)) return false; // the client stays
     // A long statement may be reporting its progress, which must not be held for a restart.
     if (core_.attempt.may_restart() && !core_.exchange.discarding()) begin_reply();
     return true;
@@ -365,12 +357,13 @@ bool ReplyRelay::ends_session(const Backend& backend) const {
   const std::string_view code = backend.farewell.sqlstate;
   if (code == sqlstate::kAdminShutdown && terminates_itself(core_.exchange)) return true;
   if (is_one_of(code, "57P01", "57P02", "57P03")) return false; // the client did not cause these
+  if (code == sqlstate::kTransactionTimeout) return true;
   if (!client_.is_primary(backend) && core_.exchange.retention() == Retention::ForRetry)
     return false;
   // A connection may have been idle in the pool, or beside another one, while the client was not.
   if (code == sqlstate::kIdleSessionTimeout) return core_.exchange.idle();
   return !core_.exchange.idle() || !recovery_.survives(backend) ||
-         is_one_of(code, sqlstate::kIdleInTransactionTimeout, sqlstate::kTransactionTimeout);
+         code == sqlstate::kIdleInTransactionTimeout;
 }
 
 ReplyRelay::Event ReplyRelay::on_ready_message(Backend& backend, char status, Run& run) {

@@ -51,6 +51,21 @@ inline bool awaits_lookup_in_isolation(const ClientContext& client, const lb::Ta
   return plan.any_text(misses) && !plan.any_text(fails);
 }
 
+// For a batch that crash_rule.h keeps from running now. `is_final`: waiting would not change that.
+inline Step hold_after_crash(SessionCore& core, bool is_final) {
+  constexpr Milliseconds kPoll{20};
+  const ClientContext& client = core.client;
+  if (!is_final && client.now() < core.wait_deadline()) {
+    client.services.waiters.wake_within(kPoll);
+    return Step::park(ClientState::AwaitServerCheck);
+  }
+  return core.reject(client.as_server_loss(make_error(
+      sqlstate::kSerializationFailure, "server connection was lost; the request had no effect",
+      "A server crashed while it ran the statement. The statement may be the cause, so it was not "
+      "run again.",
+      "See the server's log.")));
+}
+
 // Why a batch must not wait for admission any longer.
 inline std::optional<Error> admission_error(const ClientContext& client, Monotonic deadline) {
   if (client.services.cluster.isolation().refuses_writes()) return is_isolated();

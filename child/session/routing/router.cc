@@ -64,8 +64,12 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   session.transaction_status = core_.transaction.status();
   session.block_on_standby = core_.transaction.on_standby();
   session.block_held = core_.transaction.deferred();
-  session.standby_lost = core_.transaction.deferred() &&
-                         (!core_.state.before_queries() || core_.transaction.ties().any());
+  // Causal reads keep another standby from showing an older state.
+  const bool may_change_standby = core_.attempt.repetition() == Repetition::OnStandby &&
+                                  client_.effective_causal_mode() != config::CausalMode::Off;
+  const bool has_read = !core_.state.before_queries() && !may_change_standby;
+  session.standby_lost =
+      core_.transaction.deferred() && (has_read || core_.transaction.ties().any());
   session.block_modes = core_.state.block_modes();
   session.chained_modes = core_.state.inherited_modes();
   session.reads_aside = reads_aside;
@@ -417,7 +421,7 @@ Router::Choice Router::choose_node() {
   Choice choice{{primary}};
   if (!client_.servers->replicates()) return choice;
   if (target.scope == lb::Scope::AnyReadable && !core_.attempt.primary_only()) {
-    choice = balancer_.choose(target.prefer_standby);
+    choice = balancer_.choose(target.prefer_standby || core_.attempt.avoids_primary());
   } else if (target.scope == lb::Scope::Node && !core_.attempt.primary_only() &&
              target.node < client_.nodes().count) {
     choice = balancer_.choose_named(target.node, target.aside);

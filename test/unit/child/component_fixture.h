@@ -38,6 +38,7 @@ struct ComponentFixture : SessionFixture, StreamHandler, WaitingRead, ReadHost {
   void on_read_done(Monotonic) override {}
   void serve_again_soon() override {}
   void on_channel_offered() override {}
+  void on_shared_lost(const Backend&, Monotonic) override {}
 
   void publish_nodes() {
     process.mapping->node_table().publish(*view);
