@@ -291,7 +291,8 @@ const QueryText& text_of(CheckQuery query) {
 std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version) {
   const std::string_view sql = text_of(query).sql;
   if (query == CheckQuery::Defaults)
-    return fmt::format(fmt::runtime(sql), fmt::join(kResultParameters, ","));
+    return fmt::format(fmt::runtime(sql), fmt::format("{},{}", fmt::join(kResultParameters, ","),
+                                                      fmt::join(kSessionTimeouts, ",")));
   if (query == CheckQuery::Promotion)
     return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to);
   // Before PostgreSQL 14, only a superuser may read subsynccommit.

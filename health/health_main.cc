@@ -7,7 +7,6 @@
 
 #include "common/base/io/host_resolver.h"
 #include "common/base/log.h"
-#include "common/base/server_defaults.h"
 #include "common/config/config.h"
 #include "common/config/log_settings.h"
 #include "common/config/tenants.h"
@@ -276,7 +275,8 @@ private:
     const bool is_primary =
         answer.in_recovery == 0 && (id == nodes_seen_.primary || primary_defaults_.empty());
     if (!is_primary || now.empty()) return;
-    if (find_different_default(primary_defaults_, now)) ++context_.mapping->status().login_changes;
+    if (!primary_defaults_.empty() && primary_defaults_ != now)
+      ++context_.mapping->status().login_changes;
     primary_defaults_ = now;
   }
 

@@ -27,7 +27,7 @@ std::string fingerprint_of_defaults(std::string_view user) {
          "WHERE (s.setrole OPERATOR(pg_catalog.=) 0 OR s.setrole OPERATOR(pg_catalog.=) r.oid) "
          "AND (s.setdatabase OPERATOR(pg_catalog.=) 0 OR s.setdatabase OPERATOR(pg_catalog.=) d.oid)), "
          "'|', pg_catalog.hashtextextended(" +
-         result_parameters_sql() +
+         server_defaults_sql() +
          ", 0)) "
          "FROM pg_catalog.pg_roles r, pg_catalog.pg_database d "
          "WHERE d.datname OPERATOR(pg_catalog.=) pg_catalog.current_database() AND r.rolname OPERATOR(pg_catalog.=) " +

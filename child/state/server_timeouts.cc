@@ -22,6 +22,17 @@ ServerTimeouts server_timeouts(const SessionState& state, const TimeoutDefaults&
           timeout_at(2, state, defaults)};
 }
 
+bool adopt_idle_default(const SessionState& state, std::string_view shown,
+                        TimeoutDefaults& defaults) {
+  constexpr std::size_t kIndex = 1;
+  if (shown.empty() || defaults.size() <= kIndex || defaults[kIndex] == shown) return false;
+  if (state.has_set(kTimeoutParameters[kIndex])) return false;
+  const SessionState::Current own = state.current(kTimeoutParameters[kIndex]);
+  if (!own.known || own.value) return false;
+  defaults[kIndex] = shown;
+  return true;
+}
+
 Milliseconds statement_limit(const SessionState& state, const TimeoutDefaults& defaults) {
   const auto [shorter, longer] =
       std::minmax({timeout_at(3, state, defaults), timeout_at(4, state, defaults)});

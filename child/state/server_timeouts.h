@@ -24,6 +24,10 @@ inline constexpr std::array<std::string_view, 5> kTimeoutParameters = {
     "statement_timeout", "lock_timeout"};
 
 ServerTimeouts server_timeouts(const SessionState& state, const TimeoutDefaults& defaults);
+// A connection of the session has shown this idle_in_transaction_session_timeout. Unless the
+// session has set it, that is the server's present default. True if `defaults` has changed.
+bool adopt_idle_default(const SessionState& state, std::string_view shown,
+                        TimeoutDefaults& defaults);
 // The shorter of statement_timeout and lock_timeout, which only the server enforces.
 Milliseconds statement_limit(const SessionState& state, const TimeoutDefaults& defaults);
 

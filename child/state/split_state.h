@@ -21,21 +21,25 @@ public:
   };
   // Whether its reads return to the standbys while it is on the primary.
   enum class Reads : std::uint8_t { Undecided, Aside, Ended };
+  // The primary's idle_in_transaction_session_timeout. That server sees an idle transaction while
+  // the client is busy on a standby, so pgweir lifts the limit there and enforces it itself.
+  enum class IdleTimeout : std::uint8_t { Unseen, Running, Lifted };
 
   Anchor anchor() const { return anchor_; }
-  // These three are of an Open anchor.
+  // These two are of an Open anchor.
   bool is_anchor(std::uint64_t connection) const {
     return anchor_ == Anchor::Open && connection == connection_;
   }
-  bool lifts_idle_timeout() const { return lifts_idle_timeout_; }
   Monotonic anchored_at() const { return anchored_at_; }
-  void open_anchor(std::uint64_t connection, Monotonic now, bool lifts_idle_timeout) {
+  void open_anchor(std::uint64_t connection, Monotonic now) {
     anchor_ = Anchor::Open;
     connection_ = connection;
     anchored_at_ = now;
-    lifts_idle_timeout_ = lifts_idle_timeout;
   }
   void set_anchor(Anchor anchor) { anchor_ = anchor; }
+
+  IdleTimeout idle_timeout() const { return idle_timeout_; }
+  void set_idle_timeout(IdleTimeout state) { idle_timeout_ = state; }
 
   bool reads_aside() const { return reads_ == Reads::Aside && anchor_ != Anchor::Refused; }
   void allow_reads_aside() {
@@ -58,6 +62,7 @@ public:
   void clear() {
     anchor_ = Anchor::None;
     reads_ = Reads::Undecided;
+    idle_timeout_ = IdleTimeout::Unseen;
     has_read_ = false;
     unconfirmed_.reset();
   }
@@ -68,8 +73,8 @@ private:
   Monotonic anchored_at_{};
   Anchor anchor_ = Anchor::None;
   Reads reads_ = Reads::Undecided;
+  IdleTimeout idle_timeout_ = IdleTimeout::Unseen;
   bool has_read_ = false;
-  bool lifts_idle_timeout_ = false;
 };
 
 } // namespace weir::child

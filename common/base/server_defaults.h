@@ -25,11 +25,17 @@ inline constexpr std::array<std::string_view, 12> kResultParameters = {
     "lc_time",
     "search_path"};
 
-// An SQL expression for their values, one on each line.
-inline std::string result_parameters_sql() {
+// pgweir enforces these itself, so it must notice a change too. They may differ between nodes.
+inline constexpr std::array<std::string_view, 3> kSessionTimeouts = {
+    "idle_in_transaction_session_timeout", "idle_session_timeout", "transaction_timeout"};
+
+// An SQL expression for the values of both lists, one on each line. Older servers lack the last.
+inline std::string server_defaults_sql() {
   std::string sql = "pg_catalog.concat_ws(pg_catalog.chr(10)";
   for (const std::string_view name : kResultParameters)
     sql.append(", pg_catalog.current_setting('").append(name).append("')");
+  for (const std::string_view name : kSessionTimeouts)
+    sql.append(", pg_catalog.current_setting('").append(name).append("', true)");
   return sql + ')';
 }
 
@@ -38,7 +44,8 @@ struct DifferentDefault {
   std::string_view first;
   std::string_view second;
 };
-// Compares two such lists of values. An empty one is unknown, and differs from nothing.
+// Compares kResultParameters in two such lists of values. An empty one is unknown, and differs from
+// nothing.
 inline std::optional<DifferentDefault> find_different_default(std::string_view first,
                                                               std::string_view second) {
   if (first.empty() || second.empty()) return std::nullopt;

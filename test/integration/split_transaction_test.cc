@@ -287,6 +287,41 @@ TEST_F(SplitTransactionTest, the_primary_does_not_end_it_during_a_long_read) {
   client.must("COMMIT");
 }
 
+TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_only_idle_transactions) {
+  start_pool();
+  const char* const long_read = "SELECT pg_sleep(1.5) FROM acct";
+  Connection client = connect();
+  ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0)"));
+  configure(0, "idle_in_transaction_session_timeout", "1s");
+  expect_soon("the reload",
+              [&] { return sql(0, "SHOW idle_in_transaction_session_timeout") == "1s"; });
+  for (const char* begin : {"BEGIN", "BEGIN READ WRITE"}) {
+    SCOPED_TRACE(begin);
+    cluster_.wait_replayed();
+    client.must(begin);
+    EXPECT_GT(weir_->node_of(client, long_read), 0);
+    EXPECT_EQ(client.value("SHOW idle_in_transaction_session_timeout"), "1s");
+    EXPECT_GT(weir_->node_of(client, long_read), 0);
+    client.must(kWrite);
+    EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  }
+  ASSERT_GT(begin_and_read(client), 0);
+  expect_logged("idle-in-transaction timeout");
+  EXPECT_FALSE(client.exec(kRead).ok());
+  EXPECT_FALSE(client.ok());
+}
+
+TEST_F(SplitTransactionTest, a_chained_transaction_has_its_own_time) {
+  // PostgreSQL has the same parameter since version 17, and pgweir keeps one start time for both.
+  start_pool({{"transaction_timeout", "3"}});
+  Connection client = connect();
+  client.must("BEGIN");
+  for (const char* next : {"COMMIT AND CHAIN", "COMMIT; BEGIN", "ROLLBACK AND CHAIN", "COMMIT"}) {
+    client.must("SELECT pg_sleep(1.1)");
+    client.must(next);
+  }
+}
+
 TEST_F(SplitTransactionTest, clients_take_turns_and_leave_their_connections_open) {
   start_pool({{"default_pool_size", "1"}, {"query_wait_timeout", "20"}});
   for (int i = 0; i < 30; ++i) {

@@ -37,6 +37,11 @@ public:
     times_.query_since = now;
     if (times_.transaction_since == Monotonic{}) times_.transaction_since = now;
   }
+  // A request can end one transaction and begin the next, as COMMIT AND CHAIN does.
+  void on_completed(const parser::Statement& statement) {
+    using enum parser::StatementKind;
+    if (is_one_of(statement.kind, Commit, Rollback)) times_.transaction_since = client_.now();
+  }
   // In a pipeline, the next query starts now.
   void on_ready(Monotonic now) {
     times_.query_since = exchange_.idle() ? Monotonic{} : now;

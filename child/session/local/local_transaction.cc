@@ -72,6 +72,7 @@ void LocalTransaction::apply(const Draft& draft) {
   for (const auto& [statement, tag] : draft.completed) {
     core_.state.on_completed(*statement, tag);
     core_.transaction.on_completed(*statement);
+    core_.timers.on_completed(*statement);
     if (client_.config().log_statement)
       client_.write_log(log::Level::Log, "statement: {} (no server needed)", tag);
   }

@@ -148,6 +148,8 @@ void PoolingPart::close(Backend& backend, CloseCause cause) {
     core_.exchange.drop_replies();
     core_.names.drop_pending();
   }
+  if (&backend == core_.anchor())
+    core_.transaction.split().set_idle_timeout(SplitState::IdleTimeout::Unseen);
   routing_.balancer.forget(backend.node());
   core_.connections.close(backend, cause);
   if (active) tracking_.writes.on_closed();

@@ -287,6 +287,7 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_completed(Backend& backend, char
 
   state_changed_ = true;
   core_.transaction.on_completed(statement);
+  core_.timers.on_completed(statement);
   core_.state.on_completed(statement, command,
                            statement.sets.empty() ? "" : core_.parameters.value("client_encoding"));
   if (listen_.active()) listen_.on_completed(statement, command);

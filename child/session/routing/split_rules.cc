@@ -108,10 +108,8 @@ std::optional<lb::Reason> SplitRules::objection(const Batch& batch,
 bool SplitRules::allows_reads_aside() const {
   if (!split_.reads_aside() || !writes_.has_only_read() || writes_.keeps_transactions())
     return false;
-  // Without causal reads, a standby could show an older state than the primary has shown. And the
-  // server would end a transaction that is idle during a long read elsewhere.
-  return client_.effective_causal_mode() != config::CausalMode::Off &&
-         core_.server_timeouts().idle_in_transaction.count() == 0;
+  // Without causal reads, a standby could show an older state than the primary has shown.
+  return client_.effective_causal_mode() != config::CausalMode::Off;
 }
 
 std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& plan) const {

@@ -37,41 +37,6 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
   return settings;
 }
 
-// The anchor is idle while the client is busy on a standby. pgweir enforces the limit itself.
-constexpr std::string_view kLiftAnchorTimeout =
-    "; SAVEPOINT pgweir_anchor; SET LOCAL idle_in_transaction_session_timeout = 0";
-constexpr std::string_view kRestoreAnchorTimeout =
-    "ROLLBACK TO pgweir_anchor; RELEASE pgweir_anchor";
-// It takes no snapshot, so the client can still choose the transaction's modes.
-constexpr std::string_view kShowLevel = "SHOW transaction_isolation";
-
-// The server's default can have changed since the login.
-bool is_read_committed(const InternalResult& result) {
-  return result.rows.size() == 1 && result.rows[0].size() == 1 &&
-         is_one_of(result.rows[0][0].value_or(""), "read committed", "read uncommitted");
-}
-
-bool names_isolation_level(const SessionCore& core, const Batch& batch) {
-  constexpr auto kUnset = parser::TransactionModes::Isolation::Unset;
-  return (!core.transaction.idle() && core.state.block_modes().isolation != kUnset) ||
-         batch.any_executed([](const parser::Statement& one) {
-           return is_begin(one) && one.transaction.isolation != kUnset;
-         });
-}
-
-// What makes the anchor the client's transaction, in place of SessionState::block().
-std::vector<std::string> anchor_continuation(const SessionCore& core) {
-  constexpr std::string_view kBegin = "BEGIN";
-  std::vector<std::string> statements;
-  if (core.transaction.split().lifts_idle_timeout()) statements.emplace_back(kRestoreAnchorTimeout);
-  for (const std::string& sql : core.state.block()) {
-    if (sql == kBegin || sql == "COMMIT AND CHAIN") continue;
-    statements.push_back(sql.starts_with(kBegin) ? "SET TRANSACTION" + sql.substr(kBegin.size())
-                                                 : sql);
-  }
-  return statements;
-}
-
 } // namespace
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
@@ -81,6 +46,7 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
     if (!core_.transaction.idle()) return move_transaction(backend, batch);
     core_.transaction.split().clear(); // the batch has its own BEGIN
   }
+  if (auto query = anchor_.adjust_idle_timeout(backend, batch)) return query;
   // A transaction that has its snapshot cannot move, so a check could change nothing.
   if (!core_.transaction.ties().has_snapshot()) {
     if (auto query = definitions_.next_query(backend, batch, plan);
@@ -104,30 +70,11 @@ SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
 }
 
 SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch) {
-  using enum SplitState::Anchor;
-  SplitState& split = core_.transaction.split();
-  if (core_.transaction.on_primary()) {
-    return setup_sql(primary, kShowLevel, [&split](InternalResult& result) {
-      split.set_anchor(is_read_committed(result) ? Complete : Refused);
-      return result.error ? SetupOutcome::Refuse : SetupOutcome::Continue;
-    });
+  if (!core_.transaction.on_primary()) {
+    if (auto query = check_role(primary)) return query;
+    if (auto query = sync_.replay(primary, batch)) return query;
   }
-  if (auto query = check_role(primary)) return query;
-  if (auto query = sync_.replay(primary, batch)) return query;
-  const bool lifts = core_.server_timeouts().idle_in_transaction.count() > 0;
-  const bool checks = !names_isolation_level(core_, batch);
-  std::string sql = "BEGIN";
-  if (lifts) sql += kLiftAnchorTimeout;
-  if (checks) (sql += "; ") += kShowLevel;
-  return setup_sql(primary, sql, [this, &primary, lifts, checks](InternalResult& result) {
-    if (result.error) return SetupOutcome::Refuse;
-    if (checks && !is_read_committed(result)) {
-      core_.transaction.split().set_anchor(Refused);
-    } else {
-      core_.transaction.split().open_anchor(primary.serial, client_.now(), lifts);
-    }
-    return SetupOutcome::Continue;
-  });
+  return anchor_.open(primary, batch);
 }
 
 SetupQueryPtr ConnectionSetup::move_transaction(Backend& backend, const Batch& batch) {
@@ -233,8 +180,8 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend, const Batch& b
     wire::encode_query(messages, sql);
     ++count;
   };
-  std::ranges::for_each(
-      &backend == core_.anchor() ? anchor_continuation(core_) : core_.state.block(), add);
+  std::ranges::for_each(&backend == core_.anchor() ? anchor_.continuation() : core_.state.block(),
+                        add);
   if (lifts_idle_timeout()) add(kLiftIdleTimeout);
   if (failed) add("ROLLBACK TO SAVEPOINT \"this one does not exist\"");
   if (takes_snapshot) std::ranges::for_each(VisibilityWait::snapshot_statements(), add);
@@ -267,8 +214,7 @@ void ConnectionSetup::on_opened(Backend& backend) {
     tied->applied = core_.state.block_version();
     tied_settings_ = settings_of_block(core_.state.block());
   }
-  if (&backend == core_.anchor())
-    core_.transaction.split().set_anchor(SplitState::Anchor::Complete);
+  if (&backend == core_.anchor()) anchor_.on_continued();
   core_.transaction.open_on(backend.node(), client_.is_home(backend));
   core_.parameters.report_all(backend);
 }

@@ -4,6 +4,7 @@
 
 #include "child/session/core/session_core.h"
 #include "child/session/prepared/statement_setup.h"
+#include "child/session/setup/anchor_setup.h"
 #include "child/session/setup/definition_check.h"
 #include "child/session/setup/visibility_wait.h"
 #include "child/session/tracking/listen_state.h"
@@ -17,7 +18,7 @@ public:
   ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
                   StateSync& sync, StatementSetup& preparer, VisibilityWait& visibility)
       : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
-        preparer_(preparer), visibility_(visibility), definitions_(core) {}
+        preparer_(preparer), visibility_(visibility), definitions_(core), anchor_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -32,8 +33,7 @@ public:
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
     return definitions_.may_be_due(backend, facts);
   }
-  // The next round trip, while SplitRules::needs_anchor(). If the transaction is already open on
-  // that connection, only its isolation level is checked. See SplitState.
+  // The next round trip, while SplitRules::needs_anchor(). See AnchorSetup.
   SetupQueryPtr open_anchor(Backend& primary, const Batch& batch);
   // Rolls back a transaction that the session has left on a connection: on a standby, in the
   // background.
@@ -73,6 +73,7 @@ private:
   StatementSetup& preparer_;
   VisibilityWait& visibility_;
   DefinitionCheck definitions_;
+  AnchorSetup anchor_;
   std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run
   std::uint64_t plans_discarded_on_ = 0;   // the connection's serial, for the current batch
 };
