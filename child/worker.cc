@@ -47,6 +47,7 @@ Worker::Worker(process::RoleContext& context)
 }
 
 Worker::~Worker() {
+  defaults_refresh_.stop();
   backends_.leases().forget_groups();
 }
 
@@ -292,6 +293,7 @@ void Worker::stop(Runtime::Phase how) {
 
 void Worker::maybe_exit() {
   if (runtime_.draining() && sessions_.size() == 0 && detached_cancels_.empty()) {
+    defaults_refresh_.stop();
     backends_.drop_idle();
     // What the servers have not ended when this process goes, health has to find out.
     if (may_exit_at_ == Monotonic{}) may_exit_at_ = loop().now() + kEnding;
@@ -324,6 +326,7 @@ void Worker::tick() {
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
   hba_hosts_.refresh();
   probes_.sweep();
+  defaults_refresh_.sweep();
   survey_.sweep();
   cancels_.sweep(now);
   memory_.check();

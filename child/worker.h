@@ -10,6 +10,7 @@
 #include "child/console/survey.h"
 #include "child/gradual_drain.h"
 #include "child/listener.h"
+#include "child/login/defaults_refresh.h"
 #include "child/login/login_probe.h"
 #include "child/login/lookup_monitor.h"
 #include "child/memory_guard.h"
@@ -134,6 +135,7 @@ private:
   SequenceReaders sequence_readers_;
   KnownSettings known_settings_;
   SharedListener shared_listener_{backend_services_, waiters_};
+  DefaultsRefresh defaults_refresh_{login_services_};
   SpacedReports conflict_reports_{std::chrono::minutes(1)};
   SpacedReports stale_read_reports_{std::chrono::minutes(1)};
   SpacedReports shed_reports_{std::chrono::seconds(1)};
@@ -158,6 +160,7 @@ private:
       sequence_readers_,
       known_settings_,
       shared_listener_,
+      defaults_refresh_,
       conflict_reports_,
       stale_read_reports_,
       shed_reports_,

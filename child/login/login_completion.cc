@@ -5,6 +5,7 @@
 
 #include "child/backend/internal_query.h"
 #include "child/login/startup_request.h"
+#include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
@@ -28,8 +29,8 @@ std::string startup_set_key(const SessionState::Parameters& parameters) {
 } // namespace
 
 LoginCompletion::LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
-                                 LoginResult authenticated, Done done)
-    : services_(services), identity_(identity), done_(std::move(done)),
+                                 LoginResult authenticated, Done done, Purpose purpose)
+    : services_(services), identity_(identity), purpose_(purpose), done_(std::move(done)),
       result_(std::move(authenticated)), startup_set_(startup_set_key(result_.startup)),
       info_(&services.logins.entry(identity.key.target())) {}
 
@@ -56,14 +57,13 @@ void LoginCompletion::proceed() {
 
   const bool replicates = identity_.is_replication();
   if (replicates && backend_ == nullptr) return open_backend(true);
-  if (needs_fresh && !info_->ready()) return open_backend(true);
-  const bool needs_backend = !info_->ready() || !identity_.key.fixed.empty();
+  if (needs_fresh && !info_->has_parameters()) return open_backend(true);
+  if (backend_ == nullptr && lacks_defaults() && another_login_asks_defaults())
+    return poll_facts_after(kFirstPoll);
+  const bool needs_backend =
+      !info_->has_parameters() || lacks_defaults() || !identity_.key.fixed.empty();
   if (needs_backend && backend_ == nullptr) return open_backend(false);
-  if (lacks_defaults()) {
-    if (backend_ != nullptr) return ask_defaults();
-    // Without a search path, no name of this session could be resolved.
-    if (another_login_asks_defaults()) return poll_facts_after(kFirstPoll);
-  }
+  if (lacks_defaults()) return ask_defaults();
   if (!defaults_checked_ && !replicates && services_.logins.is_stale(*info_))
     return check_defaults();
   services_.logins.load_reported(*info_, result_.verified_at);
@@ -73,7 +73,10 @@ void LoginCompletion::proceed() {
 }
 
 bool LoginCompletion::lacks_defaults() const {
-  return !info_->defaults_known && !asked_defaults_ && identity_.key.is_default();
+  if (info_->defaults_known || !identity_.key.is_default()) return false;
+  if (!info_->defaults_unreadable) return true;
+  // A query that keeps failing must not make each login wait for the pool.
+  return !asked_defaults_ && (backend_ != nullptr || purpose_ == Purpose::Refresh);
 }
 
 bool LoginCompletion::another_login_asks_defaults() const {
@@ -84,7 +87,8 @@ bool LoginCompletion::another_login_asks_defaults() const {
 // A connection that another child's clients have used no longer shows what the server reports at a
 // login. Returns true if it was such a connection.
 bool LoginCompletion::release_used_backend() {
-  if (backend_ == nullptr || info_->ready() || opened_fresh_ || !identity_.key.is_default())
+  if (backend_ == nullptr || info_->has_parameters() || opened_fresh_ ||
+      !identity_.key.is_default())
     return false;
   services_.backends.release(std::move(backend_));
   return true;
@@ -170,8 +174,8 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
     if (result.error && scope == DefaultsScope::All)
       return ask_defaults(DefaultsScope::SettingsOnly);
     asked_defaults_ = true;
-    info_->defaults_known = !result.error; // names cannot be resolved without a path
-    if (result.rows.size() == 1) on_defaults(result.rows[0], changes);
+    info_->defaults_unreadable = true;
+    if (!result.error && result.rows.size() == 1) on_defaults(result.rows[0], changes);
     proceed();
   };
   run(std::move(query), 1, std::move(done));
@@ -181,6 +185,8 @@ void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>&
                                   std::uint64_t changes) {
   std::optional<LoginFindings> found = read_defaults(row, identity_.key.user, *info_);
   if (!found) return;
+  info_->defaults_known = true;
+  info_->defaults_unreadable = false;
   note_fingerprint(std::move(found->fingerprint), changes);
   if (found->has_login_trigger)
     log::warning(
@@ -253,6 +259,8 @@ void LoginCompletion::clean_name() {
 
 void LoginCompletion::welcome() {
   over_ = true;
+  // A session without the defaults reads only on the primary.
+  (void)WEIR_INVARIANT(info_->ready() || info_->defaults_unreadable || !identity_.key.is_default());
   const auto application =
       std::ranges::find(result_.startup, "application_name", &ParameterList::value_type::first);
   if (application != result_.startup.end())
@@ -273,7 +281,7 @@ void LoginCompletion::welcome() {
 
 // The login would need a server connection, unless another child has published these facts.
 bool LoginCompletion::lacks_facts() const {
-  if (!info_->ready() || !info_->defaults_known) return true;
+  if (!info_->ready()) return true;
   if (!defaults_checked_ && services_.logins.is_stale(*info_)) return true;
   return !startup_checked_ && !info_->startup_sets.contains(startup_set_);
 }

@@ -25,9 +25,11 @@ public:
   // Called once, possibly from start(). After an error, the owner must call abandon().
   using Done = std::function<void(Result<LoginResult>)>;
 
+  enum class Purpose : std::uint8_t { Login, Refresh }; // see DefaultsRefresh
+
   // Adds `info`, `reported` and `backend` to `authenticated`.
   LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
-                  LoginResult authenticated, Done done);
+                  LoginResult authenticated, Done done, Purpose purpose = Purpose::Login);
   ~LoginCompletion() = default;
   LoginCompletion(const LoginCompletion&) = delete;
   LoginCompletion& operator=(const LoginCompletion&) = delete;
@@ -65,6 +67,7 @@ private:
 
   const LoginServices& services_;
   const ClientIdentity& identity_;
+  const Purpose purpose_;
   Done done_;
   LoginResult result_;      // `startup` has the startup parameters that are session state
   std::string startup_set_; // their key in LoginInfo::startup_sets; empty if they need no check

@@ -374,7 +374,7 @@ void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements
   Group& owner = group(backend->key(), backend->node());
   backend->home = &owner;
   ++owner.total;
-  if (backend->applied == 0 && !services_.logins.entry(owner.key.target).ready())
+  if (backend->applied == 0 && !services_.logins.entry(owner.key.target).has_parameters())
     learn_login(*backend);
   if (!has_statements) return store(std::move(backend));
   run_reset(std::move(backend), {"DEALLOCATE ALL"});

@@ -124,7 +124,7 @@ void LoginCache::forget_defaults(LoginInfo& info, std::uint64_t change) {
 }
 
 void LoginCache::share(LoginInfo& info) {
-  if (!info.ready() || !info.defaults_known || is_stale(info)) return;
+  if (!info.ready() || is_stale(info)) return;
   info.shared_at = runtime_.loop().now();
   const auto store = [&](const std::string& startup_set, const PairFacts& facts) {
     runtime_.context().mapping->login_facts().store(
@@ -148,7 +148,7 @@ void LoginCache::load_shared(LoginInfo& info, const std::string& startup_set) {
   const auto record = find_record({});
   const std::optional<PairFacts> facts = decode_facts(record);
   if (!facts) return;
-  if (!info.ready()) {
+  if (!info.has_parameters()) {
     // There is no fingerprint to compare. Connections opened since the last change remain valid.
     if (record->oldest_change > info.oldest_change) forget_defaults(info, record->oldest_change);
     info.fingerprint = facts->fingerprint;
@@ -172,7 +172,7 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
     info.fingerprint = facts.fingerprint;
     info.checked_change = facts.checked_change;
   }
-  if (!info.ready()) {
+  if (!info.has_parameters()) {
     info.from_primary = facts.from_primary;
     info.parameters = facts.parameters;
   }
@@ -196,12 +196,19 @@ bool LoginCache::has_user(const std::string& user) const {
   return it != logins_.end() && it->first.user == user;
 }
 
+bool LoginCache::needs_refresh(const LoginInfo& info) const {
+  if (!info.ready() || info.check_again) return true;
+  // Other defaults can wait for the next login, because only the servers apply them.
+  return is_stale(info) && server_timeouts(SessionState(), info.timeouts) != ServerTimeouts();
+}
+
 void LoginCache::expire(Monotonic now, const Release& release) {
   std::erase_if(logins_, [&](const auto& entry) {
     LoginInfo& info = *entry.second;
     if (now - info.shared_at >= shmem::LoginFacts::kLifetime / 2) share(info);
     if (info.use_count() > 1) {
       info.used_at = now;
+      info.refresh_is_due = needs_refresh(info) && now - info.refreshed_at >= kRefreshPause;
       return false;
     }
     const std::chrono::seconds lifetime = unused_lifetime(runtime_.config(), info);

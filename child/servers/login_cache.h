@@ -54,7 +54,7 @@ public:
   static constexpr std::chrono::minutes kUnusedLifetime{5};
   static constexpr std::size_t kMaxEntries = 10000;
   // Removes entries that have had no client for kUnusedLifetime, or at once beyond kMaxEntries, if
-  // `release` agrees. Renews the shared records of the others.
+  // `release` agrees. Renews the shared records of the others, and marks those that need a refresh.
   using Release = std::function<bool(const DatabaseTarget& target)>;
   void expire(Monotonic now, const Release& release);
 
@@ -76,6 +76,10 @@ private:
       return a.user != b.user ? a.user < b.user : a < b;
     }
   };
+
+  static constexpr std::chrono::seconds kRefreshPause{5};
+  // Its sessions suffer until somebody asks a server.
+  bool needs_refresh(const LoginInfo& info) const;
 
   Runtime& runtime_;
   ServerGroups& groups_;

@@ -1,11 +1,24 @@
 #include "child/session/session_parts.h"
 
+#include "child/login/defaults_refresh.h"
+
 namespace weir::child {
 
 void SessionParts::on_lost() {
   reads.next_batch();
   setup.on_lost();
   tracking.on_lost();
+}
+
+void SessionParts::follow_defaults() {
+  LoginInfo& login = *client_.login;
+  if (login.refresh_is_due && !client_.check_deferred)
+    client_.services.defaults_refresh.start(login, client_.identity, client_.secret);
+  const bool is_between_transactions = core.transaction.idle() && core.exchange.at_sync_point();
+  if (core.parsing.lacks_defaults() && login.defaults_known && is_between_transactions) {
+    tracking.on_login();
+    core.timers.schedule();
+  }
 }
 
 void SessionParts::on_config_changed() {

@@ -29,6 +29,8 @@ public:
       pooling.change_route();
     if (core.transaction.has_unread_locals()) [[unlikely]]
       return setup.capture_locals();
+    if (client_.login->refresh_is_due || core.parsing.lacks_defaults()) [[unlikely]]
+      follow_defaults();
     routing.on_batch();
     return recovery.on_batch();
   }
@@ -102,6 +104,7 @@ public:
 
 private:
   void on_lost();
+  void follow_defaults();
 
   ClientContext& client_;
 };

@@ -68,7 +68,15 @@ struct LoginInfo : PairFacts,
   bool check_again = false;        // a standby has told another one
   std::uint64_t oldest_change = 0; // connections that were opened before it have other defaults
 
-  bool ready() const { return !parameters.empty(); }
+  // The server has refused the query for the defaults. Logins then go on without them.
+  bool defaults_unreadable = false;
+  bool refresh_is_due = false; // see DefaultsRefresh
+  Monotonic refreshed_at{};
+
+  // Any new server connection supplies these.
+  bool has_parameters() const { return !parameters.empty(); }
+  // A client can log in without a server connection.
+  bool ready() const { return has_parameters() && defaults_known; }
 };
 
 // Keeps an entry of LoginCache from expiring.

@@ -15,6 +15,7 @@ namespace weir::child {
 
 class CatalogLookup;
 class ClientSampler;
+class DefaultsRefresh;
 class KnownSettings;
 class QueryCache;
 class ReadChannels;
@@ -45,6 +46,7 @@ struct SessionServices : LoginServices {
   SequenceReaders& sequence_readers;
   KnownSettings& known_settings;
   SharedListener& shared_listener;
+  DefaultsRefresh& defaults_refresh;
   SpacedReports& conflict_reports;   // of reads that recovery has canceled
   SpacedReports& stale_read_reports; // of reads after causal_reads_outage_timeout
   SpacedReports& shed_reports;       // see Attempt::is_shed()

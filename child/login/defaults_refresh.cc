@@ -1,0 +1,38 @@
+#include "child/login/defaults_refresh.h"
+
+#include <algorithm>
+
+namespace weir::child {
+
+void DefaultsRefresh::start(LoginInfo& info, const ClientIdentity& client,
+                            const std::optional<auth::Secret>& secret) {
+  info.refresh_is_due = false;
+  info.refreshed_at = services_.runtime.loop().now();
+  const auto is_same_pair = [&](const Job& job) {
+    return job.identity.key.target() == info.target;
+  };
+  if (client.is_replication() || std::ranges::any_of(jobs_, is_same_pair)) return;
+  Job& job = jobs_.emplace_back(Job{client, nullptr});
+  job.identity.key.fixed.clear();
+  LoginResult authenticated;
+  authenticated.secret = secret;
+  // After a failure, the entry is due again.
+  const auto done = [&job](const Result<LoginResult>&) {
+    job.login->abandon();
+    job.is_done = true;
+  };
+  job.login = std::make_unique<LoginCompletion>(services_, job.identity, std::move(authenticated),
+                                                done, LoginCompletion::Purpose::Refresh);
+  job.login->start();
+}
+
+void DefaultsRefresh::sweep() {
+  jobs_.remove_if([](const Job& job) { return job.is_done; });
+}
+
+void DefaultsRefresh::stop() {
+  for (Job& job : jobs_) job.login->abandon();
+  jobs_.clear();
+}
+
+} // namespace weir::child
