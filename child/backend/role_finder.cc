@@ -1,5 +1,6 @@
 #include "child/backend/role_finder.h"
 
+#include "child/protocol/retry.h"
 #include "common/base/log.h"
 #include "common/base/server_identity.h"
 #include "common/shmem/mapping.h"
@@ -48,6 +49,8 @@ bool RoleFinder::must_identify(const Backend& backend) const {
 
 void RoleFinder::on_identified(Backend& backend, const InternalResult& result, Monotonic asked_at) {
   backend.server_id = parse_server_id(identity_cell(result.rows, 1));
+  // The query runs once, and without its answer each causal read needs a check of its own.
+  if (result.error && is_transient(result.error->sqlstate)) backend.taint(CloseCause::CheckFailed);
   const std::string_view role = identity_cell(result.rows, 0);
   const std::optional<bool> in_recovery =
       role.empty() ? backend.parameters.standby() : std::optional(role == "t");
@@ -102,7 +105,8 @@ void RoleFinder::on_answer(int node, const Result<QueryRows>& rows, Monotonic as
     return report(node, parse_server_id(identity_cell(*rows, 1)), identity_cell(*rows, 0) == "t",
                   asked_at);
   }
-  const bool query_failed = !rows && rows.error().severity != Severity::Fatal;
+  const bool query_failed =
+      !rows && rows.error().severity != Severity::Fatal && !is_transient(rows.error().sqlstate);
   if (query_failed && !std::exchange(role_only_, true)) return;
   if (!services_.cluster.node_accepts(node)) return; // the health check reports that
   if (retry_at_.insert_or_assign(node, services_.runtime.loop().now() + kRoleRetry).second)

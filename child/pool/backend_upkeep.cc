@@ -304,16 +304,16 @@ void BackendCache::ask_refusing(Monotonic now) {
     if (!group->refusal || !group->refusal->retry_is_due(now) ||
         !services_.cluster.node_accepts(node) || group->held || !connector_.may_login(key))
       continue;
-    if (!group->refusal->secret()) {
-      group->refusal->let_clients_retry();
-      services_.cluster.draw_readers_anew();
+    if (connector_.has_job(*group)) continue;
+    ledger::LeaseId lease = -1;
+    if (group->refusal->secret() &&
+        leases_.ask(*group, now, false, lease) == Leases::Answer::Granted) {
+      open_spare(*group, group->refusal->secret(), lease);
       continue;
     }
-    ledger::LeaseId lease = -1;
-    if (connector_.has_job(*group) ||
-        leases_.ask(*group, now, false, lease) != Leases::Answer::Granted)
-      continue;
-    open_spare(*group, group->refusal->secret(), lease);
+    // Only a client can log in, or can get a connection of a full pool from another child.
+    group->refusal->let_clients_retry();
+    services_.cluster.draw_readers_anew();
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "analysis/catalog/catalog_query.h"
 #include "child/pool/backend_group.h"
+#include "child/protocol/retry.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
 #include "parser/settings/setting_names.h"
@@ -20,17 +21,21 @@ void add_baseline_name(BackendGroup& group, const std::string& name) {
   names.push_back(name);
 }
 
-// Of the `candidates`, only those that are set are remembered.
+// Of the `candidates`, only those that are set are remembered. `is_scanned`: they include the
+// names in the database's functions.
 void query_baseline(const BackendServices& services, Backend& backend,
-                    const std::vector<std::string>& candidates, InternalQuery::Done done) {
+                    const std::vector<std::string>& candidates, bool is_scanned,
+                    InternalQuery::Done done) {
   std::vector<std::string> names = backend.home->baseline_names;
-  auto answered = [&backend, asked = names, done = std::move(done)](InternalResult& result) {
+  auto answered = [&backend, is_scanned, asked = names,
+                   done = std::move(done)](InternalResult& result) {
     const auto findings = result.error ? std::nullopt : parse_findings(result.rows);
     const auto encoding = backend.parameters.find("client_encoding");
     backend.baseline = {.kind = Baseline::Kind::Unknown};
     if (findings && encoding != backend.parameters.end()) {
       backend.baseline = Baseline::of(*findings, asked, encoding->second);
-      backend.home->scanned_for = backend.home->route->connect_query;
+      if (is_scanned) backend.home->scanned_for = backend.home->route->connect_query;
+      backend.home->warned_of_baseline = false;
       for (const auto& [name, value] : backend.baseline.values) {
         if (parser::is_custom_setting_name(name)) add_baseline_name(*backend.home, name);
       }
@@ -55,12 +60,13 @@ void record_baseline(const BackendServices& services, Backend& backend, Internal
   const bool calls_function = group.route->connect_query.find('(') != std::string::npos;
   if (!calls_function || group.scanned_for == group.route->connect_query ||
       group.warned_of_baseline)
-    return query_baseline(services, backend, names, std::move(done));
+    return query_baseline(services, backend, names, false, std::move(done));
   auto scanned = [&services, &backend, names,
                   done = std::move(done)](InternalResult& result) mutable {
     if (result.lost) return done(result);
     std::ranges::move(lb::parse_setting_names(result.rows), std::back_inserter(names));
-    query_baseline(services, backend, names, std::move(done));
+    const bool may_succeed_later = result.error && is_transient(result.error->sqlstate);
+    query_baseline(services, backend, names, !may_succeed_later, std::move(done));
   };
   InternalQuery::start(services, backend, ask_setting_names(), 1, std::move(scanned));
 }

@@ -15,6 +15,13 @@ inline bool is_recovery_conflict(std::string_view sqlstate) {
   return sqlstate == "40001" || sqlstate == "40P01" || sqlstate == "57P04";
 }
 
+// The same query of pgweir's own may succeed next time: it was canceled, met a conflict or a lock,
+// or lacked resources.
+inline bool is_transient(std::string_view sqlstate) {
+  return sqlstate.starts_with("57") || sqlstate.starts_with("40") || sqlstate.starts_with("53") ||
+         sqlstate == "55P03";
+}
+
 // By statement_timeout or a cancel request, lock_timeout, or transaction_timeout.
 inline bool has_timed_out(std::string_view sqlstate) {
   return sqlstate == "57014" || sqlstate == "55P03" || sqlstate == "25P04";

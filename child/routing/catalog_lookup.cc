@@ -301,8 +301,10 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
     return;
   }
   const Monotonic now = services_.runtime.loop().now();
-  database.compare_at =
-      now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * (now - database.sent_at));
+  // One slow comparison may have met a stall or a lock, and says nothing about its cost.
+  const Monotonic::duration took = now - database.sent_at;
+  const Monotonic::duration cost = std::min(took, std::exchange(database.compare_time, took));
+  database.compare_at = now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * cost);
   const bool told = rows && rows->size() == 1 && rows->front().size() == 1 &&
                     !rows->front().front().value_or("").empty();
   std::string fingerprint = told ? *rows->front().front() : "not told";
@@ -401,11 +403,31 @@ void CatalogLookup::check_versions(Monotonic now) {
   }
 }
 
+// Sessions look up their own names meanwhile, so no other query would show the end of the failure.
+void CatalogLookup::retry_service(Database& database, Monotonic now) {
+  constexpr std::chrono::seconds kPause{10};
+  const bool is_due = database.failing && database.has_answered && !database.busy &&
+                      now >= std::max(database.retry_at, database.sent_at + kPause);
+  if (!is_due || services_.credentials.service_user().empty()) return;
+  if (services_.control.state().paused(database.name)) return;
+  database.sent_at = now;
+  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}, true};
+  client_.run({login, "SELECT 1", {}, ledger::ServiceUse::Lookup}, guard_,
+              [&database](const Result<QueryRows>& rows) {
+                // A dropped database is not tried again until a client uses it.
+                if (!rows && rows.error().sqlstate == sqlstate::kInvalidCatalogName)
+                  database.has_answered = false;
+                if (rows && std::exchange(database.failing, false))
+                  log::info("the catalog of database \"{}\" can be read again", database.name);
+              });
+}
+
 void CatalogLookup::sweep(Monotonic now) {
   check_versions(now);
   sweep_direct(now);
   for (auto& [name, database] : databases_) {
     std::erase_if(database.rejected, [now](const auto& one) { return now >= one.second; });
+    retry_service(database, now);
     if (now - database.sent_at >= kRejectedFor && database.known.empty()) database.doubted.clear();
     if (database.suspect || !database.postponed.empty() ||
         now - database.last_name >= kLookupPause || now - database.waits_since >= kLongest)

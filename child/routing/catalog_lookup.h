@@ -75,11 +75,12 @@ private:
     bool has_answered = false;    // the service user has logged in at some time
     bool checks_versions = false; // a query of CatalogWatch is running
     bool version_check_fails = false;
-    bool suspect = false;          // the catalogue may have changed
-    bool checks_suspicion = false; // in the running query
-    bool skipped = false;          // another child has made the running query unnecessary
-    std::string fingerprint;       // of the catalogue when it was compared last; empty: never
-    Monotonic compare_at{};        // not before
+    bool suspect = false;               // the catalogue may have changed
+    bool checks_suspicion = false;      // in the running query
+    bool skipped = false;               // another child has made the running query unnecessary
+    std::string fingerprint;            // of the catalogue when it was compared last; empty: never
+    Monotonic compare_at{};             // not before
+    Monotonic::duration compare_time{}; // of the last comparison
     Monotonic sent_at{};
     Monotonic graph_since{};
     std::uint64_t epoch = 0; // of the shared facts at graph_since
@@ -91,6 +92,7 @@ private:
   Database& entry(const std::string& name);
   void sweep_direct(Monotonic now);
   void check_versions(Monotonic now);
+  void retry_service(Database& database, Monotonic now);
   void run(Database& database);
   void resume_postponed(Database& database, Monotonic now);
   void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);

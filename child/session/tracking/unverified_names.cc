@@ -79,8 +79,19 @@ bool UnverifiedNames::look_up_again(const lb::Unverified& use) const {
                           std::string(use.name.name)});
 }
 
+// Transaction pooling gives the names up and probes the connection. Session pooling keeps them, and
+// with them its reads on the primary.
+void UnverifiedNames::on_lookup_failed() {
+  constexpr std::chrono::seconds kPause{5};
+  if (client_.shares_connections()) {
+    lookups_ = kMaxLookups;
+  } else {
+    retry_at_ = client_.now() + kPause;
+  }
+}
+
 bool UnverifiedNames::may_look_up() const {
-  return lookups_ < kMaxLookups &&
+  return lookups_ < kMaxLookups && client_.now() >= retry_at_ &&
          !client_.services.unknown_code.lookups_fail(client_.catalog(), client_.now());
 }
 

@@ -60,8 +60,11 @@ public:
 
   // These count the lookups on the session's own connection, which stop after a few.
   void on_lookup_done() { ++lookups_; }
-  void on_lookup_failed() { lookups_ = kMaxLookups; }
-  void reset_lookups() { lookups_ = 0; }
+  void on_lookup_failed();
+  void reset_lookups() {
+    lookups_ = 0;
+    retry_at_ = {};
+  }
 
 private:
   static constexpr std::uint8_t kMaxLookups = 3;
@@ -72,6 +75,7 @@ private:
   const ParseContext& parsing_;
   std::vector<lb::Unverified> finished_;
   std::vector<lb::Unverified> running_;
+  Monotonic retry_at_{}; // after a failed lookup in session pooling
   std::uint8_t lookups_ = 0;
 };
 
