@@ -119,4 +119,5 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/integration/CMakeLists.txt AND WEIR_INTEGR
   add_subdirectory(history)
   add_subdirectory(container)
   add_subdirectory(applications)
+  add_subdirectory(matrix)
 endif()

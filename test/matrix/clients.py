@@ -1,0 +1,201 @@
+"""The kinds of client. Each function makes one request on a Session."""
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Callable
+
+from drivers import DatabaseError
+from machine import wait_for
+
+SCHEMA = """
+GRANT CREATE ON SCHEMA public TO owner;
+SET ROLE owner;
+CREATE TABLE item AS SELECT id, 10 * id AS price FROM generate_series(1, 9) id;
+ALTER TABLE item ADD PRIMARY KEY (id);
+CREATE MATERIALIZED VIEW total AS SELECT sum(price) AS price FROM item;
+CREATE TABLE basket (item int);
+-- No unique index, so that a repeated write shows.
+CREATE TABLE entry (id bigint CHECK (id > 0));
+CREATE INDEX ON entry (id);
+CREATE TABLE document AS SELECT id AS tenant FROM item;
+ALTER TABLE document ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON document
+  USING (tenant::text = current_setting('app.tenant'));
+GRANT SELECT ON ALL TABLES IN SCHEMA public TO PUBLIC;
+GRANT INSERT ON entry TO PUBLIC;
+"""
+# The judge finds the reads with this column in the servers' logs, which does
+# not affect their routing. They read no table that the clients write.
+PROBE = " AS probe "
+LOOKUP = f"SELECT price{PROBE}FROM item WHERE id = $1"
+INSERT = "INSERT INTO entry (id) VALUES ($1)"
+CHECK_VIOLATION = "23514"
+
+
+def look_up(session, method="query"):
+    item = session.turn % 9 + 1
+    session.expect([10 * item], method, LOOKUP, item)
+
+
+def insert(session, method="query"):
+    row = session.new_row()
+    session.call(method, INSERT, row)
+    return row
+
+
+def read_latest(session):
+    """Reads the last write that the mode of causal_reads makes visible."""
+    if row := session.latest_visible_row():
+        session.expect([1], "query",
+                       "SELECT count(*) FROM entry WHERE id = $1", row)
+
+
+def single_read(session):
+    look_up(session)
+    read_latest(session)
+
+
+def single_write(session):
+    session.acknowledge(insert(session))
+    read_latest(session)
+
+
+def reading_transaction(session, mode=""):
+    session.call("begin", mode)
+    look_up(session)
+    session.midpoint()
+    read_latest(session)
+    session.call("commit")
+
+
+def sometimes_writing(session, mode=""):
+    """Its first read is that of reading_transaction, as with an ORM."""
+    session.call("begin", mode)
+    look_up(session)
+    session.expect([450], "query", "SELECT price FROM total")
+    session.expect([0], "query", "SELECT count(*) FROM basket")
+    writes = session.midpoint() or session.turn % 3 == 0
+    rows = [insert(session)] if writes else []
+    session.call("commit")
+    session.acknowledge(*rows)
+
+
+def report(session):
+    session.call("begin", "")
+    for _ in range(4):
+        session.expect([10], "query", f"SELECT price{PROBE}"
+                       "FROM item, pg_sleep(0.5) WHERE id = 1")
+    rows = [insert(session)] if session.turn % 2 == 0 else []
+    session.call("commit")
+    session.acknowledge(*rows)
+
+
+def import_with_savepoints(session):
+    """Skips each row that fails, and trusts a commit that returns."""
+    session.call("begin", "")
+    look_up(session)
+    accepted = []
+    for position in range(4):
+        if position == 3:
+            session.midpoint()
+        row = -1 if position == 1 else session.new_row()
+        try:
+            session.call("query", "SAVEPOINT one")
+            session.call("query", INSERT, row)
+            session.call("query", "RELEASE one")
+            accepted.append(row)
+        except DatabaseError as error:
+            if error.sqlstate != CHECK_VIOLATION:
+                session.report(error)
+            with suppress(DatabaseError):
+                session.call("query", "ROLLBACK TO one")
+    session.call("commit")
+    session.acknowledge(*accepted)
+
+
+def tenant(session):
+    number = session.turn % 9 + 1
+    session.call("begin", "")
+    session.call("query", "SELECT set_config('app.tenant', $1::text, true)",
+                 number)
+    session.expect([number], "query", f"SELECT tenant{PROBE}FROM document")
+    writes = session.midpoint() or session.turn % 3 == 0
+    rows = [insert(session)] if writes else []
+    session.expect([number], "query", "SELECT tenant FROM document")
+    session.call("commit")
+    session.acknowledge(*rows)
+
+
+def prepared(session):
+    look_up(session, "prepared")
+    if session.turn % 2 == 0:
+        session.acknowledge(insert(session, "prepared"))
+
+
+def write_rows(session, method, sql):
+    rows = [session.new_row() for _ in range(3)]
+    session.call(method, sql, *rows)
+    session.acknowledge(*rows)
+    read_latest(session)
+
+
+def cursor(session):
+    session.call("begin", "READ ONLY")
+    session.call("query", "DECLARE export CURSOR FOR "
+                 f"SELECT id{PROBE}FROM item ORDER BY id")
+    session.expect([1, 2, 3, 4], "query", "FETCH 4 FROM export")
+    session.midpoint()
+    session.expect([5, 6, 7, 8, 9], "query", "FETCH 9 FROM export")
+    session.call("commit")
+
+
+def listen(session):
+    if session.turn_on_connection == 1:
+        session.call("query", f"LISTEN {session.name}")
+    session.call("query", f"NOTIFY {session.name}, '{session.turn}'")
+    wait_for("the notification",
+             lambda: session.turn in session.call("notifications"))
+
+
+def short_connection(session):
+    single_read(session)
+    if session.turn % 3 == 0:
+        session.acknowledge(insert(session))
+    session.disconnect()
+    time.sleep(0.2)  # a login costs as much as many requests
+
+
+@dataclass(frozen=True)
+class Client:
+    request: Callable
+    user: str = "app"
+    splits: bool = True  # its probes normally run on standbys
+    holds: bool = False  # it calls Session.midpoint() in each request
+    pin: str = ""  # its reason in SHOW PINS
+
+
+CLIENTS = {
+    "read": Client(single_read),
+    "write": Client(single_write, splits=False),
+    "reading": Client(reading_transaction, holds=True),
+    "read_only": Client(lambda s: reading_transaction(s, "READ ONLY"),
+                        holds=True),
+    "sometimes_writing": Client(sometimes_writing, holds=True),
+    # lib/pq begins every transaction like this.
+    "read_write": Client(lambda s: sometimes_writing(s, "READ WRITE"),
+                         holds=True),
+    "report": Client(report, user="analyst"),
+    "savepoints": Client(import_with_savepoints, holds=True),
+    "tenant": Client(tenant, holds=True),
+    "prepared": Client(prepared),
+    "pipeline": Client(lambda s: write_rows(s, "pipeline", INSERT),
+                       splits=False),
+    "copy": Client(
+        lambda s: write_rows(s, "copy", "COPY entry (id) FROM STDIN"),
+        splits=False),
+    "cursor": Client(cursor, holds=True),
+    "listen": Client(listen, splits=False, pin="listen"),
+    "short_connection": Client(short_connection),
+}
+# During each event, a user that has never logged in starts this client.
+FIRST_LOGIN = single_read

@@ -1,0 +1,300 @@
+"""The events. Each function applies one to a Stage, and undoes it."""
+import signal
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+from typing import Callable, Optional
+
+from drivers import DatabaseError
+from machine import wait_for
+from servers import send_signal, wait_for_exit
+from stage import EventFailed
+
+HEALTH_CHECK_PERIOD = 10  # seconds, with every file
+IDLE_TIMEOUT = "idle_in_transaction_session_timeout"
+
+
+def reload(stage):
+    for proxy in stage.proxies:
+        stage.amid_transactions(proxy.console, "RELOAD")
+
+
+def switchover(stage):
+    stage.amid_transactions(stage.console,
+                            f"SWITCHOVER TO {stage.standby.node}")
+    stage.rejoin(stage.wait_for_promotion())
+
+
+def drained_restart(stage, server):
+    stage.amid_transactions(stage.console, f"DRAIN NODE {server.node}")
+    server.stop()
+    stage.last(1)
+    server.start()
+    stage.console(f"ATTACH NODE {server.node}")
+
+
+def detach_and_attach(stage):
+    pcp, node = stage.proxies[0].pcp, stage.standby.node
+    stage.amid_transactions(pcp, "pcp_detach_node", node)
+    stage.last(1)
+    pcp("pcp_attach_node", node)
+
+
+def statements(*sql, **options):
+    """Returns an event that runs these while transactions are open."""
+    return lambda stage: stage.amid_transactions(
+        stage.sql, *sql, seconds=1, **options)
+
+
+def failing_migrations(stage):
+    statements("ALTER TABLE item ADD price int", fails_with="42701")(stage)
+    statements("TRUNCATE item", user="app", fails_with="42501")(stage)
+    with stage.load.open_transactions():  # one of them has written the table
+        stage.sql("SET lock_timeout = 100", "ALTER TABLE entry ADD late int",
+                  fails_with="55P03")
+
+
+def changed_default(stage, target, setting, value):
+    """Changes a default of a role or database, for new server connections."""
+    def apply(change):
+        stage.primary.sql(f"ALTER {target} {change}")
+        stage.cluster.wait_for_replay()
+        for proxy in stage.proxies:
+            proxy.console("RECONNECT")
+    apply(f"SET {setting} = '{value}'")
+    return partial(apply, f"RESET {setting}")
+
+
+def server_idle_timeout(stage):
+    """A transaction that is never idle reads for longer than the limit."""
+    def apply(change):
+        for server in stage.cluster.servers:
+            server.sql(f"ALTER SYSTEM {change}")
+            server.sql("SELECT pg_reload_conf()")
+    stage.sql(*["SELECT id FROM item"] * 2)  # pgweir knows the old defaults
+    apply(f"SET {IDLE_TIMEOUT} = '5s'")
+    stage.first_login()
+    try:
+        stage.sql("BEGIN", *["SELECT id FROM item, pg_sleep(1)"] * 6,
+                  "UPDATE item SET price = price WHERE id = 1", "COMMIT")
+    except EventFailed:
+        apply(f"RESET {IDLE_TIMEOUT}")
+        raise
+    return partial(apply, f"RESET {IDLE_TIMEOUT}")
+
+
+def changed_password(stage):
+    """Connected clients stay, and later logins use the new password."""
+    def apply(password, stored):
+        with stage.load.no_logins():
+            stage.sql(f"ALTER ROLE app PASSWORD '{stored}'", user="app")
+            stage.load.passwords["app"] = password
+            for proxy in stage.proxies if stage.file.passwords else []:
+                proxy.write_passwords(stage.load.passwords)
+                proxy.console("RELOAD")
+    (verifier,), = stage.primary.sql(
+        "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'")
+    undo = partial(apply, stage.load.passwords["app"], verifier)
+    apply("changed", "changed")
+    stage.last(3)
+    return undo
+
+
+def stall(stage, what, where, seconds):
+    servers = (stage.cluster.standbys if where == "standbys"
+               else [getattr(stage, where)])
+    with ExitStack() as stalls:
+        for server in servers:
+            stalls.enter_context(getattr(server, f"stalled_{what}")())
+        stage.last(seconds)
+
+
+def slow_logins(stage, where, seconds):
+    """Begins just before a health check logs in, so that it is slow too."""
+    for proxy in stage.proxies[:1]:
+        node = getattr(stage, where).node
+        stats = proxy.console("SHOW POOL_HEALTH_CHECK_STATS")[node]
+        last = datetime.fromisoformat(stats["last_health_check"]).timestamp()
+        time.sleep((last - 0.5 - time.time()) % HEALTH_CHECK_PERIOD)
+    stall(stage, "logins", where, seconds)
+
+
+def full_pool(stage, where, seconds):
+    """More transactions of the clients' user take all its connections."""
+    begin, hint = (("BEGIN", "primary") if where == "primary" else
+                   ("BEGIN READ ONLY", f"node={stage.standby.node}"))
+    served, may_end = [], threading.Event()
+
+    def occupy():
+        with stage.connect("app") as connection:
+            connection.query(begin)
+            connection.query(f"/*pgweir: {hint}*/ SELECT count(*) FROM item")
+            served.append(connection)
+            may_end.wait()
+            connection.query("COMMIT")
+
+    def is_full():
+        server = getattr(stage, where)
+        return len(served) == size or size <= sum(
+            row["user"] == "app" and int(row["port"]) == server.port
+            and row["state"] == "active"
+            for row in stage.console("SHOW SERVERS"))
+
+    size = stage.file.pool_size
+    with ThreadPoolExecutor(size) as pool:
+        results = [pool.submit(occupy) for _ in range(size)]
+        try:
+            wait_for("a full pool", is_full)
+            stage.last(seconds)
+        finally:
+            may_end.set()
+    for result in results:
+        result.result()
+
+
+def sessions(stage, condition):
+    """Returns the server and the process of each such session."""
+    return [(server, pid) for server in stage.cluster.servers
+            for pid, in server.sql("SELECT pid FROM pg_stat_activity "
+                                   f"WHERE datname = 'shop' AND {condition}")]
+
+
+def lost_process(stage, *clients):
+    """Terminates the processes that have these clients' transactions."""
+    for client in clients:
+        with stage.load.open_transactions():
+            victims = sessions(stage, f"application_name = '{client}' AND "
+                                      "state = 'idle in transaction'")
+            if not victims:
+                raise EventFailed(f"no server has a transaction of {client}")
+            for server, pid in victims:
+                with stage.losing(server, pid):
+                    send_signal([pid], signal.SIGTERM)
+                    wait_for_exit([pid])
+            stage.first_login()
+
+
+def crashing_read(stage):
+    """Kills each process that runs one read, as the OOM killer would."""
+    sql = "SELECT count(*) AS crash FROM item, pg_sleep(60)"
+    crashed = []
+    with stage.connect("analyst") as connection, ThreadPoolExecutor() as pool:
+        def runs_on_standby():
+            began = time.time()
+            connection.query(sql.replace("60", "0"))
+            return any(" AS crash " in one.sql
+                       for server in stage.cluster.standbys
+                       for one in server.statements(began))
+
+        def crash():
+            for server in stage.cluster.servers:
+                for one in server.statements(began):
+                    if one.sql == sql and one not in crashed:
+                        crashed.append(one)
+                        with stage.losing(server):
+                            server.crash(one.pid)
+            return read.done()
+
+        wait_for("the read to use a standby", runs_on_standby)
+        began = time.time()
+        read = pool.submit(connection.query, sql)
+        stage.first_login()
+        wait_for("the read to fail", crash)
+    nodes = [one.node for one in crashed]
+    if (len(nodes) > 2 or stage.primary.node in nodes
+            or not isinstance(read.exception(), DatabaseError)):
+        raise EventFailed(f"one read crashed the nodes {nodes}, and the "
+                          f"primary is node {stage.primary.node}")
+
+
+def lost_standby(stage):
+    server = stage.standby
+    with stage.load.open_transactions():
+        stage.kill(server)
+    stage.first_login()
+    stage.wait_for_node(server, "down")
+    server.start()
+
+
+def lost_primary(stage):
+    with stage.load.open_transactions():
+        stage.kill(stage.primary)
+    stage.first_login()
+    stage.rejoin(stage.wait_for_promotion())
+
+
+@dataclass(frozen=True)
+class Event:
+    # It may return a function that undoes it after the judge has seen it.
+    apply: Callable
+    # "direct" or "primary" (route = primary). None if it needs split reads.
+    control: Optional[str] = "direct"
+    # The clients that fail once in the control too. --control verifies that.
+    breaks: tuple[str, ...] = ()
+    short: bool = False  # part of the short form
+    needs_pcp: bool = False
+
+
+EVENTS = {
+    "reload": Event(reload, "primary"),
+    "restart_primary": Event(lambda s: drained_restart(s, s.primary),
+                             "primary", breaks=("listen",), short=True),
+    "restart_standby": Event(lambda s: drained_restart(s, s.standby),
+                             "primary", short=True),
+    "restart_other_standby": Event(
+        lambda s: drained_restart(s, s.cluster.standbys[1]), "primary"),
+    "switchover": Event(switchover, "primary", breaks=("listen",), short=True),
+    "detach": Event(detach_and_attach, "primary", needs_pcp=True),
+    "migration": Event(statements(
+        "ALTER TABLE item ADD note text",
+        "ALTER TABLE item ADD IF NOT EXISTS note text",
+        "CREATE TABLE sale (item int)",
+        "ALTER TABLE sale ADD FOREIGN KEY (item) REFERENCES item NOT VALID",
+        "CREATE INDEX CONCURRENTLY ON item (price)"), short=True),
+    "waiting_migration": Event(statements("ALTER TABLE entry ADD note text")),
+    "failing_migration": Event(failing_migrations, short=True),
+    "truncate": Event(statements("TRUNCATE basket")),
+    "refresh": Event(statements("REFRESH MATERIALIZED VIEW total")),
+    "vacuum": Event(statements("UPDATE item SET price = price",
+                               "VACUUM ANALYZE item, entry",
+                               "VACUUM FULL item")),
+    "temporary_tables": Event(statements(
+        "BEGIN", "CREATE TEMP TABLE t (a int) ON COMMIT DROP",
+        "CREATE INDEX ON t (a)", "COMMIT", "DROP TABLE IF EXISTS t",
+        "CREATE TEMP TABLE t (a int)", "INSERT INTO t VALUES (1)",
+        "DROP TABLE t", user="app")),
+    "role_idle_timeout": Event(
+        lambda s: changed_default(s, "ROLE app", IDLE_TIMEOUT, "10min"),
+        short=True),
+    "server_idle_timeout": Event(server_idle_timeout),
+    "statement_timeout": Event(lambda s: changed_default(
+        s, "DATABASE shop", "statement_timeout", "10min")),
+    "password": Event(changed_password),
+    "slow_logins_primary_1s": Event(
+        lambda s: stall(s, "logins", "primary", 1), short=True),
+    "slow_logins_primary_5s": Event(
+        lambda s: slow_logins(s, "primary", 5), short=True),
+    "slow_logins_standby_1s": Event(
+        lambda s: stall(s, "logins", "standby", 1)),
+    "slow_logins_standby_5s": Event(lambda s: slow_logins(s, "standby", 5)),
+    **{f"slow_{what}_{where}_{seconds}s": Event(
+        partial(stall, what=what, where=where, seconds=seconds),
+        short=(where, seconds) == ("standbys", 1))
+       for what, where in (("replies", "primary"), ("replies", "standby"),
+                           ("replay", "standby"), ("replay", "standbys"))
+       for seconds in (1, 5)},
+    "full_pool_primary": Event(lambda s: full_pool(s, "primary", 5),
+                               "primary"),
+    "full_pool_standby": Event(lambda s: full_pool(s, "standby", 5),
+                               "primary"),
+    "lost_process": Event(
+        lambda s: lost_process(s, "savepoints", "sometimes_writing", "cursor"),
+        short=True),
+    "lost_standby": Event(lost_standby, "primary", short=True),
+    "lost_primary": Event(lost_primary, "primary", short=True),
+    "crashing_read": Event(crashing_read, control=None),
+}

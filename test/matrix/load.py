@@ -1,0 +1,187 @@
+"""Runs each client in a thread, and records its writes and its failures."""
+import itertools
+import threading
+import time
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+
+from drivers import DatabaseError
+from machine import wait_for
+
+PAUSE = 0.25  # seconds between a client's requests
+
+
+class WrongResult(Exception):
+    pass
+
+
+@dataclass
+class Failure:
+    session: "Session"
+    statement: str
+    error: Exception
+    # When the request began, or the connection of a pinned client.
+    open_since: float
+    sent: float
+    failed: float
+
+
+class Load:
+    """What all sessions share."""
+
+    def __init__(self, causal_reads, passwords):
+        self.causal_reads, self.passwords = causal_reads, passwords
+        self.sessions = []
+        self.failures = []
+        self.acknowledged = {}  # the name of the client, by row
+        self.latest_rows = {}  # by Session.visibility_scope()
+        self.row_numbers = itertools.count(1)
+        self.may_continue = threading.Event()
+        self.may_continue.set()
+
+    def add(self, name, client, connect, port):
+        session = Session(self, name, client, connect, port)
+        self.sessions.append(session)
+        session.start()
+        return session
+
+    def remove(self, session):
+        session.stopping.set()
+        session.join(60)
+        self.sessions.remove(session)
+
+    def stop(self):
+        for session in self.sessions:
+            session.stopping.set()
+
+    def take_failures(self):
+        count = len(self.failures)
+        return [self.failures.pop(0) for _ in range(count)]
+
+    @contextmanager
+    def open_transactions(self):
+        """Keeps each client that can wait in the middle of a transaction."""
+        holders = [one for one in self.sessions if one.client.holds]
+        wait_for("the clients to continue",
+                 lambda: not any(one.is_held for one in holders))
+        self.may_continue.clear()
+        try:
+            wait_for("the clients to open their transactions",
+                     lambda: all(one.is_held for one in holders))
+            yield
+        finally:
+            self.may_continue.set()
+
+    @contextmanager
+    def no_logins(self):
+        sessions = list(self.sessions)
+        for session in sessions:
+            session.login_lock.acquire()
+        try:
+            yield
+        finally:
+            for session in sessions:
+                session.login_lock.release()
+
+
+class Session(threading.Thread):
+    """One client. After an error it goes on to its next request."""
+
+    def __init__(self, load, name, client, connect, port):
+        super().__init__(name=name, daemon=True)
+        self.load, self.client = load, client
+        self.connect, self.port = connect, port
+        self.stopping = threading.Event()
+        self.login_lock = threading.Lock()
+        self.connection = None
+        self.turn = self.turn_on_connection = 0
+        self.is_held = False
+        self.statement = ""
+        self.connected = self.began = self.sent = 0.0
+        self.last_success = 0.0  # when that request began
+        self._reported_turn = 0
+
+    def run(self):
+        while not self.stopping.is_set():
+            self.turn += 1
+            self.began = time.time()
+            try:
+                self._request()
+            except Exception as error:  # a thread has no caller to report it
+                self.report(error)
+                self._roll_back()
+            self.stopping.wait(PAUSE)
+        self.disconnect()
+
+    def _request(self):
+        if self.connection is None:
+            with self.login_lock:
+                self.statement, self.sent = "login", time.time()
+                self.connected, self.turn_on_connection = self.sent, 0
+                user = self.client.user
+                self.connection = self.connect(
+                    self.port, user, self.load.passwords[user], self.name)
+        self.turn_on_connection += 1
+        self.client.request(self)
+        if self._reported_turn != self.turn:
+            self.last_success = self.began
+
+    def _roll_back(self):
+        """Keeps a connection that still works, as a client-side pool does."""
+        with suppress(DatabaseError):
+            if self.connection and not self.client.pin:
+                self.connection.rollback()
+                self.connection.query("SELECT 1")
+                return
+        self.disconnect()
+
+    def disconnect(self):
+        if self.connection:
+            self.connection.close()
+        self.connection = None
+
+    def call(self, method, *arguments):
+        self.statement = " ".join(map(str, (method, *arguments)))
+        self.sent = time.time()
+        return getattr(self.connection, method)(*arguments)
+
+    def expect(self, values, method, *arguments):
+        result = self.call(method, *arguments)
+        if result != values:
+            raise WrongResult(f"got {result} instead of {values}")
+
+    def report(self, error):
+        """Records a request's first error. Later ones follow from it."""
+        if self._reported_turn == self.turn and isinstance(error,
+                                                           DatabaseError):
+            return
+        self._reported_turn = self.turn
+        self.load.failures.append(Failure(
+            self, self.statement, error,
+            self.connected if self.client.pin else self.began,
+            self.sent, time.time()))
+
+    def midpoint(self):
+        """Waits if an event needs open transactions. Returns if it did."""
+        if self.load.may_continue.is_set():
+            return False
+        self.is_held = True
+        self.load.may_continue.wait()
+        self.is_held = False
+        return True
+
+    def new_row(self):
+        return next(self.load.row_numbers)
+
+    def visibility_scope(self):
+        """Sessions with the same scope must see each other's writes."""
+        return {"session": (self.name, self.connected), "global": self.port,
+                "strict": None}[self.load.causal_reads]
+
+    def acknowledge(self, *rows):
+        for row in rows:
+            self.load.acknowledged[row] = self.name
+            self.load.latest_rows[self.visibility_scope()] = row
+
+    def latest_visible_row(self):
+        return self.load.latest_rows.get(self.visibility_scope())
