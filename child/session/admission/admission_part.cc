@@ -22,7 +22,7 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
   const Router::Choice choice = core_.attempt.node() >= 0 ? Router::Choice{{core_.attempt.node()}}
                                                           : routing_.router.choose_node();
   const int node = choice.node;
-  const bool uses_standby = choice.waits() || (node >= 0 && node != client_.nodes().primary);
+  const bool uses_standby = choice.waits() || (node >= 0 && node != core_.primary_node());
   if (core_.attempt.avoids_primary() && !uses_standby) return await_standby_after_crash();
   if (uses_standby && needs_anchor) return open_anchor(batch, plan, choice.drawn);
   if (Step step = choice.avoids_lag ? admit_lagging(choice, plan) : Step::Next; step != Step::Next)
@@ -95,7 +95,7 @@ Step AdmissionPart::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
 
 // The admit step of a read whose standby has not caught up.
 Step AdmissionPart::admit_lagging(const Router::Choice& choice, const RoutePlan& plan) {
-  const bool falls_back = choice.node == client_.nodes().primary;
+  const bool falls_back = choice.node == core_.primary_node();
   if (choice.waits()) return routing_.replay_wait.await(choice, choice.drawn);
   if (is_admitted(core_, choice.node)) {
     if (falls_back) core_.attempt.override_reason(lb::Reason::NotReplayed);

@@ -50,6 +50,13 @@ struct SessionCore {
   // The anchor, unless a drain or switchover has stopped waiting for it. The transaction may then
   // continue there only like a new one.
   const Backend* awaited_anchor() const;
+  // NodeView::primary. A drain or another member's switchover withdraws that, but still waits for
+  // the transactions there.
+  int primary_node() const {
+    if (client.nodes().primary >= 0 || client.standby_only) return client.nodes().primary;
+    if (transaction.on_primary()) return transaction.node();
+    return awaited_anchor() != nullptr ? awaited_anchor()->node() : -1;
+  }
   ServerTimeouts server_timeouts() const {
     return child::server_timeouts(state, client.login->timeouts);
   }

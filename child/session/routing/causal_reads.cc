@@ -184,7 +184,7 @@ lb::Visibility CausalReads::wanted_of(const Backend& backend, const lb::Visibili
 }
 
 bool CausalReads::is_behind(const Backend& backend, const lb::Visibility& wanted) const {
-  if (client_.is_primary(backend) || wanted.none()) return false;
+  if (backend.node() == core_.primary_node() || wanted.none()) return false;
   const lb::Visibility rest = wanted_of(backend, wanted);
   if (rest.none()) return false;
   Cluster& cluster = client_.services.cluster;
@@ -197,7 +197,7 @@ bool CausalReads::is_behind(const Backend& backend, const lb::Visibility& wanted
 }
 
 bool CausalReads::admits(const Backend& backend) const {
-  if (client_.is_primary(backend)) return true;
+  if (backend.node() == core_.primary_node()) return true;
   if (is_behind(backend, core_.attempt.wanted())) return false;
   if (!client_.policy().delay_limit().set() || !core_.attempt.is_read()) return true;
   const auto delays = client_.services.cluster.delays();

@@ -427,9 +427,7 @@ Router::Choice Router::choose_node() {
     choice = balancer_.choose_named(target.node, target.aside);
   }
   if (target.aside && choice.node == primary) choice.node = core_.transaction.node();
-  // The primary is drained, or another member runs a switchover. Both wait for this transaction.
-  const Backend* anchor = choice.node < 0 ? core_.awaited_anchor() : nullptr;
-  if (anchor != nullptr) choice.node = anchor->node();
+  if (choice.node < 0) choice.node = core_.primary_node();
   return choice;
 }
 
