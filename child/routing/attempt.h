@@ -136,6 +136,9 @@ public:
   }
   bool primary_only() const { return primary_only_; }
 
+  // Counts the passes through RequestLoop::serve() that have followed each other without a wait.
+  int count_pass(bool restarts) { return passes_ = restarts ? passes_ + 1 : 0; }
+
   // False when there have been too many.
   bool count_failure() { return ++failures_ <= kMaxRetries; }
   int failures() const { return failures_; }
@@ -213,6 +216,7 @@ private:
   int conflict_node_ = -1;
   int failures_ = 0;
   int routings_ = 0;
+  int passes_ = 0;
   std::optional<lb::Reason> reason_;
   std::optional<lb::Reason> move_cause_;
   Repetition repetition_ = Repetition::Anywhere;

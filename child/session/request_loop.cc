@@ -1,10 +1,20 @@
 #include "child/session/request_loop.h"
 
+#include "common/base/invariant.h"
+
 namespace weir::child {
 
 bool RequestLoop::advance() {
+  constexpr int kMaxPasses = 10'000;
   Step step = relay.read();
-  if (step == Step::Next) step = serve(core.reader.batch());
+  if (step == Step::Next) {
+    step = serve(core.reader.batch());
+    // Two steps that undo each other would otherwise stop all clients of this child.
+    if (!WEIR_INVARIANT(core.attempt.count_pass(step == Step::Restart) < kMaxPasses)) {
+      fail_internally();
+      return false;
+    }
+  }
   return step == Step::Restart || take(std::move(step));
 }
 
