@@ -390,9 +390,10 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
 void NodeWatch::note_postmaster(Finding finding) {
   if (kept_.take_crash_warning() || finding == Finding::Starting) seen_.crashed_at_ms = now_ms();
   if (is_good(finding) || finding == Finding::Starting) seen_.alive_at_ms = now_ms();
-  const bool stays_silent = finding == Finding::Silent && health_.belief == shmem::Belief::Down;
-  if (finding == Finding::Refused || finding == Finding::Garbled || stays_silent)
-    seen_.gone_at_ms = now_ms();
+  // A crash also breaks off the logins that are under way, so one invalid response proves nothing.
+  const bool stays_away = health_.belief == shmem::Belief::Down &&
+                          (finding == Finding::Silent || finding == Finding::Garbled);
+  if (finding == Finding::Refused || stays_away) seen_.gone_at_ms = now_ms();
 }
 
 void NodeWatch::publish() {
