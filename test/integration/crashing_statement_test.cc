@@ -16,10 +16,11 @@ class CrashingStatementTest : public NodeFixture {
 protected:
   void start_pool(Settings settings = {}) {
     provoke("@outage");
-    settings.insert({{"pool_mode", "transaction"}, {"causal_reads", "session"}});
+    settings.insert(
+        {{"pool_mode", "transaction"}, {"causal_reads", "session"}, {"num_init_children", "1"}});
     start(settings);
     Connection client = connect();
-    ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0), v FROM plain"));
+    ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0) FROM plain WHERE id = 1"));
   }
   Connection connect() const { return Connection(weir_->conninfo()); }
   // The process that runs a statement with this word, or 0. The server may be recovering.
@@ -50,7 +51,7 @@ protected:
 };
 
 TEST_F(CrashingStatementTest, a_read_is_repeated_once_and_not_on_the_primary) {
-  start_pool({{"backend_weight0", "0"}});
+  start_pool();
   for (const std::vector<const char*>& before :
        std::vector<std::vector<const char*>>{{}, {"BEGIN", kRead}, {"BEGIN READ WRITE"}}) {
     SCOPED_TRACE(before.empty() ? "alone" : before[0]);

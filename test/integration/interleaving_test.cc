@@ -112,7 +112,7 @@ public:
       }
       if (reply->tag != 'S') note("< " + text.substr(0, text.find("xxx")));
       ++shared_.replies;
-      if (is_precautionary_disconnect(*reply)) return disconnect();
+      if (is_precautionary_disconnect(*reply) || reports_loss(*reply)) return disconnect();
       if (const auto expected = session_.check(*reply, {cancel_window_ > 0, loss_window_ > 0}))
         return fail(fmt::format("expected {}, got {}", *expected, text));
     }
@@ -168,6 +168,12 @@ private:
     return (sent_unparsable_ && detail.find("temporary") != std::string::npos) ||
            detail.find("function") != std::string::npos ||
            detail.find("trigger") != std::string::npos;
+  }
+
+  // A lost pipeline, or a lost transaction with savepoints, ends its connection.
+  bool reports_loss(const Message& reply) const {
+    return loss_window_ > 0 && reply.tag == 'E' && reply.field('S') == "FATAL" &&
+           reply.field('C') == "08006";
   }
 
   void fail(const std::string& what) {

@@ -102,6 +102,7 @@ TEST_F(SplitHistoryTest, holds_through_a_switchover) {
   ASSERT_TRUE(switched.ok()) << switched.text();
   await_commits();
   expect_one_server(1);
+  EXPECT_EQ(weak_failures_, 0);
   EXPECT_EQ(missed_commits_, 0);
   EXPECT_EQ(sql(1, "SELECT count(*) FROM receipt"), std::to_string(commits_));
 }

@@ -10,6 +10,7 @@ namespace weir::test {
 namespace {
 
 constexpr const char* kRead = "SELECT bal FROM acct WHERE id = 1";
+constexpr const char* kLongRead = "SELECT pg_sleep(2.5) FROM acct";
 constexpr const char* kWrite = "UPDATE acct SET bal = 6 WHERE id = 1";
 
 class SplitTransactionTest : public NodeFixture {
@@ -39,6 +40,11 @@ protected:
   bool now_precedes_the_read(Connection& client) {
     const std::string after_read = direct_.value("SELECT clock_timestamp()");
     return client.value(std::string(kWrite) + " RETURNING now() < '" + after_read + "'") == "t";
+  }
+  void set_idle_timeout() const {
+    configure(0, "idle_in_transaction_session_timeout", "2s");
+    expect_soon("the reload",
+                [&] { return sql(0, "SHOW idle_in_transaction_session_timeout") == "2s"; });
   }
   std::string open_on_primary() const {
     return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'");
@@ -289,26 +295,33 @@ TEST_F(SplitTransactionTest, the_primary_does_not_end_it_during_a_long_read) {
 
 TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_only_idle_transactions) {
   start_pool();
-  const char* const long_read = "SELECT pg_sleep(1.5) FROM acct";
   Connection client = connect();
   ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0)"));
-  configure(0, "idle_in_transaction_session_timeout", "1s");
-  expect_soon("the reload",
-              [&] { return sql(0, "SHOW idle_in_transaction_session_timeout") == "1s"; });
-  for (const char* begin : {"BEGIN", "BEGIN READ WRITE"}) {
-    SCOPED_TRACE(begin);
-    cluster_.wait_replayed();
-    client.must(begin);
-    EXPECT_GT(weir_->node_of(client, long_read), 0);
-    EXPECT_EQ(client.value("SHOW idle_in_transaction_session_timeout"), "1s");
-    EXPECT_GT(weir_->node_of(client, long_read), 0);
-    client.must(kWrite);
-    EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
-  }
-  ASSERT_GT(begin_and_read(client), 0);
+  set_idle_timeout();
+  client.must("BEGIN");
+  EXPECT_GT(weir_->node_of(client, kLongRead), 0);
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  begin_and_read(client);
   expect_logged("idle-in-transaction timeout");
   EXPECT_FALSE(client.exec(kRead).ok());
   EXPECT_FALSE(client.ok());
+}
+
+TEST_F(SplitTransactionTest, an_idle_timeout_costs_no_transaction_its_standby_reads) {
+  set_idle_timeout();
+  start_pool();
+  Connection client = connect();
+  ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0)"));
+  for (const char* begin : {"BEGIN", "BEGIN READ WRITE"}) {
+    SCOPED_TRACE(begin);
+    client.must(begin);
+    EXPECT_GT(weir_->node_of(client, kLongRead), 0);
+    EXPECT_EQ(client.value("SHOW idle_in_transaction_session_timeout"), "2s");
+    EXPECT_GT(weir_->node_of(client, kLongRead), 0);
+    client.must(kWrite);
+    EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  }
 }
 
 TEST_F(SplitTransactionTest, a_chained_transaction_has_its_own_time) {
@@ -393,8 +406,7 @@ TEST_F(SplitTransactionTest, a_switchover_waits_for_a_transaction_that_has_read)
   Connection admin(weir_->conninfo("app", "pgweir"));
   ASSERT_EQ(begin_and_read(client), 2);
   const Pending switchover(admin, "SWITCHOVER TO 1 TIMEOUT 60");
-  expect_logged("holding new writes");
-  client.must("SELECT pg_sleep(1.2)");
+  expect_logged("writes are waiting for node 0 to become idle"); // after a second
   client.must(kWrite);
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
   EXPECT_TRUE(switchover.answer().ok());

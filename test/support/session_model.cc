@@ -203,8 +203,7 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
   // pgweir prepares a missing statement at the start of the batch, so the error of its Bind comes
   // early.
   if (sqlstate == "25P02" && request.step == Step::Parse && uses_refused_statement()) return true;
-  // A transaction that has lost its server has lost its savepoints too.
-  if (sqlstate == "25P02" || sqlstate == "3B001") return faults.termination && status_ == 'E';
+  if (sqlstate == "25P02") return faults.termination && status_ == 'E';
   return sqlstate == "26000" && unnamed_in_doubt_ && request.name.empty() &&
          (request.step == Step::Bind || request.step == Step::Describe);
 }
