@@ -170,6 +170,7 @@ class Client:
     request: Callable
     user: str = "app"
     splits: bool = True  # its probes normally run on standbys
+    may_write: bool = False  # they are in a transaction without READ ONLY
     holds: bool = False  # it calls Session.midpoint() in each request
     pin: str = ""  # its reason in SHOW PINS
 
@@ -177,16 +178,16 @@ class Client:
 CLIENTS = {
     "read": Client(single_read),
     "write": Client(single_write, splits=False),
-    "reading": Client(reading_transaction, holds=True),
+    "reading": Client(reading_transaction, may_write=True, holds=True),
     "read_only": Client(lambda s: reading_transaction(s, "READ ONLY"),
                         holds=True),
-    "sometimes_writing": Client(sometimes_writing, holds=True),
+    "sometimes_writing": Client(sometimes_writing, may_write=True, holds=True),
     # lib/pq begins every transaction like this.
     "read_write": Client(lambda s: sometimes_writing(s, "READ WRITE"),
-                         holds=True),
-    "report": Client(report, user="analyst"),
-    "savepoints": Client(import_with_savepoints, holds=True),
-    "tenant": Client(tenant, holds=True),
+                         may_write=True, holds=True),
+    "report": Client(report, user="analyst", may_write=True),
+    "savepoints": Client(import_with_savepoints, may_write=True, holds=True),
+    "tenant": Client(tenant, may_write=True, holds=True),
     "prepared": Client(prepared),
     "pipeline": Client(lambda s: write_rows(s, "pipeline", INSERT),
                        splits=False),

@@ -66,7 +66,7 @@ def changed_default(stage, target, setting, value):
         for proxy in stage.proxies:
             proxy.console("RECONNECT")
     apply(f"SET {setting} = '{value}'")
-    return partial(apply, f"RESET {setting}")
+    stage.afterwards.append(partial(apply, f"RESET {setting}"))
 
 
 def server_idle_timeout(stage):
@@ -75,16 +75,16 @@ def server_idle_timeout(stage):
         for server in stage.cluster.servers:
             server.sql(f"ALTER SYSTEM {change}")
             server.sql("SELECT pg_reload_conf()")
-    stage.sql(*["SELECT id FROM item"] * 2)  # pgweir knows the old defaults
-    apply(f"SET {IDLE_TIMEOUT} = '5s'")
-    stage.first_login()
-    try:
-        stage.sql("BEGIN", *["SELECT id FROM item, pg_sleep(1)"] * 6,
-                  "UPDATE item SET price = price WHERE id = 1", "COMMIT")
-    except EventFailed:
-        apply(f"RESET {IDLE_TIMEOUT}")
-        raise
-    return partial(apply, f"RESET {IDLE_TIMEOUT}")
+    read = "SELECT id FROM item, pg_sleep({})"
+    with stage.connect("owner") as connection:
+        if stage.splits_transactions:
+            stage.repeat_until_split(connection, "BEGIN", read.format(0),
+                                     "COMMIT")
+        apply(f"SET {IDLE_TIMEOUT} = '5s'")
+        stage.afterwards.append(partial(apply, f"RESET {IDLE_TIMEOUT}"))
+        stage.last(2)
+    stage.sql("BEGIN", *[read.format(1)] * 6,
+              "UPDATE item SET price = price WHERE id = 1", "COMMIT")
 
 
 def changed_password(stage):
@@ -98,10 +98,10 @@ def changed_password(stage):
                 proxy.console("RELOAD")
     (verifier,), = stage.primary.sql(
         "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'")
-    undo = partial(apply, stage.load.passwords["app"], verifier)
+    stage.afterwards.append(
+        partial(apply, stage.load.passwords["app"], verifier))
     apply("changed", "changed")
     stage.last(3)
-    return undo
 
 
 def stall(stage, what, where, seconds):
@@ -183,13 +183,6 @@ def crashing_read(stage):
     sql = "SELECT count(*) AS crash FROM item, pg_sleep(60)"
     crashed = []
     with stage.connect("analyst") as connection, ThreadPoolExecutor() as pool:
-        def runs_on_standby():
-            began = time.time()
-            connection.query(sql.replace("60", "0"))
-            return any(" AS crash " in one.sql
-                       for server in stage.cluster.standbys
-                       for one in server.statements(began))
-
         def crash():
             for server in stage.cluster.servers:
                 for one in server.statements(began):
@@ -199,7 +192,7 @@ def crashing_read(stage):
                             server.crash(one.pid)
             return read.done()
 
-        wait_for("the read to use a standby", runs_on_standby)
+        stage.repeat_until_split(connection, sql.replace("60", "0"))
         began = time.time()
         read = pool.submit(connection.query, sql)
         stage.first_login()
@@ -229,7 +222,6 @@ def lost_primary(stage):
 
 @dataclass(frozen=True)
 class Event:
-    # It may return a function that undoes it after the judge has seen it.
     apply: Callable
     # "direct" or "primary" (route = primary). None if it needs split reads.
     control: Optional[str] = "direct"
@@ -290,7 +282,7 @@ EVENTS = {
     "full_pool_primary": Event(lambda s: full_pool(s, "primary", 5),
                                "primary"),
     "full_pool_standby": Event(lambda s: full_pool(s, "standby", 5),
-                               "primary"),
+                               control=None),
     "lost_process": Event(
         lambda s: lost_process(s, "savepoints", "sometimes_writing", "cursor"),
         short=True),

@@ -113,9 +113,10 @@ class Judge:
                         if PROBE in one.sql)
         for session in self.load.sessions:
             nodes = [one.node for one in probes if one.client == session.name]
-            if session.client.splits and (
-                    len(nodes) < PROBES
-                    or cluster.primary.node in nodes[-PROBES:]):
+            splits = session.client.splits and (
+                self.stage.splits_transactions or not session.client.may_write)
+            if splits and (len(nodes) < PROBES
+                           or cluster.primary.node in nodes[-PROBES:]):
                 on_standbys = len(nodes) - nodes.count(cluster.primary.node)
                 yield session.name, (f"{on_standbys} of {len(nodes)} reads "
                                      "ran on standbys")

@@ -15,6 +15,7 @@ KNOWN_FAULTS = {
         Known("slow_logins_primary_1s", "normal", "first_login", NO_SPLIT),
         Known("slow_logins_primary_5s", "errors", ".*", NO_PRIMARY),
         Known("role_idle_timeout", "normal", "read_write", NO_SPLIT),
+        Known("server_idle_timeout", "errors", "event", "UPDATE"),
         Known("lost_primary", "errors", ".*", NO_PRIMARY),
         Known("crashing_read", "errors", "event", "crashed the nodes"),
         Known("migration", "data", "savepoints", "stored 0 times"),

@@ -8,6 +8,7 @@ import signal
 import sys
 import time
 from pathlib import Path
+from subprocess import TimeoutExpired
 
 from drivers import DRIVERS, DatabaseError
 from events import EVENTS
@@ -63,15 +64,16 @@ def selected_events(options):
 
 def apply_event(stage, judge, event):
     """Returns the event's faults."""
+    faults = []
     try:
-        undo = event.apply(stage)
-    except (EventFailed, DatabaseError, RuntimeError, TimeoutError) as error:
-        return [Fault("errors", "event", str(error)),
-                *judge.verdict(event.breaks)]
+        event.apply(stage)
+    except (EventFailed, DatabaseError, RuntimeError, TimeoutError,
+            TimeoutExpired) as error:
+        faults.append(Fault("errors", "event", str(error)))
     stage.first_login()
-    faults = judge.verdict(event.breaks)
-    if undo:
-        undo()
+    faults += judge.verdict(event.breaks)
+    while stage.afterwards:
+        stage.afterwards.pop()()
         faults += judge.verdict()
     return faults
 

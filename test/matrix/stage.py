@@ -33,6 +33,8 @@ class Stage:
         self.proxies = []
         self.losses = []  # of the current event
         self.newcomer = None
+        self.afterwards = []  # these undo the event once it has been judged
+        self.splits_transactions = False
         self._new_users = [f"user{number}" for number in range(event_count)]
         users = {"owner", *(one.user for one in CLIENTS.values()),
                  *self._new_users}
@@ -45,6 +47,9 @@ class Stage:
             f"CREATE ROLE {user} LOGIN PASSWORD '{password}';"
             for user, password in self.load.passwords.items()))
         self.primary.sql(SCHEMA, DATABASE)
+        self.splits_transactions = (
+            not self.control
+            and settings.get("transaction_routing") != "primary")
         if self.control == "primary":
             settings = settings | {"route": "primary"}
         if self.control != "direct":
@@ -107,6 +112,17 @@ class Stage:
                     raise EventFailed(f"{statement}: {error}") from None
         if fails_with:
             raise EventFailed(f"{statements[-1]}: no error {fails_with}")
+
+    def repeat_until_split(self, connection, *statements):
+        """The first reads of a table run on the primary, during its lookup."""
+        def ran_on_standby():
+            began = time.time()
+            for statement in statements:
+                connection.query(statement)
+            return any(one.client == "event" and "SELECT" in one.sql
+                       for server in self.cluster.standbys
+                       for one in server.statements(began))
+        wait_for("a read to use a standby", ran_on_standby)
 
     def amid_transactions(self, action, *arguments, seconds=1.5, **options):
         """Runs an action that may wait for the clients' open transactions.
