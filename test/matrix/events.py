@@ -38,10 +38,12 @@ def drained_restart(stage, server):
 
 
 def detach_and_attach(stage):
-    pcp, node = stage.proxies[0].pcp, stage.standby.node
-    stage.amid_transactions(pcp, "pcp_detach_node", node)
-    stage.last(1)
-    pcp("pcp_attach_node", node)
+    """Takes the standbys in turn, so that every client is on one of them."""
+    pcp = stage.proxies[0].pcp
+    for server in stage.cluster.standbys:
+        stage.amid_transactions(pcp, "pcp_detach_node", server.node)
+        stage.last(2)
+        pcp("pcp_attach_node", server.node)
 
 
 def statements(*sql, **options):
