@@ -165,8 +165,8 @@ class Psycopg:
     @translated_errors()
     def begin(self, mode=""):
         self._connection.autocommit = False
-        self._connection.read_only = {
-            "": None, "READ ONLY": True, "READ WRITE": False}[mode]
+        if mode:  # psycopg 3.1 cannot unset it, and a client has one mode
+            self._connection.read_only = mode == "READ ONLY"
 
     @translated_errors()
     def commit(self):

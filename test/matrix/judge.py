@@ -9,13 +9,16 @@ normal: The clients' reads, the pins, the connections and the status return
 import re
 import time
 from collections import Counter, namedtuple
+from statistics import mean
 
 from clients import CLIENTS, PROBE
 from drivers import DatabaseError
 from load import WrongResult
 from servers import DATABASE
 
-PROBES = 4  # a client's last reads, which must all have run on standbys
+# A client needs 4 reads, and standbys must have run most of its last 8. The
+# primary rightly takes a read whenever the standbys are a moment behind.
+LEAST_PROBES, LAST_PROBES, LEAST_SHARE = 4, 8, 0.75
 # These describe the last minute, and not the present.
 PAST_PROBLEMS = {"node_errors", "node_slow"}
 # The markers of test/support/pgweir.cc.
@@ -112,14 +115,14 @@ class Judge:
                         for one in server.statements(since)
                         if PROBE in one.sql)
         for session in self.load.sessions:
-            nodes = [one.node for one in probes if one.client == session.name]
+            on_standby = [one.node != cluster.primary.node
+                          for one in probes if one.client == session.name]
             splits = session.client.splits and (
                 self.stage.splits_transactions or not session.client.may_write)
-            if splits and (len(nodes) < PROBES
-                           or cluster.primary.node in nodes[-PROBES:]):
-                on_standbys = len(nodes) - nodes.count(cluster.primary.node)
-                yield session.name, (f"{on_standbys} of {len(nodes)} reads "
-                                     "ran on standbys")
+            if splits and (len(on_standby) < LEAST_PROBES
+                           or mean(on_standby[-LAST_PROBES:]) < LEAST_SHARE):
+                yield session.name, (f"{sum(on_standby)} of {len(on_standby)} "
+                                     "reads ran on standbys")
         for standby in cluster.standbys:
             if not any(one.node == standby.node for one in probes):
                 yield "reads", f"node {standby.node} gets none"
