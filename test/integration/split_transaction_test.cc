@@ -253,6 +253,21 @@ TEST_F(SplitTransactionTest, a_later_read_waits_for_causal_reads_timeout) {
   client.must("COMMIT");
 }
 
+TEST_F(SplitTransactionTest, a_cursor_needs_no_replay_after_it_was_opened) {
+  start_pool({{"causal_reads_timeout", "0"}});
+  Connection client = connect();
+  expect_soon("a cursor on a standby", [&] {
+    client.must("ROLLBACK");
+    client.must("BEGIN READ ONLY");
+    return weir_->node_of(client, std::string("DECLARE c CURSOR FOR ") + kRead) > 0;
+  });
+  const PausedReplay paused(cluster_);
+  connect().must(kWrite);
+  EXPECT_EQ(client.value("FETCH c"), "5");
+  client.must("CLOSE c");
+  client.must("COMMIT");
+}
+
 TEST_F(SplitTransactionTest, a_new_default_level_of_the_primary_applies_at_once) {
   start_pool();
   Connection first = connect();

@@ -251,6 +251,12 @@ bool Router::starts_on_primary(std::uint64_t opening) const {
 lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
   const bool may_use_standby = core_.attempt.is_read() || core_.transaction.on_standby();
   if (!may_use_standby || core_.transaction.ties().has_snapshot()) return {};
+  // A cursor keeps the snapshot that was checked when it was opened.
+  const auto needs_snapshot = [](const parser::Statement& one) {
+    return !is_one_of(one.kind, parser::StatementKind::Fetch, parser::StatementKind::CloseCursor);
+  };
+  const bool only_fetches = !plan.entries.empty() && !plan.any_statement(needs_snapshot);
+  if (only_fetches && core_.transaction.on_standby()) return {};
   lb::Visibility wanted;
   if (core_.attempt.target().repeatable) { // its later statements may read any table
     wanted = causal_.wanted_by_snapshot();
