@@ -316,6 +316,10 @@ void Worker::tick() {
   // may have admitted a waiting call too early.
   if (statement_limits_.any_is_exceeded())
     sessions_.for_each([](ClientSession& session) { session.limits_changed(); });
+  // The sessions wait for a frozen primary only for a while.
+  const shmem::NodeView& nodes = cluster_.nodes();
+  if (nodes.primary < 0 && std::ranges::any_of(nodes.nodes, &shmem::Node::frozen))
+    sessions_.for_each([](ClientSession& session) { session.nodes_changed(false); });
   read_channels_.sweep(now);
   query_cache_.sweep();
   backends_.sweep(now);

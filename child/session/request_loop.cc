@@ -123,6 +123,13 @@ Step RequestLoop::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
 
 std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (closing()) return bytes.size();
+  if (client_.nodes().primary < 0 && recovery.node_changes().was_fenced_meanwhile(backend)) {
+    lose(backend,
+         make_error(sqlstate::kConnectionFailure,
+                    fmt::format("node {} is no longer the primary", backend.node())),
+         CloseCause::NodeChanged);
+    return bytes.size();
+  }
   if (&backend == core.connections.active()) {
     if (relay.in_prelude()) return relay_prelude(backend, bytes);
     if (reads.take_reply(backend, bytes)) {

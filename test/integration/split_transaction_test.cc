@@ -441,6 +441,21 @@ TEST_F(SplitTransactionTest, a_primary_that_is_slow_at_logins_still_opens_transa
   ::kill(postmaster, SIGCONT);
 }
 
+TEST_F(SplitTransactionTest, it_outlasts_a_stall_of_the_primary) {
+  start_pool({{"health_check_timeout", "1"}, {"internal_query_timeout", "30s"}});
+  Connection reader = connect();
+  Connection writer = connect();
+  ASSERT_GT(begin_and_read(reader), 0);
+  writer.must("BEGIN; INSERT INTO written(v) VALUES ('counted')");
+  cluster_.freeze(0);
+  const Pending commit(writer, "COMMIT");
+  expect_soon("it is down", [&] { return is_down(*weir_, 0); });
+  cluster_.thaw(0);
+  EXPECT_EQ(commit.answer().tag, "COMMIT");
+  reader.must(kWrite);
+  EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
+}
+
 TEST_F(SplitTransactionTest, it_waits_for_the_next_primary) {
   start_pool({{"backend_weight1", "0"}});
   Connection client = connect();

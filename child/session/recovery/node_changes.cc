@@ -67,6 +67,29 @@ bool NodeChanges::drop_former_standby() {
   return true;
 }
 
+// Until the primary is replaced, nothing else could serve its transactions. A read has the
+// standbys.
+bool NodeChanges::awaits_thaw(const Backend& backend) const {
+  const shmem::NodeView& nodes = client_.nodes();
+  const bool is_being_replaced =
+      nodes.primary >= 0 || nodes.successor.node >= 0 || nodes.at(backend.node()).detached();
+  const bool can_run_elsewhere = &backend == core_.connections.active() &&
+                                 core_.exchange.retains() && core_.attempt.is_balanced();
+  if (!client_.is_writable(backend) || is_being_replaced || can_run_elsewhere) return false;
+  const config::Config& config = client_.config();
+  return client_.now_ms() - nodes.primary_lost_at_ms <
+         std::min<std::int64_t>(config.internal_query_timeout, config.transaction_outage_timeout);
+}
+
+bool NodeChanges::was_fenced_meanwhile(const Backend& backend) const {
+  const int node = backend.node();
+  const bool is_frozen = client_.nodes().has(node) && client_.node(node).frozen;
+  if (!is_frozen || !client_.services.cluster.is_outdated()) return false;
+  const auto newest = std::make_unique<shmem::NodeView>();
+  if (!client_.services.runtime.context().mapping->node_table().read(*newest)) return true;
+  return !newest->has(node) || newest->at(node).detached();
+}
+
 bool NodeChanges::drop_failed() {
   if (client_.standby_only && drop_former_standby()) return true;
   const shmem::NodeView& nodes = client_.nodes();
@@ -74,7 +97,7 @@ bool NodeChanges::drop_failed() {
     primary->finishes_read = false; // the switchover was canceled
   // A frozen server never closes its connections, and a commit on a former primary would be lost.
   const auto frozen = [&](Backend& one) {
-    return one.node() < nodes.count && client_.node(one.node()).frozen;
+    return one.node() < nodes.count && client_.node(one.node()).frozen && !awaits_thaw(one);
   };
   const auto demoted = [&](Backend& one) {
     // The target of a switchover is writable a moment before the node table calls it the primary.

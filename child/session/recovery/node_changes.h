@@ -21,7 +21,10 @@ public:
 
   // Drops one connection to a frozen server or a former primary. False if there is none.
   bool drop_failed();
-  // The same for the connection of the standby route, if that may not use its node any longer.
+  // For a reply from a frozen primary that drop_failed() has waited for. A failover has begun, and
+  // this child has not heard of it yet, so a commit in that reply could be lost.
+  bool was_fenced_meanwhile(const Backend& backend) const;
+  // Drops the connection of the standby route, if that may not use its node any longer.
   bool drop_former_standby();
   // Drops the unused connections to a node's old address.
   void drop_moved(bool keep_primary);
@@ -34,6 +37,7 @@ private:
   bool is_outdated(const Backend& backend) const {
     return backend.has_moved() && backend.alive() && !core_.is_in_use(backend);
   }
+  bool awaits_thaw(const Backend& backend) const;
   bool only_reads(const Backend& backend) const;
 
   const SessionCore& core_;
