@@ -343,11 +343,14 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
   if (failure.is_outage()) tell_waiters(group.key, failure);
 }
 
-// A forced user's password may expire, or server_password_command may fail, while the pool's
-// connections live on.
+// A password may change or expire, or server_password_command may fail, while the pool's
+// connections live on. In session pooling, a connection rarely becomes free.
 bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailure& failure) const {
+  const config::Route& route = *job.backend->home->route;
+  const bool has_old_password = failure.error.sqlstate == sqlstate::kInvalidPassword;
   const bool is_excused = failure.kind == LoginFailure::Kind::NoToken ||
-                          (job.backend->home->route->forces_user() && failure.is_wrong_password());
+                          (route.forces_user() && failure.is_wrong_password()) ||
+                          (route.shares_connections() && has_old_password);
   return is_excused && job.waiting.waiter != nullptr &&
          can_reuse(job.waiting.request, job.waiting.key);
 }

@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "test/support/node_fixture.h"
+#include "test/support/pending.h"
 
 namespace weir::test {
 namespace {
@@ -64,6 +65,20 @@ TEST_F(LastingFallbackTest, a_role_that_was_altered_on_the_server_returns_to_the
   sql(0, "ALTER ROLE altered SET work_mem = '6MB'");
   cluster_.wait_replayed();
   EXPECT_TRUE(weir_->reaches_standby(client, kRead));
+}
+
+TEST_F(LastingFallbackTest, clients_share_their_connections_after_a_change_of_password) {
+  start_pool({{"allow_clear_text_frontend_auth", "on"}, {"load_balance_mode", "off"}});
+  const std::string login = weir_->conninfo("weir_scram") + " password='scram secret'";
+  Connection holder(login);
+  Connection client(login);
+  holder.must("BEGIN; SELECT 1");
+  sql(0, "ALTER ROLE weir_scram PASSWORD 'another'");
+  const Pending read(client, "SELECT 2");
+  expect_soon("the refusal",
+              [&] { return !read.running() || weir_->logged("share the existing"); });
+  holder.must("COMMIT");
+  EXPECT_EQ(read.answer().value(), "2");
 }
 
 TEST_F(LastingFallbackTest, a_changed_timeout_of_the_server_is_noticed_without_a_login) {
