@@ -144,7 +144,7 @@ class Judge:
                         f"{node['primary']}: {node['reason']}")
             for problem in status["problems"]:
                 if problem["code"] not in PAST_PROBLEMS:
-                    yield "status", f"{problem['code']}: {problem['message']}"
+                    yield problem["code"], problem["message"]
 
     def sessions_of(self, proxy):
         return [one for one in self.load.sessions if one.port == proxy.port]
