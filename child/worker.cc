@@ -316,10 +316,6 @@ void Worker::tick() {
   // may have admitted a waiting call too early.
   if (statement_limits_.any_is_exceeded())
     sessions_.for_each([](ClientSession& session) { session.limits_changed(); });
-  // The sessions wait for a frozen primary only for a while.
-  const shmem::NodeView& nodes = cluster_.nodes();
-  if (nodes.primary < 0 && std::ranges::any_of(nodes.nodes, &shmem::Node::frozen))
-    sessions_.for_each([](ClientSession& session) { session.nodes_changed(false); });
   read_channels_.sweep(now);
   query_cache_.sweep();
   backends_.sweep(now);
@@ -339,7 +335,8 @@ void Worker::tick() {
   catalog_lookup_.sweep(now);
   shared_listener_.sweep(now);
   if (cluster_.is_outdated()) refresh_nodes();
-  // Who was busy on a node when that was detached leaves it now.
+  // Who was busy on a node when that was detached leaves it now. The wait for a frozen primary
+  // ends here too.
   const auto nodes =
       std::span(cluster_.nodes().nodes).first(static_cast<std::size_t>(cluster_.nodes().count));
   if (std::any_of(nodes.begin(), nodes.end(),
