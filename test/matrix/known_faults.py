@@ -11,12 +11,10 @@ NO_SPLIT = r"^\d of \d\d+ reads ran on standbys"
 KNOWN_FAULTS = {
     "b4f89c3a": [
         Known("restart_primary", "errors", "sometimes_writing", NO_PRIMARY),
-        Known("switchover", "errors", "sometimes_writing", NO_PRIMARY),
         Known("slow_logins_primary_1s", "normal", "first_login", NO_SPLIT),
         Known("slow_logins_primary_5s", "errors", ".*", NO_PRIMARY),
         Known("role_idle_timeout", "normal", "read_write", NO_SPLIT),
         Known("server_idle_timeout", "errors", "event", "UPDATE"),
-        Known("lost_primary", "errors", ".*", NO_PRIMARY),
         Known("crashing_read", "errors", "event", "crashed the nodes"),
         Known("migration", "data", "savepoints", "stored 0 times"),
     ],
