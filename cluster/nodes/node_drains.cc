@@ -72,7 +72,12 @@ bool NodeDrains::settle(const config::Config& config,
                         const ReplicationLayout& layout, const StandbyNames& proven) {
   watch_primary(last_primary);
   bool changed = !nodes_.view().abandons_anchors && is_overdue(config);
-  if (changed) nodes_.abandon_anchors();
+  if (changed) {
+    log::warning("the drain of node {} has timed out, and stops waiting for transactions that have "
+                 "only read on standbys; a restart will fail their writes",
+                 nodes_.view().primary);
+    nodes_.abandon_anchors();
+  }
   for (int node = 0; node < nodes_.view().count; ++node) {
     const shmem::Drain drain = nodes_.view().at(node).drain;
     if (!drain.waits() || !has_become_idle(node, config)) continue;

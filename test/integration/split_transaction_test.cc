@@ -317,7 +317,9 @@ TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_only_idle_tra
   EXPECT_GT(weir_->node_of(client, kLongRead), 0);
   client.must(kWrite);
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
-  begin_and_read(client);
+  // The change of a default replaces the pooled connections.
+  ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+  EXPECT_GT(begin_and_read(client), 0);
   expect_logged("idle-in-transaction timeout");
   EXPECT_FALSE(client.exec(kRead).ok());
   EXPECT_FALSE(client.ok());
@@ -409,6 +411,7 @@ TEST_F(SplitTransactionTest, a_drain_gives_up_a_reader_at_its_timeout_but_no_wri
     console("ATTACH NODE 0");
     expect_soon("the primary is back", [&] { return insert(); });
   }
+  expect_logged("stops waiting for transactions that have only read");
   Connection writer = connect();
   writer.must(std::string("BEGIN; ") + kWrite);
   EXPECT_FALSE(console("DRAIN NODE 0 TIMEOUT 1").ok());
