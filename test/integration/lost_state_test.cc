@@ -23,7 +23,6 @@ protected:
   void lose_block(const std::string& work) {
     client_.must("BEGIN");
     client_.must(work);
-    client_.must("SAVEPOINT half");
     end_backend(backend());
   }
 
@@ -33,8 +32,7 @@ protected:
 };
 
 TEST_P(LostStateTest, nothing_revives_a_lost_block) {
-  for (const char* attempt : {"ROLLBACK TO half", "ROLLBACK TO half; SELECT 1", "COMMIT; SELECT 1",
-                              "ROLLBACK AND CHAIN; SELECT 1"}) {
+  for (const char* attempt : {"SELECT 1", "COMMIT; SELECT 1", "ROLLBACK AND CHAIN; SELECT 1"}) {
     lose_block("INSERT INTO written(v) VALUES ('half')");
     for (int i = 0; i < 2; ++i) {
       EXPECT_FALSE(client_.exec(attempt).ok()) << attempt;
@@ -42,6 +40,13 @@ TEST_P(LostStateTest, nothing_revives_a_lost_block) {
     }
     client_.must("ROLLBACK");
   }
+}
+
+TEST_P(LostStateTest, a_lost_savepoint_ends_the_session) {
+  lose_block("INSERT INTO written(v) VALUES ('half'); SAVEPOINT half");
+  EXPECT_FALSE(client_.exec("ROLLBACK TO half").ok());
+  EXPECT_FALSE(client_.exec("SELECT 1").ok());
+  EXPECT_FALSE(client_.ok());
 }
 
 TEST_P(LostStateTest, a_chain_that_fails_is_a_failed_block) {
