@@ -256,14 +256,20 @@ TEST_F(SplitTransactionTest, a_later_read_waits_for_causal_reads_timeout) {
 TEST_F(SplitTransactionTest, a_cursor_needs_no_replay_after_it_was_opened) {
   start_pool({{"causal_reads_timeout", "0"}});
   Connection client = connect();
+  client.must("UPDATE acct SET bal = 5"); // its later reads must see this
+  int node = -1;
   expect_soon("a cursor on a standby", [&] {
     client.must("ROLLBACK");
     client.must("BEGIN READ ONLY");
-    return weir_->node_of(client, std::string("DECLARE c CURSOR FOR ") + kRead) > 0;
+    node = weir_->node_of(client, std::string("DECLARE c CURSOR FOR ") + kRead);
+    return node > 0;
   });
   const PausedReplay paused(cluster_);
   connect().must(kWrite);
   EXPECT_EQ(client.value("FETCH c"), "5");
+  EXPECT_TRUE(console("DETACH NODE " + std::to_string(node)).ok());
+  connect().must(kWrite);
+  client.must("FETCH c");
   client.must("CLOSE c");
   client.must("COMMIT");
 }
@@ -308,7 +314,7 @@ TEST_F(SplitTransactionTest, the_primary_does_not_end_it_during_a_long_read) {
   client.must("COMMIT");
 }
 
-TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_only_idle_transactions) {
+TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_no_busy_transaction) {
   start_pool();
   Connection client = connect();
   ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0)"));
@@ -317,8 +323,12 @@ TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_only_idle_tra
   EXPECT_GT(weir_->node_of(client, kLongRead), 0);
   client.must(kWrite);
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
-  // The change of a default replaces the pooled connections.
-  ASSERT_TRUE(weir_->reaches_standby(client, kRead));
+}
+
+TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_a_reader_on_a_standby) {
+  start_pool();
+  Connection client = connect();
+  set_idle_timeout();
   EXPECT_GT(begin_and_read(client), 0);
   expect_logged("idle-in-transaction timeout");
   EXPECT_FALSE(client.exec(kRead).ok());
