@@ -44,6 +44,11 @@ bool is_still_standby(const ClientContext& client, const Backend& backend) {
          client.node(backend.node()).role != shmem::NodeRole::Primary;
 }
 
+// A read aside returns to its transaction, unless it could crash the primary too.
+Rerun rerun_of_lost_read(const Attempt& attempt, bool may_have_crashed) {
+  return attempt.aside() && !may_have_crashed ? Rerun::OnPrimary : Rerun::Elsewhere;
+}
+
 // pgweir itself closed the connection, for example to enforce a lowered limit.
 bool is_deliberate(const Error& error) {
   return error.sqlstate == sqlstate::kAdminShutdown;
@@ -176,8 +181,7 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
                                                    : RetryCause::ConnectionLost);
     if (was_terminated_running(backend)) termination_ = TerminationCheck::join(client_, backend);
     const bool may_have_crashed = crashes_.on_lost(backend);
-    prepare_retry(backend.node(),
-                  core_.attempt.aside() && !may_have_crashed ? Rerun::OnPrimary : Rerun::Elsewhere);
+    prepare_retry(backend.node(), rerun_of_lost_read(core_.attempt, may_have_crashed));
     return {Action::Retry};
   }
   if (standby_read) return answer_lost_read(backend, error);
