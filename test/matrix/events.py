@@ -194,9 +194,25 @@ def crashing_read(stage):
                             server.crash(one.pid)
             return read.done()
 
-        stage.repeat_until_split(connection, sql.replace("60", "0"))
-        began = time.time()
-        read = pool.submit(connection.query, sql)
+        def runs():
+            return [one for server in stage.cluster.servers
+                    for one in server.statements(began) if one.sql == sql]
+
+        def starts_on_standby():
+            """Any read may start on the primary, as when the standbys lag."""
+            nonlocal began, read
+            began = time.time()
+            read = pool.submit(connection.query, sql)
+            wait_for("the read to start", runs)
+            first = runs()[0]
+            if first.node != stage.primary.node:
+                return True
+            stage.primary.sql(f"SELECT pg_cancel_backend({first.pid})")
+            read.exception()
+            return False
+
+        began = read = None
+        wait_for("the read to start on a standby", starts_on_standby)
         stage.first_login()
         wait_for("the read to fail", crash)
     nodes = [one.node for one in crashed]
