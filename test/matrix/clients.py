@@ -95,7 +95,9 @@ def import_with_savepoints(session):
     session.call("begin", "")
     look_up(session)
     accepted = []
-    for position in range(4):
+    # Some imports are empty. Otherwise predict_writes would rightly start
+    # them all on the primary, unless other clients share their child.
+    for position in range(4 if session.turn % 3 else 0):
         if position == 3:
             session.midpoint()
         row = -1 if position == 1 else session.new_row()
