@@ -133,7 +133,10 @@ TEST_F(DelayTest, a_standby_that_is_held_back_leaves_the_reads_and_comes_back) {
   ASSERT_TRUE(settles(weir, two, 2));
   hold_back(2);
   write();
+  // A measurement during the write can find node 1 behind too.
+  cluster_.wait_replayed({1});
   EXPECT_TRUE(settles(weir, two, 0));
+  EXPECT_TRUE(wait_until([&] { return shown(one, 1, "replication_delay") == "0"; }));
   EXPECT_EQ(weir.node_of(one, kRead), 1);
   const std::string explain = std::string("SHOW ROUTE $$") + kRead + "$$";
   EXPECT_EQ(two.exec(explain).rows.at(0).at(1), "0");
@@ -144,7 +147,6 @@ TEST_F(DelayTest, a_standby_that_is_held_back_leaves_the_reads_and_comes_back) {
   EXPECT_GT(std::atol(delay.c_str()), 100000) << delay;
   EXPECT_NE(shown(one, 2, "reason").find("lag exceeds the delay threshold"), std::string::npos);
   EXPECT_EQ(shown(one, 2, "status"), "up");
-  EXPECT_TRUE(wait_until([&] { return shown(one, 1, "replication_delay") == "0"; }));
   EXPECT_EQ(shown(one, 1, "reason"), "");
   EXPECT_EQ(shown(one, 1, "replication_state"), "streaming");
   EXPECT_EQ(shown(one, 1, "replication_sync_state"), "async");

@@ -389,12 +389,12 @@ void Cluster::wait_streaming(int standbys) const {
   });
 }
 
-void Cluster::wait_replayed() const {
+void Cluster::wait_replayed(std::initializer_list<int> standbys) const {
   Connection primary(conninfo(0, "postgres", "postgres"));
   // An idle primary does not send WAL that no commit has flushed, so commit a marker.
   primary.must("SET synchronous_commit = local");
   const std::string lsn = primary.value("SELECT pg_logical_emit_message(true, 'test', '')");
-  for (int node = 1; node < kNodes; ++node) {
+  for (const int node : standbys) {
     Connection standby(conninfo(node, "postgres", "postgres"));
     expect_soon("node " + std::to_string(node) + " replays", [&] {
       return standby.exec("SELECT pg_last_wal_replay_lsn() >= '" + lsn + "'").value() == "t";

@@ -54,8 +54,8 @@ public:
   bool answers(int node) const;
   std::string log(int node) const { return read_file(folder_ + "/log" + std::to_string(node)); }
 
-  // Both standbys have replayed what the primary has written.
-  void wait_replayed() const;
+  // The standbys have replayed what the primary has written.
+  void wait_replayed(std::initializer_list<int> standbys = {1, 2}) const;
   void wait_streaming(int standbys = kNodes - 1) const;
 
   // For the programs that ctest's fixtures run: makes the template; stops the reusable clusters and
