@@ -1,10 +1,8 @@
 #include "parent/server.h"
 
 #include <fmt/format.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
 #include <cstring>
 
@@ -30,8 +28,6 @@ namespace {
 constexpr std::chrono::seconds kTick{1};
 constexpr std::chrono::milliseconds kDrainingLook{50};
 constexpr std::chrono::seconds kVipRelease{3};
-constexpr int kMaxSessions = 65536;
-constexpr int kMaxBackends = 4096; // of a child
 
 std::string descriptor_shortage(std::int64_t limit, const config::Config& config) {
   return process::descriptor_warning(limit, config.num_init_children, config.max_client_conn,
@@ -110,57 +106,19 @@ Status Server::prepare(const security::Inputs& inputs) {
     if (!id) return fail(id.error());
     context_.pgweir_id = *id;
   }
-  shmem::MappingPlan plan;
-  // a child that drains has its successor beside it
-  plan.children = 2 * static_cast<int>(config_->num_init_children);
-  plan.sessions_per_child = static_cast<int>(std::min<std::int64_t>(
-      config_->max_client_conn > 0 ? config_->max_client_conn + config_->max_pending_logins + 64
-                                   : kMaxSessions,
-      kMaxSessions));
-  plan.backends_per_child = kMaxBackends;
-  const ledger::LedgerPlan leases{plan.children, kMaxBackends};
-  plan.ledger_bytes = ledger::Ledger::bytes(leases);
-  plan.recent_writes = static_cast<std::size_t>(config_->track_table_mutation_table_size);
-  plan.statements = static_cast<std::size_t>(config_->track_statements_max);
-  auto mapping = shmem::Mapping::create(plan);
-  if (!mapping) return fail(mapping.error());
-  mapping_ = std::move(*mapping);
-  count_violations_in(&mapping_->status().events.internal_errors);
-  ledger_ =
-      std::make_unique<ledger::Ledger>(ledger::Ledger::create(mapping_->ledger_region(), leases));
-  mapping_->status().started_at = epoch_seconds(wall_now());
-  mapping_->status().parent_pid = getpid();
+  WEIR_TRY(shared_.create(context_, inputs));
+  count_violations_in(&context_.mapping->status().events.internal_errors);
+  context_.mapping->status().started_at = epoch_seconds(wall_now());
+  context_.mapping->status().parent_pid = getpid();
   // After a crash, the VIP stays on this machine for a moment. Its new clients would be stranded.
   if (config_->use_watchdog && has_address(config_->delegate_ip))
-    mapping_->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now());
-  mapping_->status().instance_id = secure_random_u64();
-  wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake +
-                             static_cast<std::size_t>(plan.children));
-  for (int slot = 0; slot < plan.children; ++slot) {
-    int pair[2] = {-1, -1};
-    if (::socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0) {
-      return cannot_start(
-          fmt::format("could not create a socket for child processes: {}", std::strerror(errno)));
-    }
-    parcels_.push_back({UniqueFd(pair[0]), UniqueFd(pair[1])});
-  }
-  auto reloads = security::ReloadChannel::create();
-  if (!reloads) return fail(reloads.error());
-  reloads_ = std::move(*reloads);
-  WEIR_TRY(reloads_->publish(inputs));
-  context_.reloads = reloads_.get();
-  context_.mapping = mapping_.get();
-  auto tokens = shmem::ServerTokens::create();
-  if (!tokens) return fail(tokens.error());
-  context_.server_tokens = *std::move(tokens);
+    context_.mapping->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now());
+  context_.mapping->status().instance_id = secure_random_u64();
   token_renewer_.emplace(loop_, *context_.server_tokens, config_);
-  context_.ledger = ledger_.get();
   context_.sockets = &sockets_.sockets();
   context_.pcp_sockets = &pcp_sockets_.sockets();
   context_.http_sockets = &http_sockets_.sockets();
-  context_.wakes = &wakes_;
   credentials_.tokens = security::TokenSource::of(context_);
-  context_.parcels = &parcels_;
   prepare_cluster();
   supervisor_ = std::make_unique<Supervisor>(loop_, context_,
                                              [this] { cluster_->coordinator().watchdog_exited(); });
@@ -178,10 +136,10 @@ Status Server::prepare(const security::Inputs& inputs) {
 void Server::prepare_cluster() {
   cluster_ = std::make_unique<cluster::ClusterController>(cluster::ClusterHost{
       .loop = loop_,
-      .mapping = *mapping_,
-      .ledger = *ledger_,
-      .health = wakes_[process::RoleContext::kHealthWake],
-      .watchdog = wakes_[process::RoleContext::kWatchdogWake],
+      .mapping = *context_.mapping,
+      .ledger = *context_.ledger,
+      .health = context_.wakes->at(process::RoleContext::kHealthWake),
+      .watchdog = context_.wakes->at(process::RoleContext::kWatchdogWake),
       .config = config_,
       .credentials = credentials_,
       .member = context_.pgweir_id,
@@ -199,7 +157,8 @@ int Server::run() {
   watch_signals();
   cluster_->start(flags_.discard_status);
   supervisor_->start();
-  on_wake_.watch_read(loop_, wakes_[process::RoleContext::kParentWake].fd(), [this] { on_wake(); });
+  on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kParentWake).fd(),
+                      [this] { on_wake(); });
   tick_.set(loop_, [this] { tick(); });
   tick_.arm(kTick);
   shutdown_.set(loop_, [this] { await_shutdown(); });
@@ -211,7 +170,8 @@ int Server::run() {
     ::unlink(reload_file_path(*config_).c_str());
     if (ready_) ::unlink(pid_file().c_str());
   }
-  const std::string events = admin::summarize_events(shmem::totals_of(mapping_->status().events));
+  const std::string events =
+      admin::summarize_events(shmem::totals_of(context_.mapping->status().events));
   if (!events.empty()) log::info("events since the start: {}", events);
   log::info("pgweir has stopped");
   return exit_code_;
@@ -320,18 +280,19 @@ void Server::await_shutdown() {
 }
 
 void Server::on_wake() {
-  wakes_[process::RoleContext::kParentWake].drain();
+  context_.wakes->at(process::RoleContext::kParentWake).drain();
   token_renewer_->update();
-  for (int slot = 0; slot < mapping_->children(); ++slot) {
-    while (const auto request = mapping_->requests(slot).pop()) {
+  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
+    while (const auto request = context_.mapping->requests(slot).pop()) {
       if (request->kind == shmem::Request::Kind::NodeSeen) cluster_->nodes().seen(request->node);
       if (request->kind == shmem::Request::Kind::NodeAsked)
-        inbox_.take(mapping_->node_requests(slot),
-                    wakes_[process::RoleContext::kFirstChildWake + static_cast<std::size_t>(slot)]);
+        inbox_.take(context_.mapping->node_requests(slot), context_.child_wake(slot));
     }
   }
-  inbox_.take(mapping_->node_requests(), wakes_[process::RoleContext::kPcpWake]);
-  inbox_.take(mapping_->watchdog().from_peers, wakes_[process::RoleContext::kWatchdogWake]);
+  inbox_.take(context_.mapping->node_requests(),
+              context_.wakes->at(process::RoleContext::kPcpWake));
+  inbox_.take(context_.mapping->watchdog().from_peers,
+              context_.wakes->at(process::RoleContext::kWatchdogWake));
   update_cluster();
   supervisor_->replace_draining();
   announce_ready();
@@ -352,7 +313,7 @@ void Server::tick() {
   tick_.arm(kTick);
   log_rotation_.check(*config_);
   if (flags_.replaces && ready_ && !pooler_.shutting_down()) restore_files();
-  stats_log_.tick(*config_, *mapping_);
+  stats_log_.tick(*config_, *context_.mapping);
   orphans_.tick();
   files_.tick(*config_, context_.config_generation, *reloader_);
   report_warnings();
@@ -360,7 +321,7 @@ void Server::tick() {
   update_cluster();
   discovery_->tick(*config_, cluster_->nodes().view(), cluster_->nodes().observations(),
                    credentials_);
-  connection_reporter_.look(*config_, *mapping_, cluster_->nodes().view());
+  connection_reporter_.look(*config_, *context_.mapping, cluster_->nodes().view());
   supervisor_->replace_draining();
   supervisor_->watch_beats();
   supervisor_->watch_ledger();
@@ -372,7 +333,7 @@ void Server::tick() {
 }
 
 void Server::report_warnings() {
-  warnings_.look(*config_, *mapping_, reloader_->pending_restart(), files_.refusal());
+  warnings_.look(*config_, *context_.mapping, reloader_->pending_restart(), files_.refusal());
 }
 
 void Server::announce_ready() {
@@ -427,7 +388,7 @@ void Server::reloaded(Accepted accepted) {
   log_rotation_.reloaded(*config_);
   sockets_.apply_tcp_parameters(*config_);
   warn_of_few_descriptors(descriptor_limit_, *config_);
-  context_.config_generation = mapping_->status().config_generation.fetch_add(1) + 1;
+  context_.config_generation = context_.mapping->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
   cluster_->nodes().expect_system(reloader_->discovered().system);
   cluster_->reloaded();

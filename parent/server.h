@@ -9,10 +9,7 @@
 #include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/config/config.h"
-#include "common/ledger/ledger.h"
 #include "common/process/role_context.h"
-#include "common/security/reload_channel.h"
-#include "common/shmem/mapping.h"
 #include "parent/connection_report.h"
 #include "parent/file_watcher.h"
 #include "parent/listen_sockets.h"
@@ -21,6 +18,7 @@
 #include "parent/pooler_control.h"
 #include "parent/reloader.h"
 #include "parent/request_inbox.h"
+#include "parent/shared_resources.h"
 #include "parent/stats_log.h"
 #include "parent/supervisor.h"
 #include "parent/systemd.h"
@@ -74,13 +72,10 @@ private:
   std::int64_t descriptor_limit_ = 0;
   int ready_pipe_;
   EventLoop loop_;
-  std::unique_ptr<shmem::Mapping> mapping_;
-  std::unique_ptr<ledger::Ledger> ledger_;
+  SharedResources shared_;
   ListenSockets sockets_;
   ListenSockets pcp_sockets_;
   ListenSockets http_sockets_;
-  std::vector<Wake> wakes_;
-  std::vector<process::ParcelChannel> parcels_;
   process::RoleContext context_;
   std::unique_ptr<cluster::ClusterController> cluster_;
   RequestInbox inbox_{std::bind_front(&Server::run_request, this),
@@ -96,7 +91,6 @@ private:
   LogRotation log_rotation_{[this] {
     if (supervisor_ != nullptr) supervisor_->signal_all(SIGUSR1);
   }};
-  std::unique_ptr<security::ReloadChannel> reloads_;
   std::unique_ptr<Reloader> reloader_;
   std::unique_ptr<cluster::Discovery> discovery_;
   std::optional<TokenRenewer> token_renewer_;
