@@ -24,30 +24,37 @@
 namespace weir::budget {
 namespace {
 
-class BudgetProcess {
+class BudgetProcess final : public process::Role {
 public:
   explicit BudgetProcess(process::RoleContext& context)
       : context_(context), config_(context.config) {}
 
-  int run() {
+  EventLoop& loop() override { return loop_; }
+
+  Status start() override {
     log::configure(config::log_settings(*config_));
     Status started = adopt({config_, context_.security});
     if (started && config::shares_budget(*config_)) started = join();
-    if (!started) return log::error("budget: {}", started.error().one_line()), 1;
+    if (!started) {
+      started.error().message.insert(0, "budget: ");
+      return started;
+    }
     const Wake& wake = context_.wakes->at(process::RoleContext::kBudgetWake);
     on_wake_.watch_read(loop_, wake.fd(), [this, &wake] {
       wake.drain();
       tick_soon(Milliseconds(2));
     });
-    on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
     tick_.set(loop_, [this] { tick(); });
     if (context_.mapping->status().config_generation != context_.config_generation) reload();
     tick();
-    loop_.run();
-    return 0;
+    return {};
   }
 
 private:
+  void watch_signals() override {
+    on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
+  }
+
   Status adopt(const security::Reloaded& next) {
     auto tls = security::LibpqTls::create(*next.security);
     if (!tls) return fail(tls.error());
@@ -269,6 +276,10 @@ private:
 };
 
 } // namespace
+
+std::unique_ptr<process::Role> make_budget(process::RoleContext& context) {
+  return std::make_unique<BudgetProcess>(context);
+}
 
 int budget_main(process::RoleContext& context) {
   log::set_process_name("budget");

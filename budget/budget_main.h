@@ -3,10 +3,14 @@
 // there, so no query waits for this process while its pool is within the plan.
 #pragma once
 
+#include <memory>
+
+#include "common/process/role.h"
 #include "common/process/role_context.h"
 
 namespace weir::budget {
 
+std::unique_ptr<process::Role> make_budget(process::RoleContext& context);
 int budget_main(process::RoleContext& context);
 
 } // namespace weir::budget

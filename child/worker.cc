@@ -51,8 +51,7 @@ Worker::~Worker() {
   backends_.leases().forget_groups();
 }
 
-int Worker::run() {
-  watch_signals();
+Status Worker::start() {
   if (const Status opened = runtime_.config().use_io_uring ? loop().use_io_uring() : Status();
       !opened && context_.slot == 0) {
     log::info("io_uring cannot be used, so each read and write takes a system call: {}",
@@ -76,8 +75,7 @@ int Worker::run() {
   if (control_.state().shutdown != shmem::PoolerAction::None) begin_shutdown();
   rows_.started();
   context_.wake_parent();
-  loop().run();
-  return 0;
+  return {};
 }
 
 void Worker::watch_signals() {

@@ -27,22 +27,22 @@
 #include "child/session_table.h"
 #include "child/vip_clients.h"
 #include "common/base/spaced_reports.h"
+#include "common/process/role.h"
 #include "common/shmem/counters/statement_table.h"
 
 namespace weir::child {
 
-class Worker final : private SessionHost {
+class Worker final : public process::Role, private SessionHost {
 public:
   explicit Worker(process::RoleContext& context);
-  ~Worker();
+  ~Worker() override;
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  // Until the process shall end; the exit code.
-  int run();
+  Status start() override;
+  EventLoop& loop() override { return runtime_.loop(); }
 
   // For tests, which add sessions on socket pairs and turn the loop themselves.
-  EventLoop& loop() { return runtime_.loop(); }
   SessionTable& sessions() { return sessions_; }
   const SessionServices& services() const { return session_services_; }
 
@@ -66,7 +66,7 @@ private:
   }
   void on_state_growth(std::size_t bytes) override { memory_.on_growth(bytes); }
 
-  void watch_signals();
+  void watch_signals() override;
   void reload();
   void apply_control();
   void begin_shutdown();

@@ -30,7 +30,7 @@ constexpr Milliseconds kPeriod{1000};
 // somebody may promote another server at any moment, and clients wait for it
 constexpr Milliseconds kWithoutPrimary{200};
 
-class Health {
+class Health final : public process::Role {
 public:
   explicit Health(process::RoleContext& context)
       : context_(context), config_(context.config), resolver_(loop_, [this] { tick(); }),
@@ -39,13 +39,11 @@ public:
           return sampler_login(view, node);
         }) {}
 
-  int run() {
+  EventLoop& loop() override { return loop_; }
+
+  Status start() override {
     log::configure(config::log_settings(*config_));
-    if (const Status adopted = adopt(context_.security); !adopted) {
-      log::error("{}", adopted.error().one_line());
-      return 1;
-    }
-    on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
+    WEIR_TRY(adopt(context_.security));
     on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kHealthWake).fd(), [this] {
       const bool has_other_news = context_.wakes->at(process::RoleContext::kHealthWake).drain();
       sampler_.update();
@@ -59,8 +57,7 @@ public:
     tick_.set(loop_, [this] { tick(); });
     tick();
     if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
-    loop_.run();
-    return 0;
+    return {};
   }
 
 private:
@@ -72,6 +69,10 @@ private:
     SlotMonitor slots;
     bool lacks_position = false; // its check could not read the WAL position
   };
+
+  void watch_signals() override {
+    on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
+  }
 
   // A new tls_ makes the probes reconnect, so it is replaced only if it differs.
   Status adopt(const std::shared_ptr<const security::Settings>& settings) {
@@ -326,6 +327,10 @@ private:
 };
 
 } // namespace
+
+std::unique_ptr<process::Role> make_health(process::RoleContext& context) {
+  return std::make_unique<Health>(context);
+}
 
 int health_main(process::RoleContext& context) {
   log::set_process_name("health");

@@ -8,7 +8,8 @@
 namespace weir::child {
 
 Runtime::Runtime(process::RoleContext& context)
-    : context_(context), random_(secure_random_u64()), scratch_(3 * kReadSize) {
+    : context_(context), random_(context.balancing_seed.value_or(secure_random_u64())),
+      scratch_(3 * kReadSize) {
   configure(context.config, context.security);
 }
 

@@ -59,7 +59,7 @@ int find_drained_primary(const shmem::NodeView& view) {
 Cluster::Cluster(Runtime& runtime, SharedRows& rows, std::function<void()> on_isolation)
     : runtime_(runtime), rows_(rows), positions_(runtime.context().mapping->wal_positions()),
       isolation_(runtime.loop(), *runtime.context().mapping, std::move(on_isolation)),
-      load_(std::make_unique<lb::ClusterLoad>(secure_random_u64())) {}
+      load_(std::make_unique<lb::ClusterLoad>(runtime.random().next())) {}
 
 bool Cluster::is_outdated() const {
   shmem::Mapping& mapping = *runtime_.context().mapping;

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -64,6 +65,8 @@ struct RoleContext {
   int pgweir_id = -1; // of the file pgpool_node_id, with use_watchdog
   // random: what clients are told of a user's salt is the same in every child
   std::string salt_seed;
+  // For the choice of nodes. Without it, each process takes a random seed.
+  std::optional<std::uint64_t> balancing_seed;
 
   static constexpr std::size_t kParentWake = 0;
   static constexpr std::size_t kHealthWake = 1;
