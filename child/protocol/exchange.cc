@@ -123,6 +123,17 @@ Exchange::Completion Exchange::complete(std::string_view tag) {
   return done;
 }
 
+bool Exchange::lacks_only_ready() const {
+  if (failed() || is_pipeline() || !completed_any() || !reply_begun()) return false;
+  const std::vector<Sent> messages = tracker_.outstanding();
+  if (messages != std::vector{Sent::Query}) return messages == std::vector{Sent::Sync};
+  if (running().size() != 1 || running().front().facts == nullptr) return false;
+  // A text that was not parsed may have further statements.
+  const parser::Statement* only = only_statement(running().front().facts);
+  if (only != nullptr && only->kind == parser::StatementKind::Unknown) return false;
+  return Completion{.running = running()}.is_last();
+}
+
 void Exchange::fail(Failure failure, bool injected) {
   now_.failure = failure;
   now_.completed_any |= failure == Failure::DuringExecution;

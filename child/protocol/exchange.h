@@ -99,6 +99,8 @@ public:
   // A COMMIT or ROLLBACK has completed in the current exchange.
   bool ended_transaction() const { return now_.ended_transaction; }
   bool completed_any() const { return now_.completed_any; }
+  // The client has the whole result of its only request, and no error.
+  bool lacks_only_ready() const;
   // The client has seen a part of the reply, so the batch cannot run again.
   void begin_reply() { now_.reply_begun = true; }
   bool reply_begun() const { return now_.reply_begun; }

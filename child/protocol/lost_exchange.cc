@@ -34,6 +34,7 @@ struct Transactions {
       uses_savepoints = true;
       failed = false;
       break;
+    case Did::Show: break;
     case Did::Write: in_doubt |= !open && ended; break;
     case Did::WriteAtOnce: in_doubt |= !open; break;
     case Did::Anything: in_doubt = true; break;
@@ -64,8 +65,8 @@ void add_what_was_done(const parser::StatementFacts* facts, std::vector<Did>& di
   for (const parser::Statement& statement : facts->statements) {
     const bool chain = statement.transaction.chain;
     switch (statement.kind) {
-    case StatementKind::Empty:
-    case StatementKind::Show: break;
+    case StatementKind::Empty: break;
+    case StatementKind::Show: did.push_back(Did::Show); break;
     case StatementKind::Begin: did.push_back(Did::Begin); break;
     case StatementKind::Commit: did.push_back(chain ? Did::CommitAndChain : Did::Commit); break;
     case StatementKind::Rollback:
@@ -107,7 +108,7 @@ LostAnswer answer_lost(const std::vector<LostExchange>& exchanges, const LostSes
   // After an error, the client would return to a savepoint and count on its earlier work.
   if (!is_one_request || (sent.open && sent.uses_savepoints)) return answer;
   if (!sent.open && is_only_rollback(request)) {
-    answer.reply = Reply::Rollback;
+    answer.reply = request.has_tag ? Reply::Ready : Reply::Rollback;
   } else {
     answer.reply = request.asks ? Reply::Error : Reply::Ready;
   }

@@ -16,6 +16,7 @@ namespace weir::child {
 struct LostExchange {
   // What its statements may have done; those that were answered are not among them.
   enum class Did : std::uint8_t {
+    Show,
     Write,
     WriteAtOnce, // may commit by itself: VACUUM, CALL
     Savepoint,   // also RELEASE and ROLLBACK TO
@@ -29,8 +30,9 @@ struct LostExchange {
   std::vector<Did> did;
   // its messages that are still to be answered, as far as they are known
   std::vector<Sent> unanswered;
-  bool asks = true;  // there are some, beside its Sync
-  bool ended = true; // its Sync was sent
+  bool has_tag = false; // it is a Query, and the client has the tag of its first statement
+  bool asks = true;     // there are some, beside its Sync
+  bool ended = true;    // its Sync was sent
 };
 
 // Appends what FACTS may have done; null: they are not known.
@@ -46,7 +48,7 @@ struct LostSession {
 struct LostAnswer {
   enum class Reply : std::uint8_t {
     Error,    // followed by ReadyForQuery
-    Ready,    // the client already has an error, or has sent only a Sync
+    Ready,    // the client already has an error or its tag, or has sent only a Sync
     Rollback, // the request is a ROLLBACK, and as good as done
     Disconnect,
   };

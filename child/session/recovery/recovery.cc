@@ -184,6 +184,7 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
     prepare_retry(backend.node(), rerun_of_lost_read(core_.attempt, may_have_crashed));
     return {Action::Retry};
   }
+  if (standby_read && complete_lost_read()) return {Action::Completed};
   if (standby_read) return answer_lost_read(backend, error);
   if (may_restart(backend, error)) return restart(backend, error);
   if (survives(backend) && !is_deliberate(error)) return answer_lost_exchanges(backend, error);
@@ -241,6 +242,17 @@ Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& erro
                                               : admin::pin_text(pin)))};
 }
 
+// Nothing is lost if the client has all results and no transaction stays open, because a standby
+// has nothing to commit.
+bool Recovery::complete_lost_read() {
+  const bool has_ended = core_.transaction.idle() || core_.exchange.ended_transaction();
+  const bool stays_open = !has_ended || core_.reader.batch().leaves_block_open();
+  if (stays_open || core_.attempt.aside() || !core_.exchange.lacks_only_ready()) return false;
+  core_.transaction.on_local_ready('I', false);
+  core_.output.ready('I');
+  return true;
+}
+
 // The client has some of the rows, so the read cannot be repeated.
 Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error& error) {
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
@@ -287,6 +299,8 @@ std::vector<LostExchange> Recovery::outstanding() const {
     if (runs_statement(message) && !running.empty()) add_next();
     if (add_unanswered(message, all.back())) all.emplace_back().asks = false;
   }
+  all[0].has_tag =
+      !messages.empty() && messages[0] == Sent::Query && core_.exchange.completed_any();
   all[0].asks = !core_.exchange.failed();
   if (core_.exchange.failed()) all[0].did.clear(); // the server skipped the rest
 
@@ -355,7 +369,9 @@ bool Recovery::defer_lost_begin(const LostExchange& lost) {
   if (begin == nullptr || begin->opaque_effects || !begin->sets.empty()) return false;
   const std::string_view tag = begin->identifier.empty() ? "BEGIN" : "START TRANSACTION";
   std::string out;
-  for (const Sent message : lost.unanswered) encode_empty_reply(out, message, tag);
+  if (!lost.has_tag) {
+    for (const Sent message : lost.unanswered) encode_empty_reply(out, message, tag);
+  }
   wire::encode_ready_for_query(out, 'T');
   core_.output.write(out);
   core_.state.on_completed(*begin, tag);

@@ -85,6 +85,7 @@ private:
   Verdict on_standby_failed(int node, const AcquireFailure& failure);
   void log_refusal(const Error& error) const;
   Verdict disconnect(const Backend& backend, const Error& error) const;
+  bool complete_lost_read();
   Verdict answer_lost_read(const Backend& backend, const Error& error);
   Verdict answer_lost_exchanges(const Backend& backend, const Error& error);
   LostAnswer answer_for(const std::vector<LostExchange>& exchanges) const;

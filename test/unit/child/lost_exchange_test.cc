@@ -35,6 +35,7 @@ const Row kRows[] = {
     {'T', {"COMMIT"}, "40003I"},
     {'T', {"PREPARE TRANSACTION 'x'"}, "40003I"},
     {'T', {"ROLLBACK"}, "doneI"},
+    {'T', {"SHOW work_mem; ROLLBACK"}, "40001I"},
     {'T', {"COMMIT AND CHAIN"}, "40003E"},
     {'T', {"ROLLBACK AND CHAIN"}, "40001E"},
     {'T', {"this cannot be parsed"}, "40003E", true},
@@ -90,6 +91,12 @@ TEST(LostExchange, a_sync_alone_has_no_error) {
   EXPECT_EQ(text_of(answer_lost({sync}, {'T'})), "E");
   EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .has_savepoints = true})), "closed 40001");
   EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .is_pipeline = true})), "closed 40001");
+}
+
+TEST(LostExchange, a_rollback_gets_its_tag_once) {
+  const LostExchange rollback{
+      .did = {LostExchange::Did::Rollback}, .unanswered = {Sent::Query}, .has_tag = true};
+  EXPECT_EQ(text_of(answer_lost({rollback}, {'E'})), "I");
 }
 
 TEST(LostExchange, what_pgweir_has_sent_is_not_the_clients) {
