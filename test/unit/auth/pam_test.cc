@@ -8,7 +8,8 @@ namespace weir::auth {
 namespace {
 
 TEST(PamCheck, Passwords) {
-  const test::PamService service({{"ann", "secret"}, {"bob", "other"}});
+  const test::PamService service(
+      std::map<std::string, std::string>{{"ann", "secret"}, {"bob", "other"}});
   EXPECT_TRUE(check_pam(service.path(), "ann", "secret", ""));
   EXPECT_FALSE(check_pam(service.path(), "ann", "other", ""));
   EXPECT_FALSE(check_pam(service.path(), "ann", "", ""));

@@ -147,17 +147,17 @@ TEST_F(SessionTimersTest, WaitingCountsTowardsTheQuery) {
 
 TEST_F(InputSchedulerTest, MergesRequestsAndNeverRecurses) {
   int runs = 0;
-  InputScheduler scheduler(client.loop(), [&] { ++runs; });
-  EXPECT_TRUE(scheduler.enter());
-  EXPECT_FALSE(scheduler.enter());
-  EXPECT_TRUE(scheduler.take_repeat());
-  scheduler.leave();
-  scheduler.run_soon();
-  scheduler.run_soon();
+  InputScheduler counting(client.loop(), [&] { ++runs; });
+  EXPECT_TRUE(counting.enter());
+  EXPECT_FALSE(counting.enter());
+  EXPECT_TRUE(counting.take_repeat());
+  counting.leave();
+  counting.run_soon();
+  counting.run_soon();
   client.loop().turn();
   EXPECT_EQ(runs, 1);
-  scheduler.yield();
-  while (scheduler.yielded()) client.loop().turn();
+  counting.yield();
+  while (counting.yielded()) client.loop().turn();
   EXPECT_EQ(runs, 2);
 }
 
