@@ -4,13 +4,20 @@
 C++ goes to clang-tidy, shell scripts to shellcheck, Python to flake8 and,
 unless it is a test, to mypy. PHP and JavaScript get a syntax check, and Java
 the compiler's warnings. No build tree is needed.
+
+A file that has passed is not checked again until it, a header of the project
+that it includes, the rules or the tool change.
 """
 import argparse
+import functools
+import hashlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -20,19 +27,54 @@ SKIPPED_FOLDERS = {".git", "build", "corpus", "node_modules"}
 CXX_FLAGS = ["-std=c++20", "-Xclang", "-fno-cxx-modules", "-w", f"-I{ROOT}",
              "-isystem", "/usr/include/postgresql",
              "-isystem", "/usr/include/pg_query"]
-SLOW_CHECKS = (
-    # It searches the whole batch again for each parameter that it finds, also
-    # in exempt headers. That takes over a minute for the whole project.
-    "performance-unnecessary-value-param",
-    # These visit every expression, and overlap with compiler warnings.
-    "bugprone-assert-side-effect",
-    "bugprone-multiple-statement-macro",
-    "bugprone-sizeof-expression",
-    "bugprone-stringview-nullptr",
-    "bugprone-suspicious-semicolon",
-    "bugprone-suspicious-string-compare",
-)
-WITHOUT_SLOW_CHECKS = "--checks=-" + ",-".join(SLOW_CHECKS)
+RULES = [Path("cmake/lint.py"), Path("cmake/isolate_test.sed"),
+         Path(".clang-tidy")]
+PROJECT_INCLUDE = re.compile(rb'^#include "([^"]+)"', re.MULTILINE)
+# All checkouts share it. Each result is an empty file that is named by a hash.
+CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"),
+             "pgweir", "lint")
+
+
+@functools.cache
+def content(file: Path) -> bytes:
+    return file.read_bytes() if file.is_file() else b""
+
+
+@functools.cache
+def includes(file: Path) -> list[Path]:
+    return [Path(os.fsdecode(name))
+            for name in PROJECT_INCLUDE.findall(content(file))]
+
+
+def with_includes(file: Path) -> set[Path]:
+    found, unread = {file}, [file]
+    while unread:
+        new = set(includes(unread.pop())) - found
+        found |= new
+        unread += new
+    return found
+
+
+def result_file(tool: str, inputs: Iterable[Path]) -> Path:
+    """Returns the file that exists if TOOL has passed these contents."""
+    program = shutil.which(tool)
+    if program is None:
+        sys.exit(f"{tool} is missing; ./check --lint installs the linters")
+    installed = os.stat(program)
+    key = hashlib.sha256(
+        f"{tool} {installed.st_size} {installed.st_mtime}".encode())
+    for file in [*RULES, *sorted(inputs)]:
+        key.update(f"\0{file}\0{len(content(file))}\0".encode())
+        key.update(content(file))
+    return CACHE / key.hexdigest()
+
+
+def remember(result: Path) -> None:
+    try:
+        CACHE.mkdir(parents=True, exist_ok=True)
+        result.touch()
+    except OSError as error:
+        print(f"The result is not cached: {error}", file=sys.stderr)
 
 
 def project_files() -> list[Path]:
@@ -81,21 +123,21 @@ def inclusion(file: Path, scope: str, scratch: Path) -> str:
     return f'{before}#include "{path}" // NOLINT\n{after}'
 
 
-def clang_tidy(files: list[Path], options: list[str]) -> bool:
-    """Checks FILES as one translation unit.
+def clang_tidy(files: list[Path]) -> list[Path]:
+    """Checks FILES as one translation unit, and returns those that pass.
 
     clang-tidy spends most of its time in library headers, so a batch costs
     little more than one file. A batch whose names clash is split.
     """
     if not files:
-        return True
+        return []
     with tempfile.TemporaryDirectory() as scratch:
         batch = Path(scratch, "batch.cc")
         batch.write_text("".join(inclusion(file, f"file_{n}", Path(scratch))
                                  for n, file in enumerate(files)))
         names = "|".join(re.escape(str(file)) for file in files)
         result = subprocess.run(
-            ["clang-tidy", "--quiet", "--config-file=.clang-tidy", *options,
+            ["clang-tidy", "--quiet", "--config-file=.clang-tidy",
              f"--header-filter=/({names})$", str(batch), "--", *CXX_FLAGS],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     clash = re.search(r"error: .*(redefinition|ambiguous|conflict|overloaded)"
@@ -103,15 +145,35 @@ def clang_tidy(files: list[Path], options: list[str]) -> bool:
     if clash and len(files) > 1:
         print(f"Splitting a batch: {clash.group()}]", flush=True)
         half = len(files) // 2
-        return all([clang_tidy(files[:half], options),
-                    clang_tidy(files[half:], options)])
-    if result.returncode != 0:
-        print(result.stdout.replace(scratch, str(ROOT)), flush=True)
-    return result.returncode == 0
+        return clang_tidy(files[:half]) + clang_tidy(files[half:])
+    if result.returncode == 0:
+        return files
+    print(result.stdout.replace(scratch, str(ROOT)), flush=True)
+    # After a compiler error or a crash, not all files have been checked.
+    if result.returncode < 0 or "clang-diagnostic-error" in result.stdout:
+        return []
+    passed = [file for file in files if f"/{file}:" not in result.stdout]
+    return passed if len(passed) < len(files) else []
+
+
+def lint_cxx(files: list[Path]) -> bool:
+    results = {file: result_file("clang-tidy", with_includes(file))
+               for file in files}
+    changed = [file for file in files if not results[file].exists()]
+    print(f"clang-tidy: {len(changed)} of {len(files)} files", flush=True)
+    # The two batches take about the same time.
+    batches = ([file for file in changed if not is_test(file)],
+               [file for file in changed if is_test(file)])
+    with ThreadPoolExecutor() as pool:
+        passed = [file for one in pool.map(clang_tidy, batches)
+                  for file in one]
+    for file in passed:
+        remember(results[file])
+    return len(passed) == len(changed)
 
 
 def run(command: list[str], files: list[Path]) -> bool:
-    return not files or subprocess.call([*command, *map(str, files)]) == 0
+    return subprocess.call([*command, *map(str, files)]) == 0
 
 
 def check_syntax(command: list[str], files: list[Path]) -> bool:
@@ -119,42 +181,51 @@ def check_syntax(command: list[str], files: list[Path]) -> bool:
     return all([run(command, [file]) for file in files])
 
 
-def javac(files: list[Path]) -> bool:
+def compile_java(command: list[str], files: list[Path]) -> bool:
     with tempfile.TemporaryDirectory() as classes:
-        return run(["javac", "-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path",
-                    "-Werror", "-cp", "/usr/share/java/postgresql.jar",
-                    "-d", classes], files)
+        return run([*command, "-d", classes], files)
 
 
-def lint(files: list[Path], tidy_options: list[str]) -> bool:
+def cached(check: Callable[[list[str], list[Path]], bool], command: list[str],
+           files: list[Path]) -> bool:
+    """Scripts import each other, so a change of one checks all of them."""
+    if not files:
+        return True
+    result = result_file(command[0], files)
+    if not result.exists():
+        if not check(command, files):
+            return False
+        remember(result)
+    return True
+
+
+def is_test(file: Path) -> bool:
+    return file.parts[0] == "test"
+
+
+def lint(files: list[Path]) -> bool:
     cxx, shell, python = ([f for f in files if language(f) == name]
                           for name in ("c++", "shell", "python"))
     php, javascript, java = ([f for f in files if f.suffix == suffix]
                              for suffix in (".php", ".js", ".java"))
-    tests = {file for file in files if file.parts[0] == "test"}
-    # One after the other, these two would outlast all tests of ./check.
-    with ThreadPoolExecutor() as pool:
-        tidy = list(pool.map(clang_tidy,
-                             ([file for file in cxx if file not in tests],
-                              [file for file in cxx if file in tests]),
-                             (tidy_options, tidy_options)))
     return all([
-        *tidy,
-        run(["shellcheck", "--external-sources"], shell),
-        run(["flake8"], python),
-        run(["mypy", "--strict", "--scripts-are-modules",
-             "--cache-dir=/dev/null"], [f for f in python if f not in tests]),
-        check_syntax(["php", "-l"], php),
-        check_syntax(["node", "--check"], javascript),
-        javac(java),
+        cached(run, ["shellcheck", "--external-sources"], shell),
+        cached(run, ["flake8"], python),
+        cached(run, ["mypy", "--strict", "--scripts-are-modules",
+                     "--cache-dir=/dev/null"],
+               [file for file in python if not is_test(file)]),
+        cached(check_syntax, ["php", "-l"], php),
+        cached(check_syntax, ["node", "--check"], javascript),
+        cached(compile_java,
+               ["javac", "-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path",
+                "-Werror", "-cp", "/usr/share/java/postgresql.jar"], java),
+        lint_cxx(cxx),
     ])
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("files", nargs="*", type=Path)
-    parser.add_argument("--quick", action="store_true",
-                        help="leave out the slowest checks of clang-tidy")
     args = parser.parse_args()
     files = [file.resolve() for file in args.files]
     for file in files:
@@ -163,11 +234,7 @@ def main() -> int:
     os.chdir(ROOT)
     # Huge pages save clang-tidy many page faults.
     os.environ.setdefault("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")
-    try:
-        passed = lint([f.relative_to(ROOT) for f in files] or project_files(),
-                      [WITHOUT_SLOW_CHECKS] if args.quick else [])
-    except FileNotFoundError as error:
-        sys.exit(f"{error.filename} is missing; ./check installs the linters")
+    passed = lint([f.relative_to(ROOT) for f in files] or project_files())
     return 0 if passed else 1
 
 
