@@ -44,7 +44,7 @@ missing_packages() {
 install_packages() {
   command -v dpkg-query >/dev/null || die "this needs Debian or a derivative, such as Ubuntu. For other systems, see doc/installation.md"
   local missing=() line
-  mapfile -t missing < <(missing_packages "$@")
+  mapfile -t missing < <(missing_packages "$@" | sort -u)
   [ ${#missing[@]} -gt 0 ] || return 0
   say "Installing ${#missing[@]} Debian packages"
   apt_update
@@ -53,30 +53,40 @@ install_packages() {
   for line in "${missing[@]}"; do chosen+=("$(choose_package $line)"); done
   printf '%s ' "${chosen[@]}"; echo
   apt_install "${chosen[@]}"
-  case " ${chosen[*]} " in *" etcd-server "*) stop_etcd_service ;; esac
-  # The tests start their own Prometheus and PgBouncer, so the packages' services are not needed.
-  local service
-  for service in prometheus pgbouncer; do
-    if [[ " ${chosen[*]} " = *" $service "* && -d /run/systemd/system ]]; then
-      as_root systemctl disable --now $service.service >/dev/null 2>&1 || still_enabled $service
-    fi
-  done
 }
 
-still_enabled() { echo "warning: cannot disable the $1 service that its package has enabled" >&2; }
+# The services that start at boot, under systemd or SysV init. Those of the system itself are left out.
+enabled_services() {
+  find "$system_root"/etc/systemd/system "$system_root"/etc/rc2.d -type l \
+    \( -path '*.wants/*.service' -o -name 'S[0-9][0-9]*' \) -printf '%f\n' 2>/dev/null |
+    sed -E -e 's/\.service$//; s/^S[0-9]{2}//' -e '/^(systemd-|getty@|dbus$)/d' | sort -u || true
+}
 
-# The package starts an etcd of its own on port 2379. pgweir's members are others, and nobody has asked for that one.
-stop_etcd_service() {
-  if [ -d /run/systemd/system ]; then
-    as_root systemctl disable --now etcd.service >/dev/null 2>&1 || still_enabled etcd
-  elif [ -x /etc/init.d/etcd ]; then
-    # Its own script would stop every etcd of the machine.
-    if [ -s /run/etcd.pid ]; then as_root kill "$(cat /run/etcd.pid)" 2>/dev/null || true; fi
-    as_root update-rc.d etcd disable >/dev/null 2>&1 || still_enabled etcd
+disable_service() {
+  if [ -x "$system_root/etc/init.d/$1" ]; then as_root update-rc.d "$1" disable; fi
+  as_root find "$system_root"/etc/systemd/system -type l -path "*.wants/$1.service" -delete
+}
+
+# without_services COMMAND...: Debian starts and enables the service of each package that it installs. The demo and the
+# tests run their own servers, so this starts none, and disables those that COMMAND has enabled.
+without_services() (
+  policy=$system_root/usr/sbin/policy-rc.d
+  before=$(enabled_services)
+  if [ ! -e "$policy" ]; then # otherwise the machine's owner decides what starts
+    trap 'as_root rm -f "$policy"' EXIT
+    printf '#!/bin/sh\nexit 101\n' | as_root install -m 755 /dev/stdin "$policy"
   fi
-}
+  status=0
+  ("$@") || status=$?
+  for service in $(comm -13 <(echo "$before") <(enabled_services)); do
+    echo "Disabling the service $service, which its package has enabled"
+    disable_service "$service" || echo "warning: the service $service is still enabled" >&2
+  done
+  exit $status
+)
 
-apt_install() {
+apt_install() { without_services apt_get_install "$@"; }
+apt_get_install() {
   as_root env DEBIAN_FRONTEND=noninteractive apt-get -y -q --no-install-recommends install "$@" |
     sed -u -n -e '/^Need to get/p' -e '/^Setting up/p' -e '/^E:/p'
   [ "${PIPESTATUS[0]}" = 0 ] || die "apt-get could not install: $*"
@@ -89,9 +99,7 @@ install_node_postgres() {
   if NODE_PATH=$(node_path "$folder") node -e 'require("pg")' 2>/dev/null; then return 0; fi
   if command -v node >/dev/null && ! installed node-pg && command -v npm >/dev/null &&
       ! apt-get -s -qq install node-pg >/dev/null 2>&1; then
-    say "Installing node-postgres with npm"
-    mkdir -p "$folder"
-    npm install --silent --no-audit --no-fund --no-save --no-package-lock --prefix "$folder" pg@8
+    install_npm_packages test/integration/clients/package.json "$folder"
   else
     say "Installing Node.js and node-postgres"
     apt_update
@@ -101,20 +109,21 @@ install_node_postgres() {
 }
 node_path() { echo "$1/node_modules:/usr/share/nodejs"; }
 
-# install_npm_packages MANIFEST FOLDER: installs the dependencies of a package.json in FOLDER/node_modules.
+# install_npm_packages MANIFEST FOLDER: installs the versions of the lock file beside a package.json in FOLDER/node_modules.
 install_npm_packages() {
-  local manifest=$1 folder=$2
-  if cmp -s "$manifest" "$folder/installed.json"; then return 0; fi
+  local manifest=$1 lock=${1%.json}-lock.json folder=$2
+  if cmp -s "$lock" "$folder/installed.json"; then return 0; fi
   say "Installing the npm packages of $manifest"
   if ! command -v npm >/dev/null; then
     apt_update
     apt_install npm
   fi
   mkdir -p "$folder"
-  cp "$manifest" "$folder/package.json"
-  npm install --loglevel=error --no-audit --no-fund --no-package-lock --ignore-scripts --prefix "$folder" ||
+  cp "$manifest" "$lock" "$folder"
+  npm ci --loglevel=error --no-audit --no-fund --ignore-scripts --prefix "$folder" ||
     die "npm could not install the packages of $manifest"
-  cp "$manifest" "$folder/installed.json"
+  cp "$lock" "$folder/installed.json"
 }
 
+system_root= # the test of this file sets it
 packages_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
