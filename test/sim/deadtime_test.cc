@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "test/sim/seeds.h"
 #include "test/sim/watchdog_world.h"
 
 namespace weir::sim {
@@ -22,7 +23,7 @@ WorldPlan plan_with_members(int members) {
 }
 
 TEST(deadtime, members_with_different_values_never_overlap) {
-  for (std::uint64_t seed = 1; seed <= kDeadtimeSeeds; ++seed) {
+  for (std::uint64_t seed = seed_offset() + 1; seed <= seed_offset() + kDeadtimeSeeds; ++seed) {
     WorldPlan plan = plan_with_members(2 + static_cast<int>(seed % 2));
     // A member without a grace has the times of the earlier releases.
     const int slow = static_cast<int>(seed / 2) % plan.machines;

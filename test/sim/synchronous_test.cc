@@ -12,11 +12,13 @@
 #include "cluster/synchronous/commit_proof.h"
 #include "cluster/synchronous/sender_check.h"
 #include "cluster/synchronous/synchronous_plan.h"
+#include "test/sim/seeds.h"
 
 namespace weir::cluster {
 namespace {
 
-enum class Hazard { None, Fork, RecoveryTarget, Namesake, All };
+// All is the three before it. A LateNamesake is the limit that doc/synchronous-mode.md states.
+enum class Hazard { None, Fork, RecoveryTarget, Namesake, All, LateNamesake };
 // Names is the rule of release 0.10.0.
 enum class Trust { Reports, Names };
 
@@ -46,6 +48,13 @@ public:
          ++event)
       work();
     return stored_.names_on(timeline_).size() == standbys_.size();
+  }
+  // Without further faults, the LateNamesake stops counting and all commits are safe again.
+  bool notices_the_namesake() {
+    for (Standby& standby : standbys_) standby.stalled = standby.drained = false;
+    const auto is_over = [&] { return !stored_.names.contains(standbys_[0].name) && is_safe(); };
+    for (int event = 0; event < 2000 && !is_over(); ++event) work();
+    return is_over();
   }
   std::uint32_t promotions() const { return timeline_ - 1; }
 
@@ -78,9 +87,8 @@ private:
                .timeline = timeline_,
                .pid = ++last_pid_};
   }
-  // Two namesakes are noticed only by the reports after their next confirmation, as the manual
-  // says, and are left out here: that of a listed standby, and one at the very position of its
-  // node.
+  // Two namesakes are noticed only by the reports after their next confirmation: that of a listed
+  // standby, and one at the very position of its node. Only a LateNamesake is one of them.
   void endanger(Standby& standby, Hazard hazard) {
     const auto names_it = [&](const SynchronousSet& set) {
       return set.names.contains(standby.name);
@@ -89,7 +97,10 @@ private:
                            names_it(stored_) || std::ranges::any_of(offers_, names_it);
     const bool is_noticed_late =
         hazard == Hazard::Namesake && (is_listed || standby.flushed == written_);
-    if (!has(hazard) || standby.hazard != Hazard::None || is_noticed_late) return;
+    const bool occurs = hazard_ == Hazard::LateNamesake
+                            ? is_noticed_late && &standby == &standbys_.front()
+                            : has(hazard) && !is_noticed_late;
+    if (!occurs || standby.hazard != Hazard::None) return;
     standby.hazard = hazard;
     standby.usable = standby.flushed;
     if (hazard == Hazard::Namesake) standby.sent = standby.flushed = written_;
@@ -262,7 +273,8 @@ constexpr int kReplicationEvents = 2000;
 
 TEST(SynchronousSimulation, no_acknowledged_commit_is_lost) {
   std::uint32_t promotions = 0;
-  for (unsigned seed = 0; seed < kReplicationSeeds; ++seed) {
+  for (unsigned number = 0; number < kReplicationSeeds; ++number) {
+    const unsigned seed = number + sim::seed_offset();
     ReplicationWorld world(seed, steps_to, seed % 4 == 0 ? Hazard::None : Hazard::All);
     ASSERT_TRUE(world.run(kReplicationEvents)) << "seed " << seed;
     ASSERT_TRUE(world.recovers()) << "seed " << seed;
@@ -279,10 +291,23 @@ bool loses_a_commit(ListChange::Planner planner, Hazard hazard = Hazard::None,
   return false;
 }
 
+#ifdef __OPTIMIZE__ // these need hundreds of seeds
+TEST(SynchronousSimulation, a_late_namesake_endangers_commits_only_until_it_is_noticed) {
+  unsigned endangered = 0;
+  for (unsigned seed = 0; seed < 500; ++seed) {
+    ReplicationWorld world(seed, steps_to, Hazard::LateNamesake);
+    if (world.run(kReplicationEvents)) continue;
+    ++endangered;
+    ASSERT_TRUE(world.notices_the_namesake()) << "seed " << seed;
+  }
+  EXPECT_GT(endangered, 0U) << "the limit is gone, so remove it from the manual";
+}
+
 TEST(SynchronousSimulation, fails_if_a_name_counts_as_proof) {
   for (const Hazard hazard : {Hazard::Fork, Hazard::RecoveryTarget, Hazard::Namesake})
     EXPECT_TRUE(loses_a_commit(steps_to, hazard, Trust::Names)) << static_cast<int>(hazard);
 }
+#endif
 
 TEST(SynchronousSimulation, fails_without_the_barrier) {
   EXPECT_TRUE(loses_a_commit([](const StandbyNames& proven, const StandbyNames& wanted) {

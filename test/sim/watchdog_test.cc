@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "test/sim/seeds.h"
 #include "test/sim/watchdog_world.h"
 
 namespace weir::sim {
@@ -38,7 +39,8 @@ WorldPlan plan_of(std::uint64_t seed) {
 }
 
 TEST_P(Simulation, holds) {
-  for (std::uint64_t seed = GetParam(); seed <= kSeeds; seed += kShards) {
+  for (std::uint64_t number = GetParam(); number <= kSeeds; number += kShards) {
+    const std::uint64_t seed = number + seed_offset();
     World world(seed, plan_of(seed));
     ASSERT_EQ(world.run(), "") << "seed " << seed;
   }
@@ -55,6 +57,24 @@ TEST(simulation, tells_a_story) {
   EXPECT_EQ(wrong, "");
 }
 
+TEST(simulation, the_vip_is_back_in_time_after_any_single_fault) {
+  using enum World::Fault;
+  constexpr std::uint64_t kRuns = kSeeds / 30;
+  for (std::uint64_t seed = 1; seed <= kRuns; ++seed) {
+    for (const WorldPlan& plan : {WorldPlan{}, pair_plan()}) {
+      const auto outage = [&](World::Fault fault) {
+        return World(seed, plan).outage_after(fault).count();
+      };
+      SCOPED_TRACE(testing::Message() << plan.machines << " members, seed " << seed);
+      for (const World::Fault fault : {Crash, PowerOff, Freeze, Cut})
+        EXPECT_LT(outage(fault), 4000);
+      EXPECT_LT(outage(Stop), 1000);
+      EXPECT_LT(outage(StoreDown), 200);
+    }
+  }
+}
+
+#ifdef __OPTIMIZE__ // these need hundreds of seeds
 // The first of the seeds at which PLAN goes wrong in that way; 0: at none of 300.
 std::uint64_t first_failure(const WorldPlan& plan, const std::string& symptom = "WRONG") {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
@@ -87,28 +107,12 @@ TEST(simulation, finds_a_member_of_a_pair_that_promotes_alone) {
   EXPECT_NE(first_failure(plan, "clients write"), 0U);
 }
 
-TEST(simulation, the_vip_is_back_in_time_after_any_single_fault) {
-  using enum World::Fault;
-  constexpr std::uint64_t kRuns = kSeeds / 30;
-  for (std::uint64_t seed = 1; seed <= kRuns; ++seed) {
-    for (const WorldPlan& plan : {WorldPlan{}, pair_plan()}) {
-      const auto outage = [&](World::Fault fault) {
-        return World(seed, plan).outage_after(fault).count();
-      };
-      SCOPED_TRACE(testing::Message() << plan.machines << " members, seed " << seed);
-      for (const World::Fault fault : {Crash, PowerOff, Freeze, Cut})
-        EXPECT_LT(outage(fault), 4000);
-      EXPECT_LT(outage(Stop), 1000);
-      EXPECT_LT(outage(StoreDown), 200);
-    }
-  }
-}
-
 TEST(simulation, finds_a_promotion_that_others_do_not_know_of) {
   WorldPlan plan;
   plan.hasty = true;
   EXPECT_NE(first_failure(plan), 0U);
 }
+#endif
 
 } // namespace
 } // namespace weir::sim
