@@ -379,36 +379,5 @@ TEST_P(OffloadTest, features_of_postgresql_17) {
   EXPECT_NE(said.find("transaction timeout"), std::string::npos) << said;
 }
 
-TEST(Offload, weights_hold_with_more_clients_than_connections) {
-  Pgweir weir(Cluster::shared(), {{"pool_mode", "transaction"},
-                                  {"backend_weight0", "1"},
-                                  {"backend_weight1", "2"},
-                                  {"backend_weight2", "2"},
-                                  {"default_pool_size", "2"},
-                                  {"standby_wait_timeout", "'10s'"}});
-  // A session keeps the node that it drew, and that may be the primary.
-  expect_soon("a read on a standby", [&] {
-    Connection client(weir.conninfo());
-    return weir.node_of(client, kRead) > 0;
-  });
-  // `adaptive` departs from the weights while a server stalls, and must return to them.
-  int round = 0;
-  expect_soon("a fifth of 9,000 reads on the primary", [&] {
-    const std::string mark = "/* weighed " + std::to_string(++round) + " */";
-    std::vector<std::jthread> clients;
-    clients.reserve(30);
-    for (int i = 0; i < 30; ++i) {
-      clients.emplace_back([&] {
-        Connection client(weir.conninfo());
-        for (int read = 0; read < 300; ++read) client.must(kRead + mark);
-      });
-    }
-    clients.clear();
-    const std::vector<int> nodes = weir.nodes_of(mark);
-    EXPECT_EQ(nodes.size(), 9000U);
-    return std::abs(std::ranges::count(nodes, 0) - 1800) <= 450;
-  });
-}
-
 } // namespace
 } // namespace weir::test

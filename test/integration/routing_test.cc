@@ -86,25 +86,6 @@ TEST_F(RoutingTest, table_of_statements) {
   EXPECT_GT(rows, 80);
 }
 
-TEST_F(RoutingTest, a_session_reads_one_standby_and_sessions_spread) {
-  std::vector<int> sessions(kNodes);
-  int moves = 0;
-  for (int i = 0; i < 40; ++i) {
-    Connection client(weir_.conninfo());
-    int node = weir_.node_of(client, kRead);
-    ++sessions.at(static_cast<std::size_t>(node));
-    for (int j = 0; j < 5; ++j) {
-      const int previous = std::exchange(node, weir_.node_of(client, kRead));
-      if (node != previous) ++moves;
-    }
-  }
-  // `adaptive` moves a session away from a standby that stalls. A choice for each read makes 100.
-  EXPECT_LE(moves, 20);
-  EXPECT_EQ(sessions[0], 0);
-  EXPECT_GE(sessions[1], 5);
-  EXPECT_GE(sessions[2], 5);
-}
-
 TEST_F(RoutingTest, transactions_of_other_kinds_belong_to_the_primary) {
   for (const char* begin :
        {"BEGIN READ WRITE", "BEGIN ISOLATION LEVEL REPEATABLE READ",

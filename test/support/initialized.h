@@ -7,13 +7,18 @@
 
 namespace weir::test {
 
+struct InitOptions {
+  bool auto_promote = true;
+  std::string extra_port{}; // of a fourth node
+};
+
 // Returns init's configuration, changed only to use the port and folder of `weir`.
 inline std::string initialize(const Cluster& cluster, const Pgweir& weir,
-                              const std::string& extra_port = {}) {
+                              const InitOptions& options = {}) {
   std::string hosts = "127.0.0.1";
   std::string ports = std::to_string(cluster.port(0));
   for (const std::string& port :
-       {std::to_string(cluster.port(1)), std::to_string(cluster.port(2)), extra_port}) {
+       {std::to_string(cluster.port(1)), std::to_string(cluster.port(2)), options.extra_port}) {
     if (port.empty()) continue;
     hosts += ",127.0.0.1";
     ports += "," + port;
@@ -22,11 +27,12 @@ inline std::string initialize(const Cluster& cluster, const Pgweir& weir,
   how.argv = {
       "/bin/sh",
       "-c",
-      R"(rm pgweir.conf; "$0" -f pgweir.conf init --auto-promote "$1" > roles.sql && "$2" -Xq -f roles.sql "$3")",
+      R"(rm pgweir.conf; "$0" -f pgweir.conf init $4 "$1" > roles.sql && "$2" -Xq -f roles.sql "$3")",
       weir.binary(),
       "user=postgres dbname=app host=" + hosts + " port=" + ports,
       postgres_bin() + "/psql",
-      cluster.conninfo(0, "postgres")};
+      cluster.conninfo(0, "postgres"),
+      options.auto_promote ? "--auto-promote" : ""};
   how.folder = weir.folder();
   const Output set_up = run(how);
   EXPECT_EQ(set_up.code, 0) << set_up.out;

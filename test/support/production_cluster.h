@@ -26,7 +26,7 @@ protected:
     weir_ = std::make_unique<Pgweir>(cluster_, Settings{}, Pgweir::Unstarted{});
     weir_->add_file(
         "pgweir.conf",
-        initialize(cluster_, *weir_, delayed_.port()) +
+        initialize(cluster_, *weir_, {.extra_port = delayed_.port()}) +
             "admin_users = 'app'\nbackend_weight3 = 0\nlogfile = ''\npromote_startup_delay = 2\n");
     expect_soon("node 3 has the roles",
                 [&] { return Connection(delayed_.conninfo() + " user=pgweir").ok(); });

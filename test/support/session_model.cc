@@ -60,6 +60,8 @@ std::string Statement::text(const std::string& value, const std::string& paramet
   case Sql::Savepoint: return "SAVEPOINT " + argument;
   case Sql::Release: return "RELEASE " + argument;
   case Sql::RollbackTo: return "ROLLBACK TO " + argument;
+  case Sql::CopyIn: return "COPY model.writes FROM STDIN";
+  case Sql::CopyOut: return "COPY (SELECT min(n) FROM model.numbers) TO STDOUT";
   }
   return {};
 }
@@ -151,6 +153,8 @@ Session::Replies Session::replies_to_run(const Statement& statement,
     return replies;
   }
   case Sql::Write: return {"C:INSERT 0 1"};
+  case Sql::CopyIn: return {"G", "C:COPY 1"};
+  case Sql::CopyOut: return {"H", "d", "c", "C:COPY 1"};
   case Sql::Sleep: return {"D:", "C:SELECT 1"};
   case Sql::Ddl: return {"C:ALTER TABLE"};
   case Sql::Set:
@@ -244,6 +248,7 @@ void Session::complete(const Request& request) {
 void Session::run(const Statement& statement, const std::string& value) {
   if (status_ == 'I' && returns_rows(statement)) may_lack_server_ = false;
   switch (statement.kind) {
+  case Sql::CopyIn:
   case Sql::Write: current_.writes.push_back(value); break;
   case Sql::Set: current_.setting_after_commit = statement.argument; [[fallthrough]];
   case Sql::SetLocal: current_.setting = statement.argument; break;

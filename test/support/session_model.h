@@ -34,7 +34,9 @@ enum class Sql : std::uint8_t {
   Rollback,
   Savepoint, // the argument is the name
   Release,
-  RollbackTo
+  RollbackTo,
+  CopyIn, // of its value, into model.writes
+  CopyOut // of one row
 };
 
 struct Statement {

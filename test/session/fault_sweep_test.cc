@@ -1,0 +1,30 @@
+// A part of the sweeps: every fault in two dialogues, and a lost connection in the other settings.
+// test/sweeps has all of them.
+#include "test/session/fault_sweep.h"
+
+#include <gtest/gtest.h>
+
+namespace weir::test {
+namespace {
+
+class EveryFault : public testing::TestWithParam<Fault> {};
+
+TEST_P(EveryFault, in_a_split_transaction_and_in_copy) {
+  Stage stage;
+  FaultSweep(stage, GetParam()).run({"failed_transaction", "copy_in_transaction"});
+}
+INSTANTIATE_TEST_SUITE_P(Sweep, EveryFault, testing::ValuesIn(kEveryFault),
+                         [](const auto& fault) { return name_of(fault.param); });
+
+TEST(LostConnection, in_session_pooling) {
+  Stage stage({{"pool_mode", "session"}, {"server_loss_action", "error"}});
+  FaultSweep(stage, Fault::Cut).run({"prepared_read", "pipeline"});
+}
+
+TEST(LostConnection, with_tls) {
+  Stage stage({}, Transport::Tls);
+  FaultSweep(stage, Fault::Cut).run({"long_read", "described_write"});
+}
+
+} // namespace
+} // namespace weir::test
