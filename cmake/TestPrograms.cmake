@@ -31,3 +31,20 @@ function(test_program name)
     use_precompiled(${program} ${ARG_PRECOMPILED})
   endforeach()
 endfunction()
+
+# real_server_tests(): the program of the current folder's *_test.cc files, named as the folder. Its tests drive the
+# binary that PGWEIR_TEST_BINARY names, or else the pgweir of this build tree.
+function(real_server_tests)
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME name)
+  add_link_options(-fno-sanitize=all)
+  file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
+  test_program(${name} PRECOMPILED weir_harness_headers SOURCES ${tests} LINKS weir_test_support)
+
+  set(register ${PROJECT_SOURCE_DIR}/test/register_tests.py)
+  set(test_list ${CMAKE_CURRENT_BINARY_DIR}/tests.cmake)
+  add_custom_command(OUTPUT ${test_list} DEPENDS ${name} ${register} VERBATIM
+    COMMAND ${PYTHON3} ${register} $<TARGET_FILE:${name}> ${test_list} --sanitizer-prefix=${WEIR_TEST_PREFIX})
+  add_custom_target(${name}_test_list ALL DEPENDS ${test_list})
+  file(CONFIGURE OUTPUT include_tests.cmake CONTENT "include(\"${test_list}\" OPTIONAL)")
+  set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/include_tests.cmake)
+endfunction()

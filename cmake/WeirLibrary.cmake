@@ -1,15 +1,16 @@
 # The files of a folder need the same templates, which are then compiled once for many of them. So names that are local to a
 # file differ within its folder.
 option(WEIR_UNITY "compile several files of a folder as one" ON)
-# Large batches shorten a whole build, small ones the rebuild after an edit. ./check builds the sanitized tree whole.
+# Large batches shorten a whole build, small ones the rebuild after an edit. CI builds the sanitized tree whole.
 set(weir_unity_batch 32)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT WEIR_SANITIZE)
   set(weir_unity_batch 12)
 endif()
 
-# Test builds link dozens of large programs, which lld does much faster than the default linker.
+# Test builds link dozens of large programs, which lld does much faster than the default linker. A release tree uses it
+# for its tests only, so that they test the program that ./quickstart builds.
 find_program(WEIR_LLD ld.lld)
-if(WEIR_TESTS AND WEIR_LLD)
+if(WEIR_TESTS AND WEIR_LLD AND CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_link_options(-fuse-ld=lld)
 endif()
 

@@ -15,16 +15,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
-LISTS = Path(__file__).resolve().parent.parent / "test"
-GUARANTEES = LISTS / "guarantee_tests.txt"
+ROOT = Path(__file__).resolve().parent.parent
+EXPECTED_SKIPS = ROOT / "test/expected_skips.txt"
 SLOWEST_SHOWN = 20
 SUMMARY_START = re.compile(r"\d+% tests passed")
 # GoogleTest's report, up to the next report or result.
 ASSERTION = re.compile(r"([^/\s]+:\d+): Failure\n(.*?)(?=^[-/\[]|\Z)",
                        re.DOTALL | re.MULTILINE)
 ASSERTION_WIDTH = 300
-# The user selects tests with these, and gets them even if they are long.
-SELECTORS = ("-R", "-L", "--tests-regex", "--label-regex", "--rerun-failed")
 
 
 @dataclass
@@ -38,18 +36,6 @@ class Result:
 def read_patterns(file: Path) -> list[str]:
     lines = (line.strip() for line in file.read_text().splitlines())
     return [line for line in lines if line and not line.startswith("#")]
-
-
-def selection(scope: str, labels: str, arguments: list[str]) -> list[str]:
-    """Returns the ctest arguments that leave out what should not run."""
-    if any(argument in SELECTORS for argument in arguments):
-        return []
-    if scope == "long":
-        return ["-E", "^lint$"]  # lint.all_checks includes it
-    if scope == "guarantees":
-        return ["-R", "|".join(read_patterns(GUARANTEES)), "-LE", "repeated"]
-    return ["-E", "|".join(read_patterns(LISTS / "long_tests.txt")),
-            "-LE", "repeated", *(["-L", labels] if labels else [])]
 
 
 def first_assertion(output: str) -> str:
@@ -70,11 +56,6 @@ def read_results(junit: str) -> list[Result]:
 def unexpected_skips(results: list[Result], patterns: list[str]) -> list[str]:
     return [result.name for result in results if result.skipped
             and not any(re.search(one, result.name) for one in patterns)]
-
-
-def unmatched(patterns: list[str], results: list[Result]) -> list[str]:
-    return [pattern for pattern in patterns
-            if not any(re.search(pattern, one.name) for one in results)]
 
 
 def run_ctest(command: list[str]) -> tuple[int, str]:
@@ -104,10 +85,6 @@ def print_times(results: list[Result], phases: list[tuple[str, int]]) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--scope", default="default",
-                        choices=("default", "quick", "guarantees", "long"))
-    parser.add_argument("--labels", default="",
-                        help="run only the tests whose label matches")
     parser.add_argument("--phase", nargs=2, action="append", default=[],
                         metavar=("NAME", "SECONDS"), help="an earlier phase")
     parser.add_argument("folder", type=Path)
@@ -116,33 +93,25 @@ def main() -> int:
 
     junit = args.folder.resolve() / "results.xml"
     junit.unlink(missing_ok=True)
-    selected = selection(args.scope, args.labels, args.arguments)
     began = time.monotonic()
     status, summary = run_ctest([
         "ctest", "--test-dir", str(args.folder), "--output-junit", str(junit),
-        *selected, *args.arguments])
+        *args.arguments])
     if not junit.exists():  # ctest only listed the tests, or found none
         print(summary, end="")
         return status
 
     results = read_results(junit.read_text(errors="replace"))
     phases = [(name, int(seconds)) for name, seconds in args.phase]
-    print_times(results,
-                [*phases, ("tests and lint", int(time.monotonic() - began))])
-    skips = unexpected_skips(results,
-                             read_patterns(LISTS / "expected_skips.txt"))
+    print_times(results, [*phases, ("tests", int(time.monotonic() - began))])
+    skips = unexpected_skips(results, read_patterns(EXPECTED_SKIPS))
     for name in skips:
         print(f"Skipped, and not in test/expected_skips.txt: {name}")
-    # A renamed test must not leave CI unnoticed.
-    missing = (unmatched(read_patterns(GUARANTEES), results)
-               if args.scope == "guarantees" and selected else [])
-    for pattern in missing:
-        print(f"No test matches, in test/guarantee_tests.txt: {pattern}")
     print(summary, end="")
     for result in results:
         if result.failed_assertion:
             print(f"{result.name}: {result.failed_assertion}")
-    return status or int(bool(missing or (skips and os.environ.get("CI"))))
+    return status or int(bool(skips and os.environ.get("CI")))
 
 
 if __name__ == "__main__":

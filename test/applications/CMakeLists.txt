@@ -1,4 +1,4 @@
-# Whole applications behind pgweir. These are long tests.
+# Whole applications behind pgweir.
 add_test(NAME application.install COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install.sh)
 set_tests_properties(application.install PROPERTIES FIXTURES_SETUP applications RUN_SERIAL ON TIMEOUT 900 LABELS application)
 foreach(name davical postgraphile)

@@ -1,4 +1,7 @@
 # What ./bench needs beside the program. Built when asked for, by name: no part of the default build.
+if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+  add_compile_options(-O2) # test/CMakeLists.txt turns it off
+endif()
 add_executable(bench_forwarder EXCLUDE_FROM_ALL forwarder.cc)
 target_link_libraries(bench_forwarder PRIVATE weir_warnings)
 

@@ -1,4 +1,4 @@
-# The container image and the Helm chart. These are long tests.
+# The container image and the Helm chart.
 set(image_folder ${PROJECT_SOURCE_DIR}/build/image)
 add_test(NAME container.build COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_image.sh ${image_folder})
 # Debian's Python has the modules of cmake/packages.

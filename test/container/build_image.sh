@@ -8,7 +8,7 @@ mkdir -p "$1"
 folder=$(realpath "$1")
 cd "$(dirname "$0")/../.."
 if [ "$(id -u)" != 0 ] || ! type buildah debootstrap >/dev/null 2>&1; then
-  echo "skipped: this needs root, and buildah and debootstrap, which ./check --long installs"
+  echo "skipped: this needs root, and buildah and debootstrap, which ./check --long containers installs"
   exit 77
 fi
 builder() { buildah --root "$folder/storage" --runroot "$folder/run" "$@"; }

@@ -5,7 +5,7 @@
 # Leaves the root in FOLDER, and reuses it. Environment: WEIR_DEBIAN_MIRROR (debootstrap's default).
 set -euo pipefail
 if [ "$(id -u)" != 0 ] || ! type debootstrap systemd-nspawn >/dev/null 2>&1; then
-  echo "skipped: this needs root, and debootstrap and systemd-container, which ./check --long installs"
+  echo "skipped: this needs root, and debootstrap and systemd-container, which ./check --long containers installs"
   exit 77
 fi
 root=$(realpath -m "$1")

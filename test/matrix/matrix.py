@@ -124,7 +124,8 @@ def main():
         print(*events, sep="\n")
         return 0
     if options.known_faults and not options.binary.exists():
-        print(f"{options.binary} is missing; ./check --long builds it")
+        print(f"{options.binary} is missing; "
+              "./check --long releases builds it")
         return SKIPPED
     sys.stdout.reconfigure(line_buffering=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))

@@ -1,5 +1,5 @@
 # Machines in network namespaces, real etcd members and real addresses: NAME_test.cc becomes network_NAME. Tests that need rights which
-# they do not have are skipped, and say which. Most run only in ./check --long.
+# they do not have are skipped, and say which.
 set(properties LABELS integration TIMEOUT 900 FIXTURES_REQUIRED integration.cluster)
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 foreach(source IN LISTS tests)
@@ -10,20 +10,10 @@ foreach(source IN LISTS tests)
   use_precompiled(network_${name} weir_harness_headers)
   # The others judge how fast a member takes over, which a machine that does other work cannot tell.
   set(alone "*")
-  if(name MATCHES "^(pair|handover|setup)$")
-    # These two expect the holder to keep the VIP without a quorum. A stall of two seconds rightly takes it away.
-    set(alone "PairTest.ADeadMemberIsReplaced*:PairTest.AShortStall*")
+  if(name MATCHES "^(pair|handover)$")
+    # This one expects the holder to keep the VIP without a quorum. A stall of two seconds rightly takes it away.
+    set(alone "PairTest.AShortStall*")
     gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER -${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} COST 1000)
   endif()
-  if(NOT name STREQUAL "upgrade")
-    gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER ${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} RUN_SERIAL ON)
-  endif()
-endforeach()
-
-# ./check --long builds the commits in releases.txt.
-file(STRINGS releases.txt releases)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases.txt)
-foreach(commit IN LISTS releases)
-  gtest_discover_tests(network_upgrade TEST_PREFIX network.from_${commit}. DISCOVERY_TIMEOUT 60 PROPERTIES ${properties}
-    ENVIRONMENT PGWEIR_PREVIOUS_BINARY=${PROJECT_SOURCE_DIR}/build/released/${commit}/pgweir)
+  gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER ${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} RUN_SERIAL ON)
 endforeach()

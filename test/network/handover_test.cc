@@ -1,123 +1,20 @@
 // What the clients of a VIP see when it moves, and that it moves only for a reason.
 #include <poll.h>
-#include <sys/resource.h>
 
-#include <list>
-
+#include "test/support/handover_fixture.h"
 #include "test/support/load.h"
-#include "test/support/pending.h"
-#include "test/support/vip_fixture.h"
 
 namespace weir::test {
 namespace {
 
-using Clock = std::chrono::steady_clock;
 using std::chrono::seconds;
 
-double seconds_since(Clock::time_point start) {
-  return std::chrono::duration<double>(Clock::now() - start).count();
-}
-
-class HandoverTest : public VipFixture {
-protected:
-  // A busy test machine must not move the VIP.
-  void make_patient(int count, Settings settings = {}) {
-    settings.insert({{"wd_heartbeat_deadtime", "20"}, {"wd_handover_timeout", "60s"}});
-    make(count, settings);
-  }
-  // With the default TCP settings, which send no keepalive for two hours.
-  std::string plain_conninfo() const {
-    return "host=" + vip_ + " port=9999 user=app dbname=app sslmode=disable gssencmode=disable";
-  }
-  // Sends nothing.
-  static bool is_closed(Connection& client) { return PQconsumeInput(client.raw()) == 0; }
-  void expect_sleeping(int count) {
-    expect_soon("the statements run", [&] {
-      return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND "
-                    "query_start < now() - interval '2 s'") == std::to_string(count);
-    });
-  }
-  static constexpr const char* kSleep = "/*NO LOAD BALANCE*/ SELECT pg_sleep(600)";
-
-  // WEIR_CLIENTS sets the number of clients, for doc/benchmarks.md.
-  void expect_resets_after_a_power_cut(int members) {
-    const char* wanted = std::getenv("WEIR_CLIENTS");
-    const int count = wanted != nullptr ? std::stoi(wanted) : 20;
-    rlimit files{};
-    ::getrlimit(RLIMIT_NOFILE, &files);
-    files.rlim_cur = files.rlim_max;
-    ::setrlimit(RLIMIT_NOFILE, &files);
-    make(members, {{"max_client_conn", std::to_string(count + 100)}});
-    const int first = holder();
-    std::list<Connection> clients;
-    for (int i = 0; i < count; ++i) ASSERT_TRUE(clients.emplace_back(plain_conninfo()).ok());
-    const Pending waiting(clients.back(), kSleep);
-    expect_sleeping(1);
-    network_->unplug(first);
-    const auto lost_at = Clock::now();
-    crash(first);
-    expect_soon(
-        "another member has the VIP",
-        [&] { return observer_->holder() >= 0 && observer_->holder() != first; }, kLong);
-    const double takeover = seconds_since(lost_at);
-    expect_soon("every client has its error", [&] {
-      clients.remove_if(is_closed);
-      return clients.empty();
-    });
-    std::printf("%d clients: takeover after %.2f s, last error after %.2f s\n", count, takeover,
-                seconds_since(lost_at));
-  }
-};
-
-TEST_F(HandoverTest, waiting_clients_learn_of_a_takeover) {
-  expect_resets_after_a_power_cut(2);
-}
-
-TEST_F(HandoverTest, slow_waiting_clients_of_three_members_learn_of_it_over_ipv6) {
+TEST_F(HandoverTest, waiting_clients_of_three_members_learn_of_it_over_ipv6) {
   vip_ = "fd77::100";
   expect_resets_after_a_power_cut(3);
 }
 
-TEST_F(HandoverTest, open_transactions_finish_and_new_clients_wait) {
-  make_patient(2);
-  const int first = holder();
-  Connection idle(plain_conninfo());
-  Connection busy(plain_conninfo());
-  busy.must("BEGIN");
-  busy.must("INSERT INTO written(v) VALUES ('handover')");
-  Connection admin(conninfo(Network::address(1 - first), "pgweir"));
-  // The other member learns through etcd who has set the address.
-  expect_soon("the holder refuses an unknown member", [&] {
-    return admin.exec("HANDOVER TO 7").message == "member 7 is not a running proxy";
-  });
-  const Pending handover(admin, "HANDOVER");
-  expect_soon("the idle client is closed", [&] { return is_closed(idle); });
-  std::string newcomer_error;
-  std::jthread newcomer([&] {
-    Connection client(plain_conninfo());
-    if (!client.exec("SELECT 1").ok()) newcomer_error = "failed: " + client.error();
-  });
-  busy.must("SELECT pg_sleep(0.5)");
-  EXPECT_TRUE(handover.running());
-  busy.must("COMMIT");
-  EXPECT_FALSE(busy.exec("INSERT INTO written(v) VALUES ('handover')").ok());
-  EXPECT_EQ(handover.answer().message, "");
-  newcomer.join();
-  EXPECT_EQ(newcomer_error, "");
-  EXPECT_TRUE(network_->has_address(1 - first, vip_));
-  EXPECT_EQ(sql(0, "SELECT count(*) FROM written WHERE v = 'handover'"), "1");
-  EXPECT_TRUE(weir(first).logged("because an operator has requested a handover"));
-
-  Connection endless(plain_conninfo());
-  const Pending sleep(endless, kSleep);
-  expect_sleeping(1);
-  admin.must("HANDOVER TO " + std::to_string(first) + " TIMEOUT 1");
-  EXPECT_FALSE(sleep.answer().ok());
-  EXPECT_TRUE(network_->has_address(first, vip_));
-  expect_served("two handovers");
-}
-
-TEST_F(HandoverTest, slow_a_reply_that_is_read_late_is_complete) {
+TEST_F(HandoverTest, a_reply_that_is_read_late_is_complete) {
   make_patient(2);
   Connection idle(plain_conninfo());
   Connection reader(plain_conninfo());
@@ -136,7 +33,7 @@ TEST_F(HandoverTest, slow_a_reply_that_is_read_late_is_complete) {
   EXPECT_TRUE(handover.answer().ok());
 }
 
-TEST_F(HandoverTest, slow_a_canceled_handover_leaves_the_busy_clients) {
+TEST_F(HandoverTest, a_canceled_handover_leaves_the_busy_clients) {
   make_patient(2);
   const int first = holder();
   Connection idle(plain_conninfo());
@@ -152,7 +49,7 @@ TEST_F(HandoverTest, slow_a_canceled_handover_leaves_the_busy_clients) {
   busy.must("SELECT 1");
 }
 
-TEST_F(HandoverTest, slow_the_named_member_gets_the_vip) {
+TEST_F(HandoverTest, the_named_member_gets_the_vip) {
   make_patient(3);
   for (int round = 0; round < 3; ++round) {
     const int next = (holder() + 2) % 3;
@@ -164,7 +61,7 @@ TEST_F(HandoverTest, slow_the_named_member_gets_the_vip) {
 }
 
 // The clients start the next transaction at once, so none is ever found idle.
-TEST_F(HandoverTest, slow_restarting_both_members_cuts_off_no_transaction) {
+TEST_F(HandoverTest, restarting_both_members_cuts_off_no_transaction) {
   make_patient(2);
   std::atomic<int> commits{0};
   const auto work = [&](const std::stop_token& stop) {
@@ -193,7 +90,7 @@ TEST_F(HandoverTest, slow_restarting_both_members_cuts_off_no_transaction) {
   EXPECT_EQ(sql(0, "SELECT count(*) FROM written WHERE v = 'load'"), std::to_string(commits));
 }
 
-TEST_F(HandoverTest, slow_a_restart_of_the_primary_leaves_the_vip) {
+TEST_F(HandoverTest, a_restart_of_the_primary_leaves_the_vip) {
   make_patient(2);
   const int first = holder();
   const int changes = observer_->changes();
@@ -216,7 +113,7 @@ TEST_F(HandoverTest, slow_a_restart_of_the_primary_leaves_the_vip) {
   EXPECT_EQ(observer_->changes(), changes);
 }
 
-TEST_F(HandoverTest, slow_a_holder_that_resigns_closes_its_clients_first) {
+TEST_F(HandoverTest, a_holder_that_resigns_closes_its_clients_first) {
   make_patient(2, {{"trusted_servers", "'router'"},
                    {"trusted_server_command", "'test ! -e unreachable'"},
                    {"wd_reset_clients", "off"}});
@@ -233,7 +130,7 @@ TEST_F(HandoverTest, slow_a_holder_that_resigns_closes_its_clients_first) {
 }
 
 // No successor can reset these connections.
-TEST_F(HandoverTest, slow_clients_get_an_error_when_no_member_may_hold_the_vip) {
+TEST_F(HandoverTest, clients_get_an_error_when_no_member_may_hold_the_vip) {
   make(2);
   const int first = holder();
   Connection idle(plain_conninfo());
@@ -246,7 +143,7 @@ TEST_F(HandoverTest, slow_clients_get_an_error_when_no_member_may_hold_the_vip) 
   });
 }
 
-TEST_F(HandoverTest, slow_the_last_of_three_members_serves_after_deliberate_stops) {
+TEST_F(HandoverTest, the_last_of_three_members_serves_after_deliberate_stops) {
   make(3, {{"wd_remove_shutdown_nodes", "on"}});
   const int last = (holder() + 1) % 3;
   for (const int id : {(last + 2) % 3, (last + 1) % 3}) {

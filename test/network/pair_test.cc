@@ -1,59 +1,12 @@
 // Two members with their own etcd and no witness: either keeps the VIP, and neither promotes alone.
 #include <sys/wait.h>
 
+#include "test/support/pair_fixture.h"
 #include "test/support/scoped_folder.h"
 #include "test/support/small_disk.h"
-#include "test/support/vip_fixture.h"
 
 namespace weir::test {
 namespace {
-
-class PairTest : public VipFixture {
-protected:
-  // Locks a row through the VIP.
-  Connection open_transaction() {
-    Connection client(conninfo(vip_));
-    client.must("BEGIN");
-    client.must("UPDATE plain SET v = v WHERE id = 1");
-    return client;
-  }
-  void expect_row_unlocked() {
-    const auto begun = std::chrono::steady_clock::now();
-    expect_soon(
-        "the row is unlocked",
-        [this] {
-          return sql(0, "SELECT id FROM plain WHERE id = 1 FOR UPDATE SKIP LOCKED") == "1";
-        },
-        kLong);
-    std::printf("the row was locked %.1f s longer\n",
-                std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count());
-  }
-  int promoted() const {
-    return (sql(1, "SELECT pg_is_in_recovery()") == "f" ? 1 : 0) +
-           (sql(2, "SELECT pg_is_in_recovery()") == "f" ? 1 : 0);
-  }
-  void expect_logged(int id, const std::string& text) {
-    expect_soon(
-        text, [&] { return weir(id).logged(text); }, kLong);
-  }
-};
-
-// The check role may not end sessions, so the server's keepalives free the lock.
-TEST_F(PairTest, TheHolderIsPoweredOff) {
-  make(2, {{"recovery_user", ""}});
-  const int first = holder();
-  Connection client = open_transaction();
-  expect_soon("the last reply is acknowledged", [this] {
-    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' "
-                  "AND state_change < now() - interval '0.5 s' AND usename = 'app'") == "1";
-  });
-  power_off(first);
-  expect_takeover(first, "power-off of the holder");
-  expect_row_unlocked();
-  start(first);
-  expect_all_present();
-  expect_served("the return of the quorum");
-}
 
 // Its kernel answers keepalives, so only the successor can free the lock.
 TEST_F(PairTest, TheHolderFreezes) {
@@ -96,27 +49,6 @@ TEST_F(PairTest, ASwitchoverRaisesNoFalseWarningOnEitherMember) {
                              "WARNING:  automatic promotion is blocked: no"})
       EXPECT_FALSE(weir(id).logged(text)) << text;
   }
-}
-
-TEST_F(PairTest, LinksAreCut) {
-  make(2);
-  network_->deafen(0, 1);
-  network_->deafen(1, 0);
-  for (const int id : {0, 1}) {
-    expect_soon(
-        "both are alone",
-        [&] { return console(id, "SHOW POOL_WATCHDOG").text().find("LOST") != std::string::npos; },
-        kLong);
-    Connection(conninfo(Network::address(id))).must("INSERT INTO written(v) VALUES ('alone')");
-  }
-  expect_served("a cut between the members");
-  const int first = holder();
-  network_->unplug(first);
-  expect_takeover(first, "a cut of the holder");
-  network_->plug(first);
-  for (const int id : {0, 1}) network_->hear_all(id);
-  expect_all_present();
-  expect_served("the repair");
 }
 
 // Without a quorum only the lock decides, and a stall of 0.4 s passes it to the other member.
@@ -268,28 +200,6 @@ TEST_F(PairTest, AMemberThatCannotTakeTheVipSaysSoBeforehand) {
   Connection client(conninfo(vip_));
   EXPECT_NE(console(1 - other, "HANDOVER").message.find("set the virtual IP"), std::string::npos);
   EXPECT_TRUE(client.exec("SELECT 1").ok());
-}
-
-TEST_F(PairTest, ADeadMemberIsReplacedAtAnotherAddress) {
-  make(2);
-  const int survivor = holder();
-  const int dead = 1 - survivor;
-  Connection client(conninfo(vip_));
-  power_off(dead);
-  const std::string address = Network::free_address(1);
-  for (const int id : {0, 1}) weir(id).set("hostname" + std::to_string(dead), "'" + address + "'");
-  weir(survivor).reload();
-  weir(dead).set("wd_etcd_directory", "'empty'");
-  weir(dead).set("wd_listen_address", "'" + address + "'");
-  network_->run(dead, "ip addr add " + address + "/24 dev eth0");
-  start(dead);
-  expect_soon(
-      "failover is armed", [&] { return console(dead, "SHOW POOL_FAILOVER").value() == "armed"; },
-      kLong);
-  expect_all_present();
-  expect_served("the replacement");
-  EXPECT_TRUE(client.exec("SELECT 1").ok());
-  EXPECT_EQ(holder(), survivor);
 }
 
 TEST_F(PairTest, AFullDiskOnOneMemberDoesNotPreventAFailover) {

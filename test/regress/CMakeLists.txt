@@ -13,8 +13,3 @@ if(WEIR_TESTS AND NOT WEIR_FUZZ)
     COMMAND ${PYTHON3} -B -m unittest discover -s ${CMAKE_CURRENT_SOURCE_DIR} -p "*_test.py")
   set_tests_properties(${WEIR_TEST_PREFIX}regress.scripts PROPERTIES LABELS unit TIMEOUT 60)
 endif()
-
-# The other test that runs against a release build.
-if(NOT WEIR_TESTS)
-  add_subdirectory(../sim sim)
-endif()

@@ -3,7 +3,7 @@
 #   test/scripts/check_binary_test.sh RELEASE_PROGRAM
 set -euo pipefail
 check=$(dirname "$0")/../../packaging/check_binary.py
-# ./check --quick and --asan have no release build.
+# ./check --asan has no release build.
 [ ! -e "$1" ] || "$check" "$1"
 
 folder=$(mktemp -d)

@@ -7,7 +7,6 @@ from pathlib import Path
 
 RUNNER = Path(__file__).resolve().parents[2] / "cmake/run_tests.py"
 PASSES = "add_test(quick true)\n"
-LONG_ONE_FAILS = "add_test(integration.DrillTest.any false)\n"
 
 
 def skip(name):
@@ -15,11 +14,11 @@ def skip(name):
             f"set_tests_properties({name} PROPERTIES SKIP_RETURN_CODE 77)\n")
 
 
-def run(tests, *, ci="", options=(), arguments=()):
+def run(tests, *, ci=""):
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "CTestTestfile.cmake").write_text(tests)
         return subprocess.run(
-            [RUNNER, "--phase", "build", "61", *options, folder, *arguments],
+            [RUNNER, "--phase", "build", "61", folder],
             env={**os.environ, "CI": ci}, stdout=subprocess.PIPE, text=True)
 
 
@@ -36,22 +35,6 @@ class RunTestsTest(unittest.TestCase):
         result = run(f"""add_test(bad sh -c "printf '{report}'; false")\n""")
         self.assertEqual(result.stdout.splitlines()[-1],
                          "bad: a_test.cc:7 Expected: 1 Actual: 2")
-
-    def test_a_long_test_runs_only_on_request(self):
-        tests = PASSES + LONG_ONE_FAILS
-        self.assertEqual(run(tests).returncode, 0)
-        self.assertNotEqual(run(tests, options=["--scope=long"]).returncode,
-                            0)
-        self.assertIn("1 tests failed out of 1",
-                      run(tests, arguments=["-R", "Drill"]).stdout)
-
-    def test_a_guarantee_without_its_test_fails(self):
-        tests = PASSES + "add_test(network.PairTest.LinksAreCut true)\n"
-        result = run(tests, options=["--scope=guarantees"])
-        self.assertEqual(result.returncode, 1)
-        self.assertIn("0 tests failed out of 1", result.stdout)
-        self.assertIn("guarantee_tests.txt: UpgradeTest", result.stdout)
-        self.assertNotIn(r"guarantee_tests.txt: PairTest\.L", result.stdout)
 
     def test_ci_fails_on_a_skip_that_is_not_listed(self):
         tests = PASSES + skip("surprise")

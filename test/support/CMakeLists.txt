@@ -16,3 +16,10 @@ add_executable(test_cluster cluster_main.cc)
 target_link_libraries(test_cluster PRIVATE weir_test_support weir_warnings)
 target_link_options(test_cluster PRIVATE -fno-sanitize=all)
 use_precompiled(test_cluster weir_harness_headers)
+
+# The template of the servers, and the clusters that tests reuse.
+foreach(action start stop)
+  add_test(NAME ${WEIR_TEST_PREFIX}cluster.${action} COMMAND test_cluster ${action})
+endforeach()
+set_tests_properties(${WEIR_TEST_PREFIX}cluster.start PROPERTIES FIXTURES_SETUP integration.cluster TIMEOUT 120)
+set_tests_properties(${WEIR_TEST_PREFIX}cluster.stop PROPERTIES FIXTURES_CLEANUP integration.cluster TIMEOUT 120)

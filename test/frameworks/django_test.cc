@@ -12,8 +12,7 @@ class DjangoTest : public testing::TestWithParam<const char*> {
 protected:
   void manage(std::vector<std::string> arguments) {
     SpawnOptions options;
-    options.argv = {"/usr/bin/python3", "-B",
-                    source_dir() + "/test/integration/clients/django/manage.py"};
+    options.argv = {"/usr/bin/python3", "-B", source_dir() + "/test/frameworks/django/manage.py"};
     options.argv.insert(options.argv.end(), arguments.begin(), arguments.end());
     options.as_server_user = false;
     options.environment = {{"PGHOST", "127.0.0.1"},

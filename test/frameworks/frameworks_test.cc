@@ -1,7 +1,7 @@
 // Small shop applications on real frameworks, each run directly on the primary and through pgweir
 // in transaction pooling. doc/internals/setup.md describes the method.
 //
-// A program in frameworks/ connects as the PG* variables say, and runs SHOP_CLIENTS concurrent
+// A program in this folder connects as the PG* variables say, and runs SHOP_CLIENTS concurrent
 // clients of SHOP_REQUESTS requests each. It prints results that do not depend on timing, and:
 //   version: TEXT           once
 //   unexpected error: TEXT  within a line, for each error
@@ -31,7 +31,7 @@ constexpr std::chrono::seconds kPhaseTimeout{120};
 constexpr const char* kDatabase = "shop";
 
 std::string script(const std::string& name) {
-  return source_dir() + "/test/integration/frameworks/" + name;
+  return source_dir() + "/test/frameworks/" + name;
 }
 
 // A temporary folder, which is kept if the test fails.
@@ -76,7 +76,7 @@ private:
   Connection admin_;
 };
 
-// A running program from frameworks/.
+// A running program from this folder.
 class Application {
 public:
   Application(const Command& command, int port, int requests) {

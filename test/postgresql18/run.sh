@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs a short set of the integration tests on PostgreSQL 18, which it takes from conda-forge.
-#   test/scripts/postgresql_18_test.sh INTEGRATION_PROGRAM
+#   test/postgresql18/run.sh INTEGRATION_PROGRAM
 set -euo pipefail
 if ! command -v micromamba >/dev/null; then
   echo "skipped: this needs micromamba, which Debian does not package"

@@ -1,4 +1,6 @@
-// A pair is upgraded one machine at a time. PGWEIR_PREVIOUS_BINARY is the pgweir to start with.
+// A pair is upgraded one machine at a time. It starts with PGWEIR_PREVIOUS_BINARY, or else with
+// the latest release.
+#include "test/support/paths.h"
 #include "test/support/vip_fixture.h"
 
 namespace weir::test {
@@ -6,12 +8,20 @@ namespace {
 
 class UpgradeTest : public VipFixture, public testing::WithParamInterface<int> {};
 
+std::string previous_binary() {
+  if (const char* set = std::getenv("PGWEIR_PREVIOUS_BINARY")) return set;
+  std::istringstream releases(read_file(source_dir() + "/test/releases/releases.txt"));
+  std::string latest;
+  for (std::string commit; releases >> commit;) latest = commit;
+  return source_dir() + "/build/released/" + latest + "/pgweir";
+}
+
 TEST_P(UpgradeTest, OneMachineAtATime) {
-  const char* previous = std::getenv("PGWEIR_PREVIOUS_BINARY");
-  if (previous == nullptr || !std::filesystem::exists(previous))
-    GTEST_SKIP() << "PGWEIR_PREVIOUS_BINARY names no program; ./check --long builds one";
+  const std::string previous = previous_binary();
+  if (!std::filesystem::exists(previous))
+    GTEST_SKIP() << previous << " is missing; ./check builds it from the Git history";
   const std::string current = program_under_test();
-  ::setenv("PGWEIR_TEST_BINARY", previous, 1);
+  ::setenv("PGWEIR_TEST_BINARY", previous.c_str(), 1);
   make(GetParam(), {{"causal_reads", ""}, {"login_cache_ttl", ""}});
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
   const int first = holder();

@@ -1,4 +1,4 @@
-"""Writes the ctest definitions of the integration tests.
+"""Writes the ctest definitions of a folder of real-server tests.
 
 Unlike gtest_discover_tests, this sets properties by source file. Each test
 has its file's name as a label, so `ctest -L pooling_test` runs one file.
@@ -9,20 +9,13 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-# In a sanitized build tree, these files also run against the pgweir of that
-# tree, whatever PGWEIR_TEST_BINARY says. Their other run then has the label
-# "repeated", and is left to ./check --long.
+# In a sanitized build tree, these files run against the pgweir of that tree,
+# whatever PGWEIR_TEST_BINARY says.
 SANITIZED_FILES = {
     "access_test", "authentication_test", "bad_login_test", "hostile_test",
     "interleaving_test", "lending_test", "libpq_test", "login_test",
     "protocol_test", "read_pipelining_stress_test", "startup_test",
     "streams_test", "struggling_server_test",
-}
-
-# For these it is the sanitized run that is left to ./check --long.
-LONG_SANITIZED_FILES = {
-    "pgbouncer_ini_test", "pooler_commands_test", "pooling_test",
-    "shared_statements_test", "tls_test",
 }
 
 # This takes up to two minutes when instrumented. The unit tests Deep.* parse
@@ -55,13 +48,19 @@ BUSY_FILES = {
     "streams_test": 2,
 }
 
+# These start machines in network namespaces, and wait for their elections.
+MACHINE_FILES = {
+    "pair_setup_test", "random_faults_test", "upgrade_test",
+    "vip_clients_test", "vip_holder_test",
+}
+
 # These tests have a deadline of about a second or need servers of equal
 # speed, so they run alone.
 SERIAL_TESTS = (
-    "Offload.weights_hold_with_more_clients_than_connections",
     "FollowTest.a_promotion_by_others_is_followed_within_a_second",
     "LentLimitsTest.zero_blocks_at_once",
     "LoginPoolTest.siblings_that_do_not_answer",
+    "PairTest.ADeadMemberIsReplaced", "RandomFaults.",
     "cancel.those_who_have_gone_and_who_do_nothing",
 )
 
@@ -82,19 +81,20 @@ def properties_of(test, file):
     is_very_slow = (file in ("failover_soak_test", "production_faults_test",
                              "streams_test")
                     or "among_a_million" in test)
+    has_machines = file in MACHINE_FILES
     return {
-        "LABELS": f"integration;{file}",
+        "LABELS": file,
         "FIXTURES_REQUIRED": "integration.cluster",
         "SKIP_REGULAR_EXPRESSION": r"\[  SKIPPED \]",
         "PROCESSORS": BUSY_FILES.get(file, 1),
-        "COST": 1000 * BUSY_FILES.get(file, 0),
+        "COST": 1000 * BUSY_FILES.get(file, int(has_machines)),
         "RUN_SERIAL": any(name in test for name in SERIAL_TESTS),
-        "TIMEOUT": 1800 if is_very_slow else 300,
+        "TIMEOUT": 1800 if is_very_slow or has_machines else 300,
     }
 
 
 def definition(program, prefix, test, properties):
-    name = f"{prefix}integration.{test}"
+    name = f"{prefix}{Path(program).name}.{test}"
     pairs = " ".join(f"{k} [=[{v}]=]" for k, v in properties.items())
     return (f'add_test({name} "{program}" --gtest_filter={test})\n'
             f"set_tests_properties({name} PROPERTIES {pairs})\n")
@@ -118,13 +118,8 @@ def main():
             text += definition(args.program, args.prefix, test, {
                 **properties,
                 "ENVIRONMENT_MODIFICATION": "PGWEIR_TEST_BINARY=unset:"})
-            properties["LABELS"] += ";repeated"
-        if args.prefix and file in LONG_SANITIZED_FILES:
-            text += definition(args.program, args.prefix, test, {
-                **properties,
-                "LABELS": properties["LABELS"] + ";repeated",
-                "ENVIRONMENT_MODIFICATION": "PGWEIR_TEST_BINARY=unset:"})
-        text += definition(args.program, "", test, properties)
+        else:
+            text += definition(args.program, "", test, properties)
     args.output.write_text(text)
 
 

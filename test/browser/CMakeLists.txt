@@ -1,0 +1,2 @@
+# These tests need Chromium.
+real_server_tests()

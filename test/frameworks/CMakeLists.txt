@@ -1,0 +1,2 @@
+# Small applications on real frameworks.
+real_server_tests()

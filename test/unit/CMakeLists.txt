@@ -1,0 +1,42 @@
+# Unit tests mirror the tree: FOLDER/NAME_test.cc, with one program for each folder.
+
+# unit_tests(FOLDER LIBRARIES...)
+function(unit_tests folder)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*_test.cc)
+  if(NOT sources)
+    return()
+  endif()
+  string(REPLACE "/" "_" target unit_${folder})
+  test_program(${target} PRECOMPILED weir_test_headers SOURCES ${sources} LINKS ${ARGN} weir_test_paths rapidcheck)
+  # CatalogServer needs a database: integration.CatalogTest.table_of_facts runs it.
+  gtest_discover_tests(${target} TEST_PREFIX "${WEIR_TEST_PREFIX}unit." TEST_FILTER -CatalogServer.*
+    PROPERTIES LABELS unit TIMEOUT 300 ENVIRONMENT RC_PARAMS=seed=1 DISCOVERY_TIMEOUT 60)
+endfunction()
+
+unit_tests(base weir_base $<LINK_ONLY:weir_test_support>)
+unit_tests(wire weir_wire)
+unit_tests(config weir_config)
+unit_tests(shmem weir_shmem)
+unit_tests(ledger weir_ledger)
+if(WEIR_SANITIZE) # the ledger simulation takes minutes at -O0
+  set_target_properties(weir_ledger PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  target_compile_options(weir_ledger PRIVATE -O1)
+  set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/unit_ledger.isolated/simulation_test.cc
+    PROPERTIES COMPILE_OPTIONS -O1 SKIP_PRECOMPILE_HEADERS ON)
+endif()
+unit_tests(command weir_command)
+unit_tests(auth weir_auth weir_security $<LINK_ONLY:weir_test_support>)
+unit_tests(security weir_security)
+unit_tests(admin weir_console)
+unit_tests(parser weir_parser)
+unit_tests(lb weir_lb)
+unit_tests(child weir_child)
+unit_tests(health weir_health)
+unit_tests(pcp weir_pcp_client weir_ledger)
+unit_tests(budget weir_budget)
+unit_tests(monitor weir_monitor)
+unit_tests(watchdog weir_watchdog $<LINK_ONLY:weir_test_support>)
+unit_tests(cluster weir_cluster weir_watchdog)
+unit_tests(parent weir_parent)
+unit_tests(cli weir_cli)
+unit_tests(tree weir_base)
