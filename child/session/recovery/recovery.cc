@@ -184,7 +184,6 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
     prepare_retry(backend.node(), rerun_of_lost_read(core_.attempt, may_have_crashed));
     return {Action::Retry};
   }
-  if (standby_read && complete_lost_read()) return {Action::Completed};
   if (standby_read) return answer_lost_read(backend, error);
   if (may_restart(backend, error)) return restart(backend, error);
   if (survives(backend) && !is_deliberate(error)) return answer_lost_exchanges(backend, error);
@@ -255,6 +254,7 @@ bool Recovery::complete_lost_read() {
 
 // The client has some of the rows, so the read cannot be repeated.
 Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error& error) {
+  if (complete_lost_read()) return {Action::Completed};
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
   Error lost = make_error(
