@@ -22,6 +22,11 @@ Stage::Stage(const Settings& changes, Transport transport)
   restart_proxy();
 }
 
+// The reset of a released connection owns itself, and would be reported as a leak.
+Stage::~Stage() {
+  run_for(std::chrono::milliseconds(10));
+}
+
 void Stage::write_config(Settings changes) const {
   changes.insert({{"num_init_children", "1"}, {"listen_addresses", "'127.0.0.1'"}});
   if (client_tls_) {

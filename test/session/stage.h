@@ -28,6 +28,10 @@ public:
 
   // `changes` are added to init's file. Returns when all nodes are up.
   explicit Stage(const Settings& changes = {}, Transport transport = Transport::Plain);
+  ~Stage();
+  Stage(const Stage&) = delete;
+  Stage& operator=(const Stage&) = delete;
+
   // Replaces pgweir by a new one, which has no connections and knows nothing.
   void restart_proxy();
 
