@@ -78,9 +78,8 @@ def list_tests(program):
 
 
 def properties_of(test, file):
-    is_very_slow = (file in ("failover_soak_test", "production_faults_test",
-                             "streams_test")
-                    or "among_a_million" in test)
+    is_very_slow = file in ("failover_soak_test", "many_statements_test",
+                            "production_faults_test", "streams_test")
     has_machines = file in MACHINE_FILES
     return {
         "LABELS": file,

@@ -1,4 +1,4 @@
-# Repeated failures under load.
+# Repeated failures, and sustained load.
 real_server_tests()
 
 # One lost primary after the other, for ten minutes: cmake --build build/dev --target failovers

@@ -6,74 +6,11 @@
 #include <map>
 
 #include "test/support/pending.h"
-#include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
+#include "test/support/statement_stats_fixture.h"
 
 namespace weir::test {
 namespace {
-
-using StatsRow = std::map<std::string, std::string>;
-
-class StatementStatsTest : public testing::Test {
-protected:
-  const std::string kRead = "SELECT v FROM plain WHERE id = 1";
-  const std::string kReadText = "SELECT v FROM plain WHERE id = $1";
-
-  void start(Settings more = {}) {
-    more.insert({{"pool_mode", "transaction"}, {"admin_users", "'postgres'"}});
-    weir_ = std::make_unique<Pgweir>(cluster_, more);
-    console_ = std::make_unique<Connection>(weir_->conninfo("postgres", "pgweir"));
-    client_ = std::make_unique<Connection>(weir_->conninfo());
-    client_->must("INSERT INTO written(v) VALUES ('warm') RETURNING id");
-    ASSERT_TRUE(weir_->reaches_standby(*client_, kRead));
-    console_->must("RESET STATEMENTS");
-  }
-  std::vector<StatsRow> show(const std::string& what) {
-    const Answer answer = console_->exec("SHOW " + what);
-    EXPECT_TRUE(answer.ok()) << answer.text();
-    std::vector<StatsRow> rows;
-    for (const Row& values : answer.rows) {
-      StatsRow& row = rows.emplace_back();
-      for (std::size_t i = 0; i < values.size(); ++i)
-        row[answer.columns[i]] = values[i].value_or("");
-    }
-    return rows;
-  }
-  // The last row whose statement has this part. Empty if there is none.
-  StatsRow row_with(const std::string& part, const std::string& what = "STATEMENTS") {
-    StatsRow found;
-    for (StatsRow& row : show(what)) {
-      if (row["statement"].find(part) != std::string::npos) found = row;
-    }
-    return found;
-  }
-  // Runs the statement until its objects are known, and returns the advice for one more call.
-  StatsRow advice_for(const std::string& sql) {
-    StatsRow advice;
-    expect_soon("the lookup of " + sql, [&] {
-      console_->must("RESET STATEMENTS");
-      client_->must(sql);
-      const std::vector<StatsRow> rows = show("ADVICE");
-      advice = rows.empty() ? StatsRow{} : rows.front();
-      return advice["reason"] != "CatalogPending" && !advice["reason"].starts_with("Unverified");
-    });
-    return advice;
-  }
-  static bool has(const std::string& text, const std::string& part) {
-    return text.find(part) != std::string::npos;
-  }
-  static void wait_for_lock_waiter(Connection& holder, int lock) {
-    expect_soon("a waiter", [&] {
-      return holder.value("SELECT count(*) FROM pg_locks WHERE NOT granted AND objid = " +
-                          std::to_string(lock)) == "1";
-    });
-  }
-
-  const Cluster& cluster_ = Cluster::shared();
-  std::unique_ptr<Pgweir> weir_;
-  std::unique_ptr<Connection> console_;
-  std::unique_ptr<Connection> client_;
-};
 
 TEST_F(StatementStatsTest, every_protocol_and_every_child_adds_to_one_row) {
   start({{"pool_mode", "session"}}); // spreads the clients over both children
@@ -354,30 +291,6 @@ TEST_F(StatementStatsTest, a_full_table_keeps_the_expensive_statement_and_all_ca
   int calls = 0;
   for (StatsRow& row : rows) calls += std::stoi(row["calls"]);
   EXPECT_EQ(calls, 401);
-}
-
-TEST_F(StatementStatsTest, the_most_expensive_stay_among_a_million) {
-  start();
-  console_->must("SET log_per_node_statement = off");
-  RawClient raw(weir_->port());
-  raw.login();
-  for (int round = 0; round < 10'000; ++round) {
-    if (round % 500 == 0)
-      raw.ask(msg::query("SELECT pg_sleep(0.1) AS slow" + std::to_string(round)));
-    std::string queries = msg::query("SELECT 1 AS frequent");
-    for (int i = 0; i < 100; ++i)
-      queries += msg::query("SELECT 1 AS c" + std::to_string((round * 100) + i));
-    raw.send(queries);
-    for (int i = 0; i <= 100; ++i) raw.read_to_ready();
-  }
-  std::vector<StatsRow> rows = show("STATEMENTS");
-  EXPECT_LE(rows.size(), 1001U);
-  EXPECT_EQ(std::ranges::count_if(rows, [](StatsRow row) { return has(row["statement"], "slow"); }),
-            20);
-  EXPECT_GT(std::stoi(row_with("frequent")["calls"]), 9000);
-  int calls = 0;
-  for (StatsRow& row : rows) calls += std::stoi(row["calls"]);
-  EXPECT_EQ(calls, 1'010'020);
 }
 
 TEST_F(StatementStatsTest, the_counts_outlive_a_child) {
