@@ -24,7 +24,11 @@ Stage::Stage(const Settings& changes, Transport transport)
 
 // The reset of a released connection owns itself, and would be reported as a leak.
 Stage::~Stage() {
-  run_for(std::chrono::milliseconds(10));
+  try {
+    run_for(std::chrono::milliseconds(10));
+  } catch (const std::exception& error) {
+    ADD_FAILURE() << error.what();
+  }
 }
 
 void Stage::write_config(Settings changes) const {
