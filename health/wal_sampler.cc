@@ -12,7 +12,6 @@ namespace {
 // All in microseconds.
 constexpr std::int64_t kMillisecond = 1'000;
 constexpr std::int64_t kLongestPause = 16'000'000;
-constexpr std::int64_t kFlushPatience = 250'000;
 constexpr std::int64_t kStandbyPatience = 250'000;
 constexpr std::int64_t kSilenceLifetime = 200'000;
 constexpr std::int64_t kAdoptionTime = 10'000'000; // of a primary that another proxy has promoted
@@ -28,8 +27,7 @@ constexpr std::string_view kShowReadOnly = "RESET default_transaction_read_only;
 constexpr std::string_view kFormatColumns =
     ", pg_catalog.current_setting('wal_block_size'), "
     "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
-// A primary may keep the WAL of open transactions in memory for 15 s, and standbys cannot reach a
-// sample that includes it. An empty transaction with an ID makes the WAL writer flush it.
+// An empty transaction with an ID makes the WAL writer flush everything before it.
 constexpr std::string_view kFlushColumn =
     ", CASE WHEN pg_catalog.pg_current_wal_flush_lsn() < '{}' THEN pg_catalog.txid_current() END";
 constexpr std::string_view kStandbyQuery =
@@ -136,7 +134,7 @@ std::int64_t WalSampler::due(int id, const SampleDemand& demand) const {
   if (node.health != Health::Answers) return node.sent_at + node.pause;
   if (node.primary) {
     const std::int64_t due = primary_due(demand, node.sent_at, reads_served_);
-    return unflushed_lsn_ != 0 ? std::min(due, node.sent_at + kFlushPatience) : due;
+    return unflushed_.is_pending() ? std::min(due, node.sent_at + UnflushedWal::kPatience) : due;
   }
   if (silence_.outage_since() != 0 || horizons_.primary_is_read_only())
     return standby_due_in_outage(demand, node.sent_at);
@@ -194,11 +192,11 @@ void WalSampler::sample_primary(int node, std::int64_t now) {
   silence_.on_asked(now);
   reads_served_ = positions_.requests().take_waiting_reads();
   const auto done = [this, node](const Result<SqlRows>& rows) { on_answer(node, rows); };
-  const bool flushes = unflushed_lsn_ != 0 && now - unflushed_since_ >= kFlushPatience;
-  if (format_.timeline != 0 && !flushes)
+  const std::uint64_t overdue = unflushed_.overdue(now);
+  if (format_.timeline != 0 && overdue == 0)
     return at(node).query->ask_prepared(short_query, kQueryTimeout, done);
   std::string sql = fmt::format("{}{}{}", kShowReadOnly, kPrimaryQuery, kFormatColumns);
-  if (flushes) sql += fmt::format(kFlushColumn, format_lsn(std::exchange(unflushed_lsn_, 0)));
+  if (overdue != 0) sql += fmt::format(kFlushColumn, format_lsn(overdue));
   at(node).query->ask(std::move(sql), kQueryTimeout, done);
 }
 
@@ -233,6 +231,7 @@ void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
   node.pause = std::clamp(rejected ? 2 * node.pause : 0, kIdleSamplePeriod, kLongestPause);
   // 55000: it has become a standby, which is an outage and not a missing function.
   if (node.primary && rejected && rows.error().sqlstate != "55000") primary_is_unreadable_ = true;
+  if (node.primary && rejected) unflushed_ = {}; // the flush may be what it rejects
   on_closed(id);
 }
 
@@ -260,14 +259,11 @@ void WalSampler::on_primary(int node, const SqlRow& row) {
       {sample.sent_at_us, sample.inserted, sample.read_only ? 0 : sample.flushed, sample.timeline});
   primary_is_unreadable_ = false;
 
-  if (unflushed_lsn_ <= sample.flushed) unflushed_lsn_ = 0;
-  const bool is_needed =
-      follows_write || (follows_barrier && horizons_.barrier_may_be_unreachable());
-  const bool has_just_flushed = row.size() > kColumnsWithFormat;
-  if (unflushed_lsn_ == 0 && sample.inserted > sample.flushed && is_needed && !has_just_flushed) {
-    unflushed_lsn_ = sample.inserted;
-    unflushed_since_ = sample.sent_at_us;
-  }
+  if (follows_write || (follows_barrier && horizons_.barrier_may_be_unreachable()))
+    unflushed_.need(sample.inserted, sample.sent_at_us);
+  unflushed_.on_flushed(sample.flushed);
+  const bool has_forced_flush = row.size() > kColumnsWithFormat && row[kColumnsWithFormat];
+  if (has_forced_flush) unflushed_ = {};
 }
 
 void WalSampler::on_standby(int node, const SqlRow& row) {

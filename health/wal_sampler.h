@@ -15,6 +15,7 @@
 #include "health/horizons.h"
 #include "health/primary_silence.h"
 #include "health/quiet_tracker.h"
+#include "health/unflushed_wal.h"
 
 namespace weir::health {
 
@@ -86,8 +87,7 @@ private:
   bool primary_is_unreadable_ = false; // there is no login, or it has rejected the query
   PrimarySilence silence_;
   std::int64_t reported_outage_ = 0; // its start
-  std::uint64_t unflushed_lsn_ = 0; // the earliest needed position that the primary has not flushed
-  std::int64_t unflushed_since_ = 0;
+  UnflushedWal unflushed_;
 };
 
 } // namespace weir::health
