@@ -541,33 +541,6 @@ TEST(routing, load_balance_off) {
     EXPECT_EQ(weir.node_of(client, "SELECT v FROM plain WHERE id = 1"), 0);
 }
 
-TEST(routing, statement_level) {
-  Pgweir weir(
-      Cluster::shared(),
-      {{"statement_level_load_balance", "on"}, {"backend_weight0", "1"}, {"backend_weight2", "0"}});
-  Connection client(weir.conninfo());
-  ASSERT_TRUE(weir.reaches_standby(client, "SELECT v FROM plain WHERE id = 1"));
-  std::vector<int> counts(kNodes);
-  for (int i = 0; i < 100; ++i)
-    ++counts.at(static_cast<std::size_t>(weir.node_of(client, "SELECT v FROM plain WHERE id = 1")));
-  EXPECT_GE(counts[0], 20);
-  EXPECT_GE(counts[1], 20);
-  EXPECT_EQ(counts[2], 0);
-}
-
-TEST(routing, weights) {
-  Pgweir weir(
-      Cluster::shared(),
-      {{"statement_level_load_balance", "on"}, {"backend_weight1", "4"}, {"backend_weight2", "1"}});
-  Connection client(weir.conninfo());
-  ASSERT_TRUE(weir.reaches_standby(client, "SELECT v FROM plain WHERE id = 1"));
-  std::vector<int> counts(kNodes);
-  for (int i = 0; i < 300; ++i)
-    ++counts.at(static_cast<std::size_t>(weir.node_of(client, "SELECT v FROM plain WHERE id = 1")));
-  EXPECT_EQ(counts[0], 0);
-  EXPECT_NEAR(counts[1], 240, 40);
-}
-
 TEST(routing, unsafe_texts_are_the_primarys) {
   Pgweir weir(Cluster::shared());
   const std::string read = "SELECT v FROM plain WHERE id = 1";

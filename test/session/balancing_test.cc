@@ -64,6 +64,24 @@ TEST(Balancing, weights_hold_with_more_clients_than_connections) {
   EXPECT_NEAR(static_cast<double>(std::ranges::count(nodes, 0)), 1800, 450);
 }
 
+TEST(Balancing, the_statements_of_one_session_follow_the_weights) {
+  Stage stage({{"statement_level_load_balance", "on"}, {"backend_weight1", "4"}});
+  warm_up(stage);
+  const std::vector<int> nodes = read_concurrently(stage, 1, 300);
+  EXPECT_EQ(std::ranges::count(nodes, 0), 0);
+  EXPECT_NEAR(static_cast<double>(std::ranges::count(nodes, 1)), 240, 20);
+}
+
+TEST(Balancing, a_standby_without_weight_gets_no_statement) {
+  Stage stage(
+      {{"statement_level_load_balance", "on"}, {"primary_weight", "1"}, {"backend_weight2", "0"}});
+  read_concurrently(stage, 1, 20); // pgweir looks up the table
+  const std::vector<int> nodes = read_concurrently(stage, 1, 100);
+  EXPECT_GE(std::ranges::count(nodes, 0), 30);
+  EXPECT_GE(std::ranges::count(nodes, 1), 30);
+  EXPECT_EQ(std::ranges::count(nodes, 2), 0);
+}
+
 TEST(Balancing, monotonic_reads_of_one_session_use_every_node) {
   Stage stage({{"causal_reads", "session"},
                {"statement_level_load_balance", "on"},
