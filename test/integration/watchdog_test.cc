@@ -47,6 +47,12 @@ public:
         "one leads", [this] { return leader() >= 0; }, kLong);
     expect_soon(
         "all take writes", [this] { return writes(0) && writes(1) && writes(2); }, kLong);
+    // Two etcds serve all three members, while a slow third may still have to begin again.
+    for (auto& weir : weirs_) {
+      expect_soon(
+          "each etcd has joined", [&] { return weir->logged("the local etcd has a quorum"); },
+          kLong);
+    }
   }
   std::unique_ptr<Pgweir> launched(int id) const {
     auto weir = std::make_unique<Pgweir>(cluster_, settings_, Pgweir::Unstarted{});
@@ -267,7 +273,7 @@ TEST_F(WatchdogTest, the_list_changes) {
 
 // The other two machines stand still: nobody can tell what they are up to.
 TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
-  make();
+  make({{"server_loss_action", "error"}});
   std::vector<pid_t> others;
   for (std::size_t id = 1; id < 3; ++id)
     for (const pid_t pid : process_tree(weirs_[id]->pid())) others.push_back(pid);
