@@ -54,10 +54,11 @@ MACHINE_FILES = {
     "vip_clients_test", "vip_holder_test",
 }
 
-# These tests have a deadline of about a second or need servers of equal
-# speed, so they run alone.
+# These tests have a deadline of about a second, or need servers that answer
+# within the 0.5 ms that pipelining requires, so they run alone.
 SERIAL_TESTS = (
     "FollowTest.a_promotion_by_others_is_followed_within_a_second",
+    "InterleavingTest.pipelined_reads",
     "LentLimitsTest.zero_blocks_at_once",
     "LoginPoolTest.siblings_that_do_not_answer",
     "PairTest.ADeadMemberIsReplaced", "RandomFaults.",
