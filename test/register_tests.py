@@ -37,6 +37,13 @@ NODE_TESTS = (
     "a_result_outlives_the_limit", "can_be_set_for_a_database",
 )
 
+# These files run a second time, as "pgpool.integration.*", with the defaults
+# of a pgpool.conf in place of init's file.
+PGPOOL_DEFAULTS_FILES = {
+    "adaptive_test", "kinds_test", "protocol_test", "routing_test",
+    "transaction_test",
+}
+
 # These files keep the CPU busy. Their tests take several of
 # ctest's job slots; ./check has three slots for each core.
 BUSY_FILES = {
@@ -113,6 +120,9 @@ def main():
                 and not any(name in test for name in NODE_TESTS)):
             text += definition(args.program, "host.", test, {
                 **properties, "ENVIRONMENT": "PGWEIR_TEST_HOST_ENTRY=1"})
+        if file in PGPOOL_DEFAULTS_FILES:
+            text += definition(args.program, "pgpool.", test, {
+                **properties, "ENVIRONMENT": "PGWEIR_TEST_PGPOOL_DEFAULTS=1"})
         if (args.prefix and file in SANITIZED_FILES
                 and test not in UNSANITIZED_TESTS):
             text += definition(args.program, args.prefix, test, {

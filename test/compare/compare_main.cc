@@ -164,7 +164,8 @@ private:
       for (int i = 0; i < kTries && !known; ++i) {
         heard = speaker.say({Style::Simple, {{sql, {}}}, false});
         known = !heard.answers.empty() &&
-                heard.answers[0].text().find("not known yet") == std::string::npos;
+                heard.answers[0].text().find("not known yet") == std::string::npos &&
+                heard.answers[0].text().find("NotReplayed") == std::string::npos;
         if (!known) ::usleep(10000);
       }
       if ((!known || heard.answers[0].value() != "any") && cold_ == 0 && !heard.answers.empty())

@@ -33,7 +33,7 @@ void replace_all(std::string& text, const std::string& from, const std::string& 
 constexpr const char* kRoles =
     "DO $$BEGIN CREATE ROLE cmp_other LOGIN; EXCEPTION WHEN duplicate_object OR unique_violation "
     "THEN NULL; END$$;"
-    "ALTER ROLE cmp_other SET synchronous_commit = remote_apply; GRANT cmp_other TO app;";
+    "GRANT cmp_other TO app;";
 
 } // namespace
 

@@ -41,7 +41,7 @@ public:
                                               {"auto_promote", "on"},
                                               {"recovery_user", "'postgres'"},
                                               {"admin_users", "'postgres'"},
-                                              {"health_check_timeout", "3"},
+                                              {"server_loss_action", "error"},
                                               {"health_check_max_retries", "1"},
                                               {"query_wait_timeout", "120"},
                                               {"log_per_node_statement", "off"}});

@@ -235,6 +235,7 @@ TEST_P(DrillTest, clients_go_on) {
                                    Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
                                             {"health_check_period", "1"},
                                             {"health_check_timeout", "2"},
+                                            {"server_loss_action", "error"},
                                             {"health_check_max_retries", "1"},
                                             {"health_check_retry_delay", "1"},
                                             {"query_wait_timeout", "60"},

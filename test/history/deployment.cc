@@ -110,7 +110,6 @@ void Deployment::configure_servers() {
 void Deployment::start_proxies(const Settings& overrides, unsigned seed) {
   Settings common{{"log_per_node_statement", "off"},
                   {"load_balance_repeatable_read", "on"},
-                  {"backend_weight0", "1"},
                   {"admin_users", "'postgres'"},
                   {"query_wait_timeout", "60"}};
   const bool watchdog = topology_ == Topology::Failovers;
@@ -129,6 +128,7 @@ void Deployment::start_proxies(const Settings& overrides, unsigned seed) {
     const auto variant = [&](unsigned bit) { return ((seed >> bit) + id) % 2 == 0; };
     Settings settings = common;
     settings["pool_mode"] = id % 2 == 0 ? "'transaction'" : "'session'";
+    settings["server_loss_action"] = "error"; // 40001 tells the checker that nothing has committed
     settings["statement_level_load_balance"] = variant(0) ? "on" : "off";
     settings["primary_weight"] = variant(1) ? "0" : "0.5";
     settings["shared_listen"] = variant(2) ? "on" : "off";

@@ -10,8 +10,10 @@ struct ActivityTest : OverloadFixture, testing::WithParamInterface<const char*> 
   static constexpr const char* kSleep = "SELECT pg_sleep(600), count(*) FROM gate";
 
   void start_balanced() {
-    start(
-        {{"pool_mode", GetParam()}, {"load_balance_mode", "on"}, {"log_per_node_statement", "on"}});
+    start({{"pool_mode", GetParam()},
+           {"load_balance_mode", "on"},
+           {"log_per_node_statement", "on"},
+           {"server_loss_action", "error"}});
     Connection client(weir->conninfo());
     ASSERT_TRUE(weir->reaches_standby(client, "SELECT pg_sleep(0), count(*) FROM gate"));
   }

@@ -363,6 +363,7 @@ TEST_F(DmlAdaptiveTest, rollback_to_does_not_forget_a_write) {
 TEST_F(DmlAdaptiveTest, show_route_tells_why) {
   client_.must("BEGIN");
   client_.must(kWrite);
+  EXPECT_GT(weir_.node_of(client_, kRead), 0); // waits for the standbys, which SHOW ROUTE does not
   EXPECT_NE(client_.exec("SHOW ROUTE '" + kRead + "'").text().find("ReadAside"), std::string::npos);
   EXPECT_NE(client_.exec("SHOW ROUTE 'SELECT * FROM written'").text().find("WrittenTable"),
             std::string::npos);
@@ -378,6 +379,7 @@ protected:
   }
   static Settings settings(Settings more = {}) {
     Settings all = {{"disable_load_balance_on_write", "'dml_adaptive_global'"},
+                    {"causal_reads", "off"}, // it would hide what this mode does
                     {"track_table_mutation_cold_start_duration", "0"},
                     {"sr_check_period", "1"}};
     for (auto& [name, value] : more) all[name] = value;

@@ -79,10 +79,10 @@ TEST_F(AuthenticationTest, certificates_peers_and_channel_binding) {
   EXPECT_TRUE(mentions(login(weir->socket_conninfo("ann")), "Peer authentication failed"));
   EXPECT_EQ(login(weir->socket_conninfo("ann", "app2")), kAdmitted);
   const std::string named_in_dns = tls + files.presenting(files.ca.issue("bob", "DNS:ann"));
-  EXPECT_EQ(login(named_in_dns), kAdmitted);
-  weir->set("ssl_cert_match_dns_names", "off");
-  weir->reload();
   EXPECT_TRUE(mentions(login(named_in_dns), "name mismatch"));
+  weir->set("ssl_cert_match_dns_names", "");
+  weir->reload();
+  EXPECT_EQ(login(named_in_dns), kAdmitted);
   EXPECT_EQ(login(tls + files.presenting(files.ca.issue("ann"))), kAdmitted);
   use_rules("hostssl all all all scram-sha-256");
   EXPECT_EQ(login(tls + " password=first channel_binding=require"), kAdmitted);

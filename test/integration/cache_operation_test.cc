@@ -20,7 +20,6 @@ TEST_F(CacheOperationTest, without_wal_positions_show_route_says_that_standbys_s
          {"health_check_user", "''"},
          {"health_check_period", "0"},
          {"causal_reads", "off"},
-         {"backend_weight0", "0"},
          {"num_init_children", "1"}});
   Connection client = connect();
   expect_soon("the reason", [&] {

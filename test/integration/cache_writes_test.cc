@@ -169,7 +169,7 @@ TEST_F(CacheWritesTest, a_commit_whose_client_or_child_has_gone) {
 
 TEST_F(CacheWritesTest, an_outside_write_is_missed_only_briefly) {
   constexpr std::chrono::milliseconds kLimit{300};
-  start({{"memqcache_max_staleness", "300"}, {"backend_weight0", "1"}});
+  start({{"memqcache_max_staleness", "300"}, {"primary_weight", "1"}});
   Connection reader = connect();
   cached(reader, kCount);
   direct_.must("INSERT INTO t VALUES (2)");

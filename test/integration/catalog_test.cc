@@ -354,7 +354,7 @@ TEST_F(CatalogTest, temp_tables_are_used_freely) {
 // answer, it is not asked amid new names.
 TEST_F(CatalogTest, look_ups_that_nobody_waits_for_come_in_pauses) {
   using Clock = std::chrono::steady_clock;
-  Pgweir weir(Cluster::shared(), {{"load_balance_mode", "off"}});
+  Pgweir weir(Cluster::shared(), {{"load_balance_mode", "off"}, {"pool_mode", "session"}});
   Connection client(weir.conninfo("app", kDatabase));
   Connection super(Cluster::shared().conninfo(0, "postgres", "postgres"));
   const auto asked = [&] {

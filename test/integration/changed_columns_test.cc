@@ -56,7 +56,6 @@ protected:
                {{"pool_mode", "session"},
                 {"causal_reads", "off"},
                 {"load_balance_repeatable_read", "on"},
-                {"backend_weight0", "0"},
                 {"backend_weight2", "0"}}};
   RawClient client_{weir_.port()};
 };
@@ -139,8 +138,7 @@ TEST_F(ChangedColumnsTest, it_fails_if_all_nodes_are_standbys) {
                          {"backend_port0", std::to_string(cluster_.port(2))},
                          {"backend_flag0", "'ALWAYS_PRIMARY'"},
                          {"backend_weight2", "0"},
-                         {"admin_users", "'postgres'"},
-                         {"backend_weight0", "0"}});
+                         {"admin_users", "'postgres'"}});
   RawClient client(weir.port());
   client.login("app", "app");
   expect_soon("reads on node 1", [&] {

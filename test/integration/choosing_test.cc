@@ -78,7 +78,7 @@ TEST(Redirects, a_bad_entry_is_refused_with_its_place) {
   weir.launch();
   EXPECT_FALSE(weir.wait_ready());
   EXPECT_TRUE(weir.logged(weir.config_file() +
-                          ":1: app_name_redirect_preference_list: "
+                          ":2: app_name_redirect_preference_list: "
                           "\"nowhere\" in \"psql:nowhere\" is not a valid node"))
       << weir.log();
 }
@@ -89,6 +89,7 @@ class DelayTest : public ::testing::Test {
 protected:
   static Settings settings(const Settings& more) {
     Settings all{{"sr_check_period", "1"},
+                 {"causal_reads", "off"}, // it would avoid a standby that is behind by itself
                  {"backend_application_name1", "'n1'"},
                  {"backend_application_name2", "'n2'"},
                  {"app_name_redirect_preference_list", "'one:1,two:2'"}};
@@ -219,7 +220,8 @@ TEST_F(DelayTest, a_period_of_zero_turns_the_threshold_off) {
 }
 
 TEST(Algorithms, least_connections_evens_out_the_sessions) {
-  Pgweir weir(Cluster::shared(), {{"load_balance_algorithm", "least_connections"}});
+  Pgweir weir(Cluster::shared(),
+              {{"load_balance_algorithm", "least_connections"}, {"pool_mode", "session"}});
   Connection first(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(first, kRead));
   std::vector<std::unique_ptr<Connection>> sessions;

@@ -423,7 +423,7 @@ protected:
                {{"pool_mode", GetParam()},
                 {"num_init_children", "1"},
                 {"default_pool_size", "1"},
-                {"backend_weight0", "1"},
+                {"primary_weight", "1"},
                 {"backend_weight1", "0"},
                 {"backend_weight2", "0"},
                 {"query_wait_timeout", "10"}}};

@@ -22,6 +22,7 @@ protected:
                                               {"auto_promote", "off"},
                                               {"health_check_max_retries", "0"},
                                               {"resolve_commit", resolve},
+                                              {"server_loss_action", "error"},
                                               {"log_per_node_statement", "off"}});
   }
   // The commit is on node 1, and the primary waits for node 2 before it says so.

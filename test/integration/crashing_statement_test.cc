@@ -16,8 +16,10 @@ class CrashingStatementTest : public NodeFixture {
 protected:
   void start_pool(Settings settings = {}) {
     provoke("@outage");
-    settings.insert(
-        {{"pool_mode", "transaction"}, {"causal_reads", "session"}, {"num_init_children", "1"}});
+    settings.insert({{"pool_mode", "transaction"},
+                     {"causal_reads", "session"},
+                     {"server_loss_action", "error"},
+                     {"num_init_children", "1"}});
     start(settings);
     Connection client = connect();
     ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0) FROM plain WHERE id = 1"));

@@ -186,6 +186,8 @@ TEST_P(DefaultsTest, of_another_role_cost_no_connection) {
 
 // A standby that has not replayed the change gets no new session of the role.
 TEST_P(DefaultsTest, on_a_standby_that_is_behind) {
+  weir_.set("causal_reads", "off"); // it would avoid the standbys by itself
+  weir_.reload();
   warm();
   for (const int node : {1, 2})
     Connection(cluster_.conninfo(node, "postgres")).must("SELECT pg_wal_replay_pause()");

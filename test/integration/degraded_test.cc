@@ -18,7 +18,8 @@ using msg::query;
 const char* const kRead = "SELECT v FROM plain WHERE id = 1";
 const Settings kQuick{{"health_check_period", "1"},      {"health_check_timeout", "2"},
                       {"health_check_max_retries", "0"}, {"connect_timeout", "2000"},
-                      {"query_wait_timeout", "3"},       {"statement_level_load_balance", "on"}};
+                      {"query_wait_timeout", "3"},       {"statement_level_load_balance", "on"},
+                      {"server_loss_action", "error"}};
 
 class DegradedTest : public ::testing::Test {
 protected:
@@ -501,6 +502,7 @@ TEST_F(DegradedTest, reads_need_no_primary) {
     EXPECT_EQ(client.exec(kRead).sqlstate, "25P02");
     client.must("ROLLBACK");
     EXPECT_EQ(client.value(kRead), "row 1");
+    settings["causal_reads"] = "session"; // global has to see a primary once
     Pgweir late(cluster_, settings);
     Connection another(late.conninfo());
     expect_soon("who was started without a primary reads too",

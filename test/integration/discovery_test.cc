@@ -19,7 +19,7 @@ namespace {
 
 constexpr std::chrono::seconds kRemovalPatience{60};
 
-// Only the primary is configured.
+// Only the primary is configured. Discovery skips delayed standbys, such as the shared cluster's.
 Settings discovering(Settings settings) {
   settings.insert({{"backend_discovery", "replication"}, {"admin_users", "'app'"}});
   for (const std::string name : {"backend_hostname", "backend_port", "backend_weight"})
@@ -78,7 +78,7 @@ void announce_port(Cluster& cluster, int node, int upstream = 0) {
 }
 
 TEST(DiscoveryTest, a_standby_gets_reads_and_survives_set_reload_and_restart) {
-  const Cluster& cluster = Cluster::shared();
+  const Cluster cluster;
   const std::string primary = "0=" + address(cluster.port(0));
   const std::string standby = address(cluster.port(1));
   Pgweir weir(cluster, discovering({}));
@@ -112,7 +112,7 @@ TEST(DiscoveryTest, a_standby_gets_reads_and_survives_set_reload_and_restart) {
 }
 
 TEST(DiscoveryTest, a_server_that_is_configured_under_another_name_is_one_node) {
-  const Cluster& cluster = Cluster::shared();
+  const Cluster cluster;
   Pgweir weir(cluster, discovering({{"backend_discovery_port", std::to_string(cluster.port(1))}}));
   expect_reads_on(weir, address(cluster.port(1)));
   weir.set("backend_hostname3", "'" + cluster.socket_folder() + "'");
@@ -132,7 +132,7 @@ TEST(DiscoveryTest, a_missing_privilege_is_logged_once) {
 }
 
 TEST(DiscoveryTest, a_discovered_address_gets_no_clear_text_password) {
-  const Cluster& cluster = Cluster::shared();
+  const Cluster cluster;
   Pgweir weir(cluster, discovering({{"backend_discovery", "dns"},
                                     {"backend_discovery_port", std::to_string(cluster.port(1))},
                                     {"sr_check_user", "'weir_clear'"},
@@ -153,7 +153,7 @@ TEST(DiscoveryTest, a_discovered_address_gets_no_clear_text_password) {
 }
 
 TEST(DiscoveryTest, entries_of_a_pgbouncer_ini_that_name_the_primary_are_split) {
-  const Cluster& cluster = Cluster::shared();
+  const Cluster cluster;
   IniPgweir weir(cluster, "reports = @2 dbname=app\nshop = @0 dbname=app user=app pool_size=3");
   weir.stop();
   const auto restart = [&](const std::string& main) {

@@ -75,7 +75,7 @@ TEST_F(DrainTest, reads_and_logins_continue_while_the_primary_restarts) {
   cluster_.wait_replayed();
   start({{"pool_mode", "transaction"},
          {"causal_reads", "global"},
-         {"backend_weight0", "1"},
+         {"primary_weight", "1"},
          {"delay_threshold", "100000000"},
          {"sr_check_period", "1"},
          {"auto_promote", "on"},
@@ -116,7 +116,8 @@ TEST_F(DrainTest, reads_and_logins_continue_while_the_primary_restarts) {
 }
 
 TEST_F(DrainTest, a_single_server_makes_writes_wait_up_to_their_limit) {
-  start({{"backend_hostname1", ""},
+  start({{"server_loss_action", "error"},
+         {"backend_hostname1", ""},
          {"backend_port1", ""},
          {"backend_weight1", ""},
          {"backend_hostname2", ""},

@@ -19,7 +19,7 @@ public:
   void start(Settings settings = {}) {
     settings.insert({{"auto_promote", "on"},
                      {"recovery_user", "'postgres'"},
-                     {"health_check_timeout", "3"},
+                     {"server_loss_action", "error"},
                      {"query_wait_timeout", "60"}});
     sql(0, "CREATE TABLE failover_rows (id text); ALTER TABLE failover_rows OWNER TO app");
     cluster_.wait_replayed();

@@ -128,7 +128,7 @@ TEST_F(HostNamesTest, connections_follow_a_name_that_moves) {
 TEST_F(HostNamesTest, a_query_to_an_address_that_is_gone_fails) {
   primary_listens_on("127.0.0.1, 127.0.0.2, 127.0.0.3");
   names_->set_hosts("127.0.0.2 db0.test\n");
-  start({{"auto_promote", "off"}});
+  start({{"auto_promote", "off"}, {"server_loss_action", "error"}});
   Connection writer(weir_->conninfo());
   writer.must("BEGIN; INSERT INTO written (v) VALUES ('stranded')");
   PrivateNames::drop_packets("127.0.0.2");

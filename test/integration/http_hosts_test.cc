@@ -9,7 +9,7 @@ namespace {
 
 TEST(HttpHostsTest, a_list_limits_the_names_but_not_the_addresses) {
   const HttpPort http;
-  Pgweir weir(Cluster::shared(), {{"http_port", http.number()}});
+  Pgweir weir(Cluster::shared(), {{"http_port", http.number()}, {"http_allowed_hosts", ""}});
   const auto has_status = [&](const std::string& host, const std::string& status) {
     return http.get("/healthz", "Host: " + host + "\r\n").starts_with("HTTP/1.0 " + status);
   };

@@ -391,7 +391,7 @@ private:
   void reload() {
     shared_.trace.add("pgweir", "reloads");
     weir_->set("max_prepared_statements", std::to_string(random_.between(2, 12)));
-    weir_->set("backend_weight0", std::to_string(random_.below(2)));
+    weir_->set("primary_weight", std::to_string(random_.below(2)));
     weir_->signal(SIGHUP);
   }
 
@@ -429,7 +429,7 @@ TEST_F(InterleavingTest, the_model_agrees_with_postgresql) {
 }
 
 TEST_F(InterleavingTest, session_pooling) {
-  run_through_pgweir({{"pool_mode", "session"}});
+  run_through_pgweir({{"pool_mode", "session"}, {"server_loss_action", "error"}});
 }
 
 TEST_F(InterleavingTest, transaction_pooling) {
@@ -439,6 +439,7 @@ TEST_F(InterleavingTest, transaction_pooling) {
 TEST_F(InterleavingTest, transaction_pooling_with_plan_unnamed) {
   run_through_pgweir({{"pool_mode", "transaction"},
                       {"plan_unnamed", "on"},
+                      {"server_loss_action", "error"},
                       {"num_init_children", "1"},
                       {"default_pool_size", "2"}});
 }

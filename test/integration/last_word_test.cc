@@ -48,7 +48,8 @@ protected:
                 {"backend_port0", std::to_string(primary_.port())},
                 {"backend_port1", std::to_string(standby_.port())},
                 {"backend_weight2", "0"},
-                {"query_wait_timeout", "60"}}};
+                {"query_wait_timeout", "60"},
+                {"server_loss_action", "error"}}};
   RawClient client_{weir_.port()};
 
   void SetUp() override {
@@ -185,7 +186,8 @@ TEST(LastWordOfBegin, is_not_heard) {
     const Pgweir weir(cluster, {{"pool_mode", mode},
                                 {"backend_port0", std::to_string(primary.port())},
                                 {"load_balance_mode", "off"},
-                                {"query_wait_timeout", "60"}});
+                                {"query_wait_timeout", "60"},
+                                {"server_loss_action", "error"}});
     RawClient client(weir.port());
     client.login();
     client.ask(query(kInsert));

@@ -93,7 +93,7 @@ TEST_F(LoginTest, secrets_encrypted_with_a_key_file) {
 }
 
 TEST_F(LoginTest, encrypted_secrets_without_their_key_let_nobody_in) {
-  Pgweir weir(cluster_, {}, Pgweir::Unstarted{});
+  Pgweir weir(cluster_, {{"allow_clear_text_frontend_auth", "off"}}, Pgweir::Unstarted{});
   weir.add_file("pool_passwd", "weir_scram:AESnU3bhlIfgUkG8qiDVrmGMA==\n");
   ::setenv("PGPOOLKEYFILE", "/nowhere", 1);
   weir.start();
@@ -112,7 +112,7 @@ TEST_F(LoginTest, pgbouncers_userlist) {
 }
 
 TEST_F(LoginTest, unknown_to_pool_passwd_needs_a_clear_text_server) {
-  Pgweir weir(cluster_, {}, Pgweir::Unstarted{});
+  Pgweir weir(cluster_, {{"allow_clear_text_frontend_auth", "off"}}, Pgweir::Unstarted{});
   weir.add_file("pool_passwd", "weir_md5:TEXTmd5 secret\n");
   weir.start();
   EXPECT_NE(login(weir, "weir_scram", "scram secret"), "in");

@@ -60,7 +60,9 @@ protected:
   }
 
   Pgweir weir_{Cluster::shared(),
-               {{"pool_mode", std::string("'") + GetParam() + "'"}, {"query_wait_timeout", "60"}}};
+               {{"pool_mode", std::string("'") + GetParam() + "'"},
+                {"query_wait_timeout", "60"},
+                {"server_loss_action", "error"}}};
   std::optional<RawClient> client_{weir_.port()};
   Connection super_{Cluster::shared().conninfo(0, "postgres", "postgres")};
 };
@@ -174,10 +176,10 @@ TEST_P(LostPipelineTest, a_transaction_that_has_only_prepared_since_ends_at_once
 // the block moves there, is none of its.
 TEST_P(LostPipelineTest, a_block_moves_to_a_new_connection) {
   Pgweir weir(Cluster::shared(), {{"pool_mode", std::string("'") + GetParam() + "'"},
-                                  {"backend_weight0", "0"},
                                   {"num_init_children", "1"},
                                   {"transaction_routing", "move"},
-                                  {"query_wait_timeout", "60"}});
+                                  {"query_wait_timeout", "60"},
+                                  {"server_loss_action", "error"}});
   const std::vector<pid_t> children = weir.processes_named("child");
   ASSERT_EQ(children.size(), 1U);
   Connection client(weir.conninfo());

@@ -27,7 +27,9 @@ protected:
   }
 
   const Cluster& cluster_ = Cluster::shared();
-  Pgweir weir_{cluster_, {{"pool_mode", GetParam()}, {"num_init_children", "1"}}};
+  Pgweir weir_{
+      cluster_,
+      {{"pool_mode", GetParam()}, {"server_loss_action", "error"}, {"num_init_children", "1"}}};
   Connection client_{weir_.conninfo()};
 };
 
@@ -58,6 +60,7 @@ TEST_P(LostStateTest, a_chain_that_fails_is_a_failed_block) {
 TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_has_failed) {
   Meddler standby(cluster_.port(1));
   const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
+                               {"server_loss_action", "error"},
                                {"backend_port1", std::to_string(standby.port())},
                                {"backend_weight2", "0"}});
   RawClient client(weir.port());
@@ -98,6 +101,7 @@ TEST_P(LostStateTest, what_sql_has_prepared_is_there_again) {
 TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
   Meddler standby(cluster_.port(1));
   const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
+                               {"server_loss_action", "error"},
                                {"backend_port1", std::to_string(standby.port())},
                                {"backend_weight2", "0"}});
   RawClient client(weir.port());
@@ -112,8 +116,9 @@ TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
 TEST_P(LostStateTest, a_read_that_was_drawn_for_the_primary_runs_again) {
   Meddler primary(cluster_.port(0));
   const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
+                               {"server_loss_action", "error"},
                                {"backend_port0", std::to_string(primary.port())},
-                               {"backend_weight0", "1"},
+                               {"primary_weight", "1"},
                                {"backend_weight1", "0"},
                                {"backend_weight2", "0"}});
   RawClient client(weir.port());

@@ -58,7 +58,7 @@ TEST_F(NodeStatusTest, every_query_but_the_role_may_fail_and_is_tried_again) {
       "pg_postmaster_start_time, pg_stat_get_activity, pg_stat_get_wal_receiver";
   sql(0, "REVOKE EXECUTE ON " + objects + " FROM PUBLIC");
   cluster_.wait_replayed();
-  start();
+  start({{"causal_reads", "off"}}); // global would need the positions
   ASSERT_TRUE(expect_reason(0, "cannot read the WAL position: permission denied"));
   EXPECT_TRUE(insert());
   expect_reads_on(2);

@@ -66,6 +66,7 @@ TEST_F(NodesTest, nobody_is_dropped_when_a_node_comes_and_goes) {
 TEST_F(NodesTest, a_connection_that_becomes_idle_on_a_detached_node_is_closed) {
   Cluster& cluster = Cluster::shared();
   Pgweir weir(cluster, with({{"num_init_children", "1"},
+                             {"pool_mode", "session"},
                              {"reset_query_list", "'SELECT pg_advisory_xact_lock(1804)'"}}));
   Connection standby(cluster.conninfo(1, "postgres"));
   standby.must("SELECT pg_advisory_lock(1804)");
@@ -327,10 +328,9 @@ TEST_F(NodesTest, a_moved_primary_keeps_the_sessions_that_can_be_set_up_again) {
 TEST_F(NodesTest, reads_go_on_while_the_primary_has_an_address_where_nobody_answers) {
   const Cluster& cluster = Cluster::shared();
   for (const char* mode : {"'session'", "'transaction'"}) {
-    Pgweir weir(cluster, with({{"pool_mode", mode},
-                               {"backend_weight0", "0"},
-                               {"auto_promote", "off"},
-                               {"log_per_node_statement", "off"}}));
+    Pgweir weir(
+        cluster,
+        with({{"pool_mode", mode}, {"auto_promote", "off"}, {"log_per_node_statement", "off"}}));
     Load load;
     load.statement = kRead;
     load.add(weir.conninfo(), 8);

@@ -26,6 +26,7 @@ protected:
   }
   static Settings impatient(Settings more = {}) {
     more["query_wait_timeout"] = "1";
+    more["server_loss_action"] = "error";
     return more;
   }
 };

@@ -9,6 +9,7 @@
 #include <set>
 #include <thread>
 
+#include "test/support/init_settings.h"
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
 #include "test/support/wait.h"
@@ -74,7 +75,7 @@ protected:
 };
 
 TEST_F(PoolingTest, connections_are_reused) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}}));
   std::set<std::string> pids;
   for (int i = 0; i < 10; ++i) {
     auto client = connect(weir);
@@ -87,7 +88,7 @@ TEST_F(PoolingTest, connections_are_reused) {
 }
 
 TEST_F(PoolingTest, a_node_is_connected_when_it_is_first_needed) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}}));
   auto client = connect(weir);
   EXPECT_EQ(client->value(kWrite).empty(), false);
   EXPECT_EQ(backends(1) + backends(2), 0);
@@ -97,7 +98,8 @@ TEST_F(PoolingTest, a_node_is_connected_when_it_is_first_needed) {
 
 TEST_F(PoolingTest, a_waiting_client_gets_53300_with_the_cause) {
   Pgweir weir(cluster_,
-              {{"num_init_children", "1"}, {"max_pool", "2"}, {"query_wait_timeout", "1"}});
+              with_pgpool_defaults(
+                  {{"num_init_children", "1"}, {"max_pool", "2"}, {"query_wait_timeout", "1"}}));
   auto first = connect(weir);
   auto second = connect(weir);
   EXPECT_NE(first->value(kWrite), second->value(kWrite));
@@ -131,7 +133,8 @@ TEST_F(PoolingTest, a_waiting_client_gets_53300_with_the_cause) {
 
 TEST_F(PoolingTest, waiting_clients_are_served_in_order) {
   Pgweir weir(cluster_,
-              {{"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "60"}});
+              with_pgpool_defaults(
+                  {{"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "60"}}));
   auto holder = connect(weir);
   holder->must(kWrite);
   // Logged in while the pair is known; each then waits for its first statement.
@@ -154,7 +157,8 @@ TEST_F(PoolingTest, waiting_clients_are_served_in_order) {
 
 TEST_F(PoolingTest, a_waiting_client_can_be_cancelled_and_can_go) {
   Pgweir weir(cluster_,
-              {{"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "60"}});
+              with_pgpool_defaults(
+                  {{"num_init_children", "1"}, {"max_pool", "1"}, {"query_wait_timeout", "60"}}));
   auto holder = connect(weir);
   holder->must(kWrite);
   auto cancelled = connect(weir);
@@ -174,10 +178,10 @@ TEST_F(PoolingTest, a_waiting_client_can_be_cancelled_and_can_go) {
 }
 
 TEST_F(PoolingTest, a_read_whose_standby_is_full_uses_the_primary) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"},
-                         {"max_pool", "2"},
-                         {"backend_weight2", "0"},
-                         {"query_wait_timeout", "5"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"},
+                                              {"max_pool", "2"},
+                                              {"backend_weight2", "0"},
+                                              {"query_wait_timeout", "5"}}));
   const std::string read = "SELECT v FROM plain WHERE id = 1";
   auto first = connect(weir);
   EXPECT_TRUE(weir.reaches_standby(*first, read));
@@ -192,7 +196,7 @@ TEST_F(PoolingTest, a_read_whose_standby_is_full_uses_the_primary) {
 }
 
 TEST_F(PoolingTest, nothing_of_a_session_reaches_the_next) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}}));
   std::string pid;
   {
     auto client = connect(weir);
@@ -223,7 +227,7 @@ TEST_F(PoolingTest, nothing_of_a_session_reaches_the_next) {
 }
 
 TEST_F(PoolingTest, an_open_transaction_ends_with_its_client) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}}));
   {
     auto client = connect(weir);
     client->must("BEGIN; INSERT INTO plain VALUES (1000, 'never')");
@@ -243,7 +247,7 @@ TEST_F(PoolingTest, an_open_transaction_ends_with_its_client) {
 }
 
 TEST_F(PoolingTest, unlike_startup_parameters_do_not_share_and_the_oldest_gives_way) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"max_pool", "2"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}, {"max_pool", "2"}}));
   const auto visit = [&](const std::string& options) {
     const std::string pid = connect(weir, options)->value("SELECT pg_backend_pid()");
     wait_idle(weir);
@@ -266,7 +270,7 @@ TEST_F(PoolingTest, unlike_startup_parameters_do_not_share_and_the_oldest_gives_
 }
 
 TEST_F(PoolingTest, what_set_can_change_is_no_part_of_the_key) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}}));
   const std::string pid = connect(weir)->value("SELECT pg_backend_pid()");
   wait_idle(weir);
   auto other = connect(weir, "application_name=elsewhere options='-c work_mem=5MB'");
@@ -283,7 +287,8 @@ TEST_F(PoolingTest, what_set_can_change_is_no_part_of_the_key) {
 }
 
 TEST_F(PoolingTest, connection_life_time) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"connection_life_time", "1"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "1"}, {"connection_life_time", "1"}}));
   auto used = connect(weir);
   used->must(kWrite);
   connect(weir)->must(kWrite);
@@ -292,14 +297,16 @@ TEST_F(PoolingTest, connection_life_time) {
 }
 
 TEST_F(PoolingTest, connection_max_age) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"connection_max_age", "1"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "1"}, {"connection_max_age", "1"}}));
   connect(weir)->must(kWrite);
   expect_soon("the old connection is closed", [&] { return backends(0) == 0; });
   EXPECT_TRUE(connect(weir)->exec(kWrite).ok());
 }
 
 TEST_F(PoolingTest, child_max_connections_drains_a_child_and_cuts_nobody) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"child_max_connections", "5"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "1"}, {"child_max_connections", "5"}}));
   expect_soon("the child", [&] { return weir.processes_named("child").size() == 1; });
   const auto before = weir.processes_named("child");
   auto staying = connect(weir);
@@ -316,7 +323,8 @@ TEST_F(PoolingTest, child_max_connections_drains_a_child_and_cuts_nobody) {
 }
 
 TEST_F(PoolingTest, a_child_keeps_serving_while_no_successor_can_start) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"child_max_connections", "1"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "1"}, {"child_max_connections", "1"}}));
   auto first = connect(weir);
   expect_soon("a successor", [&] { return weir.processes_named("child").size() == 2; });
   const auto both = weir.processes_named("child");
@@ -333,7 +341,8 @@ TEST_F(PoolingTest, a_child_keeps_serving_while_no_successor_can_start) {
 }
 
 TEST_F(PoolingTest, child_life_time_renews_idle_children) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"child_life_time", "1"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "1"}, {"child_life_time", "1"}}));
   expect_soon("the child", [&] { return weir.processes_named("child").size() == 1; });
   const auto before = weir.processes_named("child");
   connect(weir)->must(kWrite);
@@ -345,7 +354,8 @@ TEST_F(PoolingTest, child_life_time_renews_idle_children) {
 }
 
 TEST_F(PoolingTest, client_idle_limit) {
-  Pgweir weir(cluster_, {{"num_init_children", "1"}, {"client_idle_limit", "1"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "1"}, {"client_idle_limit", "1"}}));
   RawClient idle(weir.port());
   idle.login("app", "app2");
   auto busy = connect(weir);
@@ -361,9 +371,9 @@ TEST_F(PoolingTest, client_idle_limit) {
 }
 
 TEST_F(PoolingTest, max_client_conn_and_reserved_connections) {
-  Pgweir weir(
-      cluster_,
-      {{"num_init_children", "2"}, {"max_client_conn", "6"}, {"reserved_connections", "2"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "2"},
+                                              {"max_client_conn", "6"},
+                                              {"reserved_connections", "2"}}));
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 4; ++i) clients.push_back(connect(weir));
   // Refused by number 53300, and with the limit named.
@@ -382,7 +392,7 @@ TEST_F(PoolingTest, max_client_conn_and_reserved_connections) {
 }
 
 TEST_F(PoolingTest, cancel_arrives_at_any_child) {
-  Pgweir weir(cluster_, {{"num_init_children", "4"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "4"}}));
   RawClient sleeper(weir.port());
   sleeper.login("app", "app2");
   RawClient bystander(weir.port());
@@ -413,7 +423,8 @@ TEST_F(PoolingTest, cancel_arrives_at_any_child) {
 }
 
 TEST_F(PoolingTest, a_thousand_idle_clients) {
-  Pgweir weir(cluster_, {{"num_init_children", "2"}, {"max_client_conn", "1200"}});
+  Pgweir weir(cluster_,
+              with_pgpool_defaults({{"num_init_children", "2"}, {"max_client_conn", "1200"}}));
   std::vector<std::unique_ptr<RawClient>> clients;
   for (int i = 0; i < 1000; ++i) {
     clients.push_back(std::make_unique<RawClient>(weir.port()));
@@ -434,7 +445,7 @@ TEST_F(PoolingTest, a_thousand_idle_clients) {
 }
 
 TEST_F(PoolingTest, clients_spread_over_the_children) {
-  Pgweir weir(cluster_, {{"num_init_children", "4"}});
+  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "4"}}));
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 80; ++i) clients.push_back(connect(weir));
   // Each child has connected sockets; counted through the descriptors of the processes.

@@ -30,6 +30,7 @@ protected:
                      {"recovery_user", "'postgres'"},
                      {"recovery_1st_stage_command", "'recovery_1st_stage'"},
                      {"recovery_timeout", "60"},
+                     {"recovery_database", "'postgres'"},
                      {"pcp_listen_addresses", "'127.0.0.1'"},
                      {"pcp_port", std::to_string(pcp_port_)},
                      {"auto_promote", "off"}});

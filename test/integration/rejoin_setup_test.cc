@@ -204,7 +204,11 @@ TEST_F(RejoinSetupTest, doctor_warns_about_each_missing_part) {
 
 TEST(DoctorReplicationTest, a_standby_without_weight_and_an_inactive_slot_are_warnings) {
   const Cluster& cluster = Cluster::shared();
-  Pgweir weir(cluster, {{"backend_weight2", "0"}, {"inactive_slot_warning_size", "1"}},
+  Pgweir weir(cluster,
+              {{"primary_weight", ""},
+               {"backend_weight0", "0"},
+               {"backend_weight2", "0"},
+               {"inactive_slot_warning_size", "1"}},
               Pgweir::Unstarted{});
   Connection admin(cluster.conninfo(0, "postgres"));
   admin.must("SELECT pg_create_physical_replication_slot('forgotten', true)");

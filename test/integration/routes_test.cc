@@ -17,8 +17,10 @@ const char* const kApp = "[users]\napp";
 class RoutesTest : public NodeFixture, public testing::WithParamInterface<const char*> {
 protected:
   void start_routes(Settings settings = {}) {
-    settings.insert(
-        {{"pool_mode", GetParam()}, {"standby_port", standby_port_}, {"causal_reads", "global"}});
+    settings.insert({{"pool_mode", GetParam()},
+                     {"standby_port", standby_port_},
+                     {"causal_reads", "global"},
+                     {"server_loss_action", "error"}});
     start(settings);
   }
   Connection reader(const std::string& more = {}) const {

@@ -61,7 +61,7 @@ TEST_P(SchedulingTest, four_connected_clients_follow_the_weights) {
   weir_->set("backend_weight1", "0");
   weir_->reload();
   expect_soon("all leave", [&] { return share_of(2, 100) == 1; });
-  weir_->set("backend_weight0", "5");
+  weir_->set("primary_weight", "5");
   weir_->reload();
   expect_share(0, 0.625);
 }
@@ -113,7 +113,7 @@ TEST_P(SchedulingTest, prepared_reads_show_that_a_standby_is_slow) {
 
 TEST_P(SchedulingTest, clients_do_not_take_the_last_connections_of_the_primary) {
   start_with(0, {{"default_pool_size", "2"},
-                 {"backend_weight0", "1"},
+                 {"primary_weight", "1"},
                  {"query_wait_timeout", "5"},
                  {"causal_reads", "off"}});
   const std::string on_standby = std::string("/*pgweir: standby*/") + kRead;

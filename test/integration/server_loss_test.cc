@@ -13,7 +13,10 @@ const char* const kWrite = "INSERT INTO written(v) VALUES ('counted')";
 class ServerLossTest : public NodeFixture, public testing::WithParamInterface<const char*> {
 protected:
   void start_pool(Settings settings = {}) {
-    settings.insert({{"pool_mode", GetParam()}, {"auto_promote", "off"}, {"causal_reads", "off"}});
+    settings.insert({{"pool_mode", GetParam()},
+                     {"auto_promote", "off"},
+                     {"causal_reads", "off"},
+                     {"server_loss_action", "error"}});
     start(settings);
     Connection client = connect();
     ASSERT_TRUE(weir_->reaches_standby(client, kCount));
@@ -116,6 +119,7 @@ TEST_P(ServerLossTest, a_write_that_may_reach_a_foreign_table_is_not_repeated) {
 // An unknown relation could list prepared statements, so pgweir first closes those of others.
 TEST_P(ServerLossTest, a_query_behind_messages_of_pgweir_is_answered) {
   start({{"pool_mode", GetParam()},
+         {"server_loss_action", "error"},
          {"load_balance_mode", "off"},
          {"num_init_children", "1"},
          {"default_pool_size", "1"}});

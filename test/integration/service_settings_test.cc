@@ -102,7 +102,10 @@ TEST_F(ServiceSettingsTest, an_auth_query_compares_citext_without_case) {
   const std::string select = "'SELECT usename, passwd FROM public.logins l WHERE ";
   for (const std::string condition : {"folded = $1", "true AND ($1=l.folded) LIMIT 1", "exact = $1",
                                       "length($1) > 0 AND folded = $1"}) {
-    start({{"auth_user", "postgres"}, {"auth_query", select + condition + "'"}}, {});
+    start({{"auth_user", "postgres"},
+           {"allow_clear_text_frontend_auth", "off"},
+           {"auth_query", select + condition + "'"}},
+          {});
     EXPECT_EQ(login(as_ann()) == kAdmitted,
               !mentions(condition, "exact") && !mentions(condition, "length"))
         << condition;

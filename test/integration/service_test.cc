@@ -204,7 +204,7 @@ TEST(ServiceScale, listeners_count_against_the_ceiling_of_the_primary) {
 }
 
 TEST_F(ServiceTest, clients_leave_descriptors_for_server_connections) {
-  const Pgweir weir(cluster_, pooled({}), Pgweir::Unstarted{});
+  const Pgweir weir(cluster_, pooled({{"default_pool_size", "23"}}), Pgweir::Unstarted{});
   SpawnOptions options;
   options.argv = {"/usr/bin/prlimit", "--nofile=40:100", weir.binary(), "-n", "-f",
                   weir.config_file()};
@@ -228,7 +228,11 @@ TEST_F(ServiceTest, clients_leave_descriptors_for_server_connections) {
 }
 
 TEST_F(ServiceTest, sessions_leave_descriptors_for_each_node) {
-  const Pgweir weir(cluster_, {{"num_init_children", "1"}, {"max_client_conn", "23"}},
+  const Pgweir weir(cluster_,
+                    {{"num_init_children", "1"},
+                     {"max_client_conn", "23"},
+                     {"pool_mode", "session"},
+                     {"default_pool_size", ""}},
                     Pgweir::Unstarted{});
   ChildProcess process = start_with_open_files(weir, 100);
   ASSERT_TRUE(wait_until([&] { return weir.logged("is the primary"); }));

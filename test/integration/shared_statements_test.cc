@@ -85,9 +85,7 @@ TEST_F(StatementsTest, sql_finds_a_statement_in_the_middle_of_an_exchange) {
       query("EXECUTE a"),
   };
   for (const char* mode : {"session", "transaction"}) {
-    const Pgweir weir(
-        cluster_,
-        settings({{"pool_mode", mode}, {"load_balance_mode", "on"}, {"backend_weight0", "0"}}));
+    const Pgweir weir(cluster_, settings({{"pool_mode", mode}, {"load_balance_mode", "on"}}));
     const auto compare = [&](const std::vector<std::string>& requests) {
       RawClient direct(cluster_.port(0));
       direct.login();

@@ -30,6 +30,7 @@ protected:
            {"causal_reads", "global"},
            {"causal_reads_timeout", "1s"},
            {"predict_writes", "off"},
+           {"server_loss_action", "error"},
            {"auto_promote", "on"}});
     for (unsigned seed = 1; seed <= 4; ++seed)
       clients_.emplace_back([this, seed](const std::stop_token& stop) {

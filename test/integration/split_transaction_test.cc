@@ -495,7 +495,9 @@ INSTANTIATE_TEST_SUITE_P(Timeouts, AbandonedReaderTest,
                          [](const auto& one) { return std::string("outage_") + one.param.first; });
 
 TEST_P(AbandonedReaderTest, it_survives_a_switchover_and_cannot_make_it_fail) {
-  start_pool({{"backend_weight1", "0"}, {"transaction_outage_timeout", GetParam().first}});
+  start_pool({{"backend_weight1", "0"},
+              {"transaction_outage_timeout", GetParam().first},
+              {"server_loss_action", "error"}});
   Connection reader = connect();
   Connection writer = connect();
   EXPECT_EQ(begin_and_read(reader), 2);
@@ -521,7 +523,8 @@ TEST_P(LongOutageTest, it_reads_without_a_primary_and_cannot_write_later) {
   start_pool({{"causal_reads", "session"},
               {"causal_reads_outage_timeout", "0"},
               {"auto_failback", "on"},
-              {GetParam(), "2s"}});
+              {GetParam(), "2s"},
+              {"server_loss_action", "error"}});
   Connection before = connect();
   Connection during = connect();
   EXPECT_GT(begin_and_read(before), 0);

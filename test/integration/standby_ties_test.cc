@@ -70,6 +70,7 @@ protected:
                {{"pool_mode", GetParam()},
                 {"causal_reads", "global"},
                 {"causal_reads_timeout", "500"},
+                {"server_loss_action", "error"},
                 {"load_balance_repeatable_read", "on"}}};
   Connection client_{weir_.conninfo()};
   Connection direct_{cluster_.conninfo(0)};

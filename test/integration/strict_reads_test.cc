@@ -181,7 +181,7 @@ TEST_F(MonotonicReadsTest, a_dry_run_still_decides_for_standbys) {
 
 TEST_F(MonotonicReadsTest, balanced_statements_never_go_back) {
   Pgweir weir(cluster_,
-              with("session", {{"statement_level_load_balance", "on"}, {"backend_weight0", "1"}}));
+              with("session", {{"statement_level_load_balance", "on"}, {"primary_weight", "1"}}));
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   delay_replay(cluster_, 2, "100ms");

@@ -455,7 +455,8 @@ protected:
   static Settings impatient() {
     return {{"pool_mode", "'transaction'"}, {"num_init_children", "1"},
             {"query_wait_timeout", "60"},   {"server_login_retry", "2"},
-            {"connect_timeout", "1000"},    {"health_check_period", "1"}};
+            {"connect_timeout", "1000"},    {"health_check_period", "1"},
+            {"server_loss_action", "error"}};
   }
   Cluster cluster_;
 };

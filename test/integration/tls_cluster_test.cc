@@ -307,6 +307,7 @@ TEST_F(ServerTlsTest, fails_over_after_a_failed_reload) {
   files.write("passwords", "weir_scram:scram secret\n");
   start({{"pool_passwd", files.quoted("passwords")},
          {"recovery_user", "weir_scram"},
+         {"server_loss_action", "error"},
          {"sr_check_user", "weir_scram"}});
   for (const char* name : {"passwords", "pgweir.key"}) files.write(name, "");
   weir->signal(SIGHUP);

@@ -203,7 +203,7 @@ const std::string& postgres_bin() {
 Cluster& Cluster::shared() {
   static const std::unique_ptr<Cluster> cluster = [] {
     const std::string from = shared_template();
-    if (from.empty()) return std::make_unique<Cluster>();
+    if (from.empty()) return std::unique_ptr<Cluster>(new Cluster(Listen::Loopback, Use::Shared));
     std::unique_ptr<Cluster> attached(new Cluster(Attached{}));
     const std::string slot = lock_free_slot(from);
     if (!attached->attach(slot)) attached->start_in_slot(from, slot);
@@ -212,12 +212,11 @@ Cluster& Cluster::shared() {
   return *cluster;
 }
 
-Cluster::Cluster(Listen listen) : owner_(true) {
+Cluster::Cluster(Listen listen, Use use) : use_(use), owner_(true) {
   std::string from = shared_template();
   if (from.empty()) {
     template_ = make_template();
     from = template_;
-    synchronous_ = true; // run by hand without the fixtures: may have to stand for the shared one
   }
   copy_template(from);
   for (int node = 0; listen == Listen::Network && node < kNodes; ++node) {
@@ -226,9 +225,16 @@ Cluster::Cluster(Listen listen) : owner_(true) {
     std::ofstream(data + "/pg_hba.conf", std::ios::app)
         << "host all,replication all samenet trust\n";
   }
+  start_all();
+}
+
+void Cluster::start_all() {
   for (int node = 0; node < kNodes; ++node) launch(node);
   for (int node = 0; node < kNodes; ++node) start(node);
   wait_streaming();
+  if (use_ == Use::Own) return;
+  Connection(conninfo(0, "postgres")).must("ALTER ROLE app RESET synchronous_commit");
+  wait_replayed();
 }
 
 Cluster::~Cluster() {
@@ -295,14 +301,19 @@ std::vector<std::string> Cluster::server_command(int node) const {
                                 folder_,
                                 "-c",
                                 "cluster_name=" + name};
-  if (synchronous_) argv.insert(argv.end(), {"-c", "synchronous_standby_names=2 (n1, n2)"});
+  if (use_ == Use::Shared) {
+    argv.insert(argv.end(), {"-c", "synchronous_standby_names=2 (n1, n2)", "-c",
+                             "recovery_min_apply_delay=20ms"});
+  }
   return argv;
 }
 
 std::string Cluster::conninfo(int node, const std::string& user,
                               const std::string& database) const {
+  const bool waits_for_replay = use_ == Use::Shared && node == 0 && user == "app";
   return "host=127.0.0.1 port=" + std::to_string(port(node)) + " user=" + user +
-         " dbname=" + database + " connect_timeout=30 gssencmode=disable";
+         " dbname=" + database + " connect_timeout=30 gssencmode=disable" +
+         (waits_for_replay ? " options=-csynchronous_commit=remote_apply" : "");
 }
 
 void Cluster::launch(int node) {
@@ -414,13 +425,11 @@ bool Cluster::attach(const std::string& slot) {
 
 void Cluster::start_in_slot(const std::string& from, const std::string& slot) {
   remove_cluster_of_slot(slot);
-  synchronous_ = true;
   copy_template(from);
   std::string record = folder_;
   for (const int port : ports_) record += "\n" + std::to_string(port);
   write_file(slot, record);
-  for (int node = 0; node < kNodes; ++node) start(node);
-  wait_streaming();
+  start_all();
   for (ChildProcess& server : servers_) server.detach();
 }
 

@@ -24,13 +24,14 @@ std::string shared_template();
 class Cluster {
 public:
   // A reusable cluster, which no other process uses until this one ends. Later tests see what is
-  // left in it.
+  // left in it. Its standbys replay 20 ms late. So that a test can prepare its data, the commits
+  // of conninfo(0, "app") wait for that; those through pgweir do not.
   static Cluster& shared();
   // One of the test's own, started, with empty synchronous_standby_names.
   Cluster() : Cluster(Listen::Loopback) {}
   // Network: also to the other machines of a test's Network, from within which this is called.
   enum class Listen { Loopback, Network };
-  explicit Cluster(Listen listen);
+  explicit Cluster(Listen listen) : Cluster(listen, Use::Own) {}
   ~Cluster();
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
@@ -64,8 +65,11 @@ public:
   static int stop_shared();
 
 private:
+  enum class Use { Own, Shared };
+  Cluster(Listen listen, Use use);
   struct Attached {};
-  explicit Cluster(Attached) {}
+  explicit Cluster(Attached) : use_(Use::Shared) {}
+  void start_all();
   bool attach(const std::string& slot); // false unless all servers of the slot run
   void start_in_slot(const std::string& from, const std::string& slot);
   void copy_template(const std::string& from);
@@ -76,7 +80,7 @@ private:
   std::string template_; // that this object made and removes, else empty
   std::array<int, kNodes> ports_{};
   std::array<ChildProcess, kNodes> servers_;
-  bool synchronous_ = false;
+  Use use_;
   bool owner_ = false;
 };
 

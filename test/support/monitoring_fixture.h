@@ -38,7 +38,7 @@ protected:
     return text;
   }
   std::string get(const std::string& path) const {
-    return reply(open("GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n"));
+    return reply(open("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n"));
   }
   void expect_metric(const std::string& line) const {
     expect_soon(line, [&] { return has(get("/metrics"), "\npgweir_" + line + "\n"); });

@@ -15,6 +15,7 @@
 #include <stdexcept>
 
 #include "common/base/ascii.h"
+#include "test/support/init_settings.h"
 #include "test/support/provoked_events.h"
 #include "test/support/wait.h"
 
@@ -35,6 +36,7 @@ std::string quoted(const std::string& text) {
   return "'" + text + "'";
 }
 
+// init's file, changed only in what a test needs in order to run it and to observe it.
 Settings default_settings(const Cluster& cluster, const std::string& folder, int port) {
   Settings settings{
       {"listen_addresses", "'127.0.0.1'"},
@@ -44,29 +46,14 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
       {"pcp_socket_dir", quoted(folder)},
       {"pid_file_name", quoted(folder + "/pgweir.pid")},
       {"work_dir", quoted(folder)},
-      {"backend_clustering_mode", "streaming_replication"},
-      {"num_init_children", "2"},
-      {"enable_pool_hba", "off"},
-      {"pool_passwd", quoted(folder + "/pool_passwd")},
-      {"sr_check_user", "'weir_check'"},
-      {"sr_check_database", "'app'"},
-      {"health_check_user", "'weir_check'"},
-      {"health_check_database", "'app'"},
-      {"health_check_period", "1"},
-      {"auto_promote", "off"}, // the shared servers keep their roles
-      // Otherwise a login during an outage would depend on how long the test has run.
-      {"login_cache_ttl", "1h"},
-      // Otherwise the node of a read would depend on the time since the last write.
-      {"causal_reads", "off"},
       {"log_per_node_statement", "on"},
       {"log_line_prefix", "'%m [%p] %P '"},
+      // Otherwise the number of server logins would depend on how long the test has run.
+      {"login_cache_ttl", "1h"},
   };
-  for (int node = 0; node < kNodes; ++node) {
-    const std::string n = std::to_string(node);
-    settings["backend_hostname" + n] = "'127.0.0.1'";
-    settings["backend_port" + n] = std::to_string(cluster.port(node));
-    settings["backend_weight" + n] = node == 0 ? "0" : "1";
-  }
+  settings.merge(init_settings(cluster));
+  settings.erase("http_port");
+  settings.erase("logfile");
   return settings;
 }
 
@@ -104,7 +91,11 @@ bool program_is_sanitized() {
 Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
     : cluster_(cluster), folder_(make_folder("w")), port_(reserve_port()),
       settings_(default_settings(cluster, folder_, port_)) {
-  for (const auto& [name, value] : changes) set(name, value);
+  const auto mode = changes.find("causal_reads");
+  if (mode == changes.end() || mode->second.empty()) settings_["causal_reads_timeout"] = "10s";
+  const bool is_pgpool_run = std::getenv("PGWEIR_TEST_PGPOOL_DEFAULTS") != nullptr;
+  for (const auto& [name, value] : is_pgpool_run ? with_pgpool_defaults(changes) : changes)
+    set(name, value);
   if (std::getenv("PGWEIR_TEST_HOST_ENTRY") != nullptr) {
     for (const auto& [name, value] : with_host_entry(cluster)) set(name, value);
     if (settings_.contains("admin_users") && !settings_.contains("auth_type")) {
@@ -154,7 +145,7 @@ Settings with_host_entry(const Cluster& cluster, Settings settings) {
     for (const char* name : {"backend_hostname", "backend_port", "backend_weight"})
       settings[name + std::to_string(node)] = "";
   }
-  settings["sr_check_user"] = settings["health_check_user"] = "";
+  settings["sr_check_user"] = "";
   settings[kAnyDatabase] = "host=127.0.0.1 port=" + std::to_string(cluster.port(0));
   return settings;
 }

@@ -42,8 +42,9 @@ bool program_is_sanitized();
 // event that it has not declared: see provoked_events.h.
 class Pgweir {
 public:
-  // Defaults: the three nodes with weights 0, 1, 1 (reads go to standbys alone), two children,
-  // log_per_node_statement.
+  // Runs the file of "pgweir init" (init_settings.h) with `changes`, and logs each statement.
+  // Unless they set causal_reads, a read waits up to 10 s for a standby that is behind, so that
+  // its node does not depend on the speed of the machine.
   explicit Pgweir(const Cluster& cluster, const Settings& changes = {});
   ~Pgweir();
   Pgweir(const Pgweir&) = delete;

@@ -1,0 +1,18 @@
+// The parameters that "pgweir init" writes, from which every Pgweir of a test starts.
+// test/core/init_test.cc keeps them equal to the program's output.
+#pragma once
+
+#include "test/support/pgweir.h"
+
+namespace weir::test {
+
+// For a run as weir_check on two cores. That role may not install a password lookup, so the
+// servers check the clients' passwords, and auto_promote is off.
+Settings init_settings(const Cluster& cluster);
+
+// Adds the changes that give the defaults of a pgpool.conf instead: session pooling without a pool
+// size, causal_reads = session, server_loss_action = error, and so on. With
+// PGWEIR_TEST_PGPOOL_DEFAULTS set, every Pgweir does that.
+Settings with_pgpool_defaults(Settings changes = {});
+
+} // namespace weir::test
