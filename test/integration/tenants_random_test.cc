@@ -61,6 +61,8 @@ protected:
     RawClient& client = pick(2) == 0 ? twins.direct : twins.pooled;
     EXPECT_EQ(outline(client.ask(msg::query(std::string("ALTER TABLE ") + kChanges.at(pick(4))))),
               "C:ALTER TABLE Z:I");
+    // causal_reads = global does not cover a direct change, so a standby could have the old type.
+    if (&client == &twins.direct) cluster_.wait_replayed();
   }
 
   void step(Twins& twins) {

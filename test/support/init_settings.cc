@@ -36,7 +36,13 @@ Settings init_settings(const Cluster& cluster) {
   return settings;
 }
 
+Settings with_patient_reads(Settings changes) {
+  if (!changes.contains("causal_reads")) changes.emplace("causal_reads_timeout", "10s");
+  return changes;
+}
+
 Settings with_pgpool_defaults(Settings changes) {
+  changes = with_patient_reads(std::move(changes));
   for (const auto& [name, value] : behavior()) changes.emplace(name, "");
   return changes;
 }

@@ -10,8 +10,12 @@ namespace weir::test {
 // servers check the clients' passwords, and auto_promote is off.
 Settings init_settings(const Cluster& cluster);
 
-// Adds the changes that give the defaults of a pgpool.conf instead: session pooling without a pool
-// size, causal_reads = session, server_loss_action = error, and so on. With
+// Lets a read wait 10 s for a standby that is behind, so that its node does not depend on the speed
+// of the machine. Not if `changes` name causal_reads: that test is about such reads.
+Settings with_patient_reads(Settings changes);
+
+// Also adds the changes that give the defaults of a pgpool.conf instead: session pooling without a
+// pool size, causal_reads = session, server_loss_action = error, and so on. With
 // PGWEIR_TEST_PGPOOL_DEFAULTS set, every Pgweir does that.
 Settings with_pgpool_defaults(Settings changes = {});
 

@@ -91,11 +91,9 @@ bool program_is_sanitized() {
 Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
     : cluster_(cluster), folder_(make_folder("w")), port_(reserve_port()),
       settings_(default_settings(cluster, folder_, port_)) {
-  const auto mode = changes.find("causal_reads");
-  if (mode == changes.end() || mode->second.empty()) settings_["causal_reads_timeout"] = "10s";
   const bool is_pgpool_run = std::getenv("PGWEIR_TEST_PGPOOL_DEFAULTS") != nullptr;
-  for (const auto& [name, value] : is_pgpool_run ? with_pgpool_defaults(changes) : changes)
-    set(name, value);
+  const auto complete = is_pgpool_run ? with_pgpool_defaults : with_patient_reads;
+  for (const auto& [name, value] : complete(changes)) set(name, value);
   if (std::getenv("PGWEIR_TEST_HOST_ENTRY") != nullptr) {
     for (const auto& [name, value] : with_host_entry(cluster)) set(name, value);
     if (settings_.contains("admin_users") && !settings_.contains("auth_type")) {

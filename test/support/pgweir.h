@@ -42,9 +42,8 @@ bool program_is_sanitized();
 // event that it has not declared: see provoked_events.h.
 class Pgweir {
 public:
-  // Runs the file of "pgweir init" (init_settings.h) with `changes`, and logs each statement.
-  // Unless they set causal_reads, a read waits up to 10 s for a standby that is behind, so that
-  // its node does not depend on the speed of the machine.
+  // Runs the file of "pgweir init" with `changes` and patient reads (init_settings.h), and logs
+  // each statement.
   explicit Pgweir(const Cluster& cluster, const Settings& changes = {});
   ~Pgweir();
   Pgweir(const Pgweir&) = delete;
