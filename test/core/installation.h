@@ -20,6 +20,11 @@ protected:
   Installation() {
     Connection(cluster_.conninfo(0, "postgres"))
         .must("CREATE TABLE rows (id text); GRANT ALL ON rows TO PUBLIC");
+    for (int node = 0; node < kNodes; ++node) {
+      Connection server(cluster_.conninfo(node, "postgres"));
+      server.must("ALTER SYSTEM SET synchronous_commit = on"); // PostgreSQL's default
+      server.must("SELECT pg_reload_conf()");
+    }
     for (const int standby : {1, 2}) delay_replay(cluster_, standby, "20ms");
   }
 
@@ -76,6 +81,7 @@ protected:
     const auto is_healthy = [this] {
       const std::string state = console("SHOW POOL_FAILOVER").text();
       return state.find("armed") != std::string::npos &&
+             column("SHOW POOL_FAILOVER", "data_loss") == "none" &&
              Connection(cluster_.conninfo(0, "postgres"))
                      .value("SELECT count(*) FROM pg_stat_replication "
                             "WHERE sync_state = 'quorum'") == "2";
