@@ -75,7 +75,7 @@ TEST(Balancing, the_statements_of_one_session_follow_the_weights) {
 TEST(Balancing, a_standby_without_weight_gets_no_statement) {
   Stage stage(
       {{"statement_level_load_balance", "on"}, {"primary_weight", "1"}, {"backend_weight2", "0"}});
-  read_concurrently(stage, 1, 20); // pgweir looks up the table
+  warm_up(stage, {1});
   const std::vector<int> nodes = read_concurrently(stage, 1, 100);
   EXPECT_GE(std::ranges::count(nodes, 0), 30);
   EXPECT_GE(std::ranges::count(nodes, 1), 30);

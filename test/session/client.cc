@@ -98,14 +98,13 @@ void Client::cancel() {
       .send(msg::cancel_request(pid, cancel_key_.substr(sizeof pid)));
 }
 
-void warm_up(Stage& stage) {
+void warm_up(Stage& stage, std::set<int> standbys) {
   constexpr int kMostClients = 50;
-  std::set<int> nodes;
-  for (int i = 0; i < kMostClients && !(nodes.contains(1) && nodes.contains(2)); ++i) {
-    nodes.insert(Client(stage).node_of_read());
+  for (int i = 0; i < kMostClients && !standbys.empty(); ++i) {
+    standbys.erase(Client(stage).node_of_read());
     stage.run_for(std::chrono::milliseconds(50));
   }
-  ASSERT_TRUE(nodes.contains(1) && nodes.contains(2));
+  ASSERT_EQ(standbys, std::set<int>{});
   stage.network().clear_trace();
   stage.proxy().take_events();
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,6 @@ private:
 inline constexpr const char* kPlainRead = "SELECT v FROM plain WHERE id = 1";
 
 // Logs in and reads until every standby has run a read, so that lookups and server logins are over.
-void warm_up(Stage& stage);
+void warm_up(Stage& stage, std::set<int> standbys = {1, 2});
 
 } // namespace weir::test
