@@ -78,7 +78,10 @@ void WalSampler::follow_nodes() {
   for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
     const shmem::Node& row = view_.nodes.at(static_cast<std::size_t>(id));
     const bool primary = id == view_.primary;
-    const bool wanted = id < view_.count && row.keeps_connections() &&
+    // The transactions that a graceful detach waits for still read there.
+    const bool is_detaching =
+        !primary && row.status == shmem::NodeStatus::Up && row.admin == shmem::NodeAdmin::Draining;
+    const bool wanted = id < view_.count && (row.keeps_connections() || is_detaching) &&
                         (primary || row.role == shmem::NodeRole::Standby);
     const std::optional<ServerLogin> login = wanted ? login_(view_, id) : std::nullopt;
     if (primary && wanted && !login) primary_is_unreadable_ = true;

@@ -186,7 +186,8 @@ TEST_F(NodesTest, a_graceful_detach_waits_for_a_transaction) {
     return shown(weir, 1, "reason") ==
            "it will be detached when its connections are no longer in use";
   });
-  EXPECT_EQ(client.value(kRead), "row 1");
+  Connection(weir.conninfo()).must("INSERT INTO plain VALUES (0); DELETE FROM plain WHERE id = 0");
+  EXPECT_EQ(weir.node_of(client, kRead), 1) << "the standby is still known to replay writes";
   PQconsumeInput(console.raw());
   EXPECT_EQ(PQisBusy(console.raw()), 1) << "not yet";
   client.must("COMMIT");
