@@ -32,6 +32,11 @@ using Milliseconds = std::chrono::milliseconds;
 // each step takes several times as long.
 constexpr Milliseconds kLongestPause{2000};
 
+// A read that pg_terminate_backend() has hit is not run again.
+bool was_terminated(const Answer& read) {
+  return read.sqlstate == "57P01" && read.message.find("by an administrator") != std::string::npos;
+}
+
 // Clients that only read, so that no write holds them up: for how long did none of them get an
 // answer?
 class Readers {
@@ -46,6 +51,7 @@ public:
       if (thread.joinable()) thread.join();
   }
   int lost_connections() const { return lost_; }
+  int terminated_reads() const { return terminated_; }
   // Since it was last asked.
   Milliseconds longest_pause() {
     const std::lock_guard lock(mutex_);
@@ -68,8 +74,12 @@ private:
       }
       const Answer read = client->exec("SELECT v FROM plain WHERE id = 1");
       const std::lock_guard lock(mutex_);
-      if (read.ok()) note_pause();
-      if (!read.ok() && client->ok()) ++errors_["read " + read.text()];
+      if (read.ok())
+        note_pause();
+      else if (was_terminated(read))
+        ++terminated_;
+      else if (client->ok())
+        ++errors_["read " + read.text()];
     }
   }
   void note_pause() {
@@ -81,6 +91,7 @@ private:
   std::vector<std::thread> threads_;
   std::atomic<bool> stopping_{false};
   std::atomic<int> lost_{0};
+  std::atomic<int> terminated_{0};
   std::mutex mutex_;
   std::map<std::string, int> errors_;
   Clock::time_point last_read_ = Clock::now();
@@ -103,6 +114,7 @@ public:
   int written() const { return written_; }
   int read() const { return read_; }
   int lost_connections() const { return lost_; }
+  int terminated_reads() const { return terminated_; }
   std::set<std::string> confirmed() {
     const std::lock_guard lock(mutex_);
     return confirmed_;
@@ -139,13 +151,12 @@ private:
         if (write.sqlstate != "40001" && write.sqlstate != "40003" && client->ok())
           ++errors_["write " + write.text()];
       }
-      if (!read.ok()) {
-        // A read that terminate_everybody() has hit is not run again.
-        const bool was_terminated = read.message.find("by an administrator") != std::string::npos;
-        if (client->ok() && !was_terminated) ++errors_["read " + read.text()];
-        continue;
-      }
-      ++read_;
+      if (read.ok())
+        ++read_;
+      else if (was_terminated(read))
+        ++terminated_;
+      else if (client->ok())
+        ++errors_["read " + read.text()];
     }
   }
 
@@ -154,6 +165,7 @@ private:
   std::atomic<int> written_{0};
   std::atomic<int> read_{0};
   std::atomic<int> lost_{0};
+  std::atomic<int> terminated_{0};
   std::mutex mutex_;
   std::set<std::string> confirmed_;
   std::set<std::string> in_doubt_;
@@ -184,8 +196,10 @@ public:
   void terminate_everybody() {
     for (int node = 0; node < kNodes; ++node) {
       Connection super(cluster_.conninfo(node, "postgres", "postgres"));
-      super.must(
+      const Answer ended = super.exec(
           "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
+      ASSERT_TRUE(ended.ok()) << ended.text();
+      terminated_processes_ += static_cast<int>(ended.rows.size());
     }
   }
   void fill_standby() {
@@ -222,6 +236,7 @@ public:
   Cluster cluster_;
   std::unique_ptr<Pgweir> weir_;
   int killed_children_ = 0;
+  int terminated_processes_ = 0;
   Milliseconds verdict_{0};
 };
 
@@ -254,6 +269,9 @@ TEST_P(DrillTest, clients_go_on) {
   const auto hurt = [&](std::size_t which) {
     const auto lost = [&] { return crew.lost_connections() + readers.lost_connections(); };
     const int before = lost();
+    const auto terminated = [&] { return crew.terminated_reads() + readers.terminated_reads(); };
+    const int terminated_before = terminated();
+    terminated_processes_ = 0;
     verdict_ = Milliseconds{0};
     readers.longest_pause();
     (this->*faults[which].second)();
@@ -264,6 +282,8 @@ TEST_P(DrillTest, clients_go_on) {
     pauses[faults[which].first] = std::max(pauses[faults[which].first], pause);
     EXPECT_TRUE(which + 1 == faults.size() || lost() == before)
         << "connections lost by " << faults[which].first;
+    EXPECT_LE(terminated() - terminated_before, terminated_processes_)
+        << "reads got 57P01 from " << faults[which].first;
   };
   for (std::size_t i = 0; i < faults.size(); ++i) hurt(i);
   const char* seconds = std::getenv("WEIR_DRILL_SECONDS");
