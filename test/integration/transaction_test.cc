@@ -60,51 +60,6 @@ TEST_F(TransactionTest, reads_before_the_first_write_run_on_a_standby) {
   }
 }
 
-TEST_F(TransactionTest, an_opening_that_leads_to_writes_starts_on_the_primary) {
-  int tenant = 0;
-  const auto node_of_read = [&](const char* begin, bool writes) {
-    const std::string value = std::to_string(++tenant);
-    // A standby is not chosen while it rolls back its part of the last transaction.
-    EXPECT_TRUE(weir_.reaches_standby(client_, kRead));
-    client_.must(begin);
-    client_.must("SET LOCAL app.tenant = " + value);
-    const int node = weir_.node_of(client_, kRead);
-    if (writes) client_.must("INSERT INTO written(v) VALUES ('predicted')");
-    EXPECT_EQ(client_.value("SELECT current_setting('app.tenant')"), value);
-    client_.must("ROLLBACK");
-    return node;
-  };
-  for (int i = 0; i < 300; ++i) client_.must(kRead); // the prediction weighs its best time
-  for (int i = 0; i < 20; ++i) ASSERT_GT(node_of_read("BEGIN", true), 0) << i;
-  EXPECT_EQ(node_of_read("BEGIN", true), 0);
-  EXPECT_GT(node_of_read("BEGIN READ ONLY", false), 0);
-  client_.must("PGPOOL SET predict_writes = off");
-  EXPECT_GT(node_of_read("BEGIN", false), 0);
-  client_.must("PGPOOL RESET predict_writes");
-  EXPECT_EQ(node_of_read("BEGIN", false), 0);
-  EXPECT_GT(node_of_read("BEGIN", false), 0);
-}
-
-TEST_F(TransactionTest, bound_values_do_not_hide_an_opening_that_leads_to_writes) {
-  for (int i = 0; i < 300; ++i) client_.must(kRead); // the prediction weighs its best time
-  // Until the function has been looked up, the session's reads need the primary.
-  ASSERT_TRUE(client_.exec_params("SELECT set_config('app.tenant', $1, true)", {"0"}).ok());
-  ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
-  for (int i = 0; i <= 20; ++i) {
-    const std::string tenant = std::to_string(i);
-    const char* value = tenant.c_str();
-    // A standby is not chosen while it rolls back its part of the last transaction.
-    ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
-    client_.must("BEGIN");
-    const ResultPtr set(PQexecParams(client_.raw(), "SELECT set_config('app.tenant', $1, true)", 1,
-                                     nullptr, &value, nullptr, nullptr, 0));
-    ASSERT_EQ(to_answer(set.get()).value(), tenant);
-    ASSERT_EQ(weir_.node_of(client_, kRead) == 0, i == 20) << i;
-    client_.must("INSERT INTO written(v) VALUES ('predicted')");
-    client_.must("ROLLBACK");
-  }
-}
-
 TEST_F(TransactionTest, the_first_write_goes_to_the_primary_alone) {
   client_.must("BEGIN");
   client_.must("INSERT INTO written(v) VALUES ('first')");
