@@ -135,6 +135,16 @@ TEST_P(RoutesTest, the_standby_port_answers_as_a_standby_does) {
           .ok());
 }
 
+TEST_P(RoutesTest, pool_nodes_marks_a_standby_before_the_first_read_on_the_standby_port) {
+  start_routes({{"primary_weight", "100"}, {"exact_show_columns", "on"}});
+  const Answer nodes = reader().exec("SHOW POOL_NODES");
+  const auto column = static_cast<std::size_t>(
+      std::ranges::find(nodes.columns, "load_balance_node") - nodes.columns.begin());
+  ASSERT_EQ(nodes.rows.size(), 3U) << nodes.text();
+  EXPECT_EQ(nodes.rows[0].at(column), "false");
+  EXPECT_NE(nodes.rows[1].at(column), nodes.rows[2].at(column));
+}
+
 TEST_P(RoutesTest, jdbc_finds_each_target_server_type) {
   start_routes();
   const Output output = run(

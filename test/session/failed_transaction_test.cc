@@ -1,0 +1,40 @@
+// Errors inside a transaction that is not, or no longer, open on the primary alone.
+#include <gtest/gtest.h>
+
+#include "test/session/client.h"
+
+namespace weir::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST(FailedTransaction, a_lost_one_has_no_savepoint_to_return_to) {
+  Stage stage(Settings{{"server_loss_action", "error"}});
+  warm_up(stage);
+  Client client(stage);
+  ASSERT_EQ(client.query("BEGIN READ WRITE; SELECT 1"), "C:BEGIN T D:1 C:SELECT 1 Z:T");
+  stage.network().stop(0, 1ms);
+  EXPECT_EQ(client.query("SELECT 2"), "E:40001 Z:E");
+  EXPECT_EQ(client.query("ROLLBACK TO unknown"), "E:3B001 Z:E");
+  EXPECT_EQ(client.query("COMMIT"), "C:ROLLBACK Z:I");
+}
+
+TEST(FailedTransaction, a_pipeline_with_an_unknown_statement_leaves_the_standby) {
+  Stage stage;
+  warm_up(stage);
+  Client client(stage);
+  ASSERT_EQ(client.query("BEGIN"), "C:BEGIN Z:T");
+  ASSERT_EQ(client.query(kPlainRead), "T D:row 1 C:SELECT 1 Z:T");
+  client.send(msg::parse("", kPlainRead) + msg::bind("", "", {}) + msg::execute("") +
+              msg::bind("", "unknown", {}) + msg::execute("") + msg::sync());
+  EXPECT_EQ(client.read_reply(), "1 2 D:row 1 C:SELECT 1 E:26000 Z:E");
+  const std::vector<int> nodes = stage.network().nodes_of(kPlainRead);
+  ASSERT_EQ(nodes.size(), 2U);
+  EXPECT_GT(nodes[0], 0);
+  EXPECT_EQ(nodes[1], 0);
+  EXPECT_EQ(client.query("ROLLBACK"), "C:ROLLBACK Z:I");
+  EXPECT_GT(client.node_of_read(), 0);
+}
+
+} // namespace
+} // namespace weir::test
