@@ -9,6 +9,7 @@
 #include "test/support/etcd_server.h"
 #include "test/support/load.h"
 #include "test/support/pgweir.h"
+#include "test/support/pooled_backends.h"
 
 namespace weir::test {
 namespace {
@@ -46,9 +47,8 @@ protected:
     load.add(weir.conninfo(user), clients);
   }
   std::string connections(const std::string& user) {
-    return server.value(
-        "SELECT count(*) FROM pg_stat_activity WHERE application_name <> 'pgweir service' AND usename = '" +
-        user + "'");
+    return server.value("SELECT count(*) FROM pg_stat_activity WHERE " + kIsNoService +
+                        " AND usename = '" + user + "'");
   }
   void expect_split(int web, int batch) {
     expect_soon("web " + std::to_string(web) + ", batch " + std::to_string(batch), [&] {

@@ -13,6 +13,7 @@
 
 #include "test/support/meddler.h"
 #include "test/support/pgweir.h"
+#include "test/support/pooled_backends.h"
 #include "test/support/raw_client.h"
 
 namespace weir::test {
@@ -418,9 +419,8 @@ TEST_P(SoakTest, everybody_gets_what_is_its_own) {
     Connection owner(cluster.conninfo(0, "app", kDatabase));
     owner.must("CREATE TABLE crossing (token text)");
   }
-  const std::string lent =
-      "SELECT count(*) FROM pg_stat_activity WHERE datname = '" + kDatabase +
-      "' AND backend_type = 'client backend' AND application_name <> 'pgweir service'";
+  const std::string lent = "SELECT count(*) FROM pg_stat_activity WHERE datname = '" + kDatabase +
+                           "' AND backend_type = 'client backend' AND " + kIsNoService;
   Verdicts verdicts;
   std::atomic<bool> over = false;
   int most = 0;

@@ -12,6 +12,7 @@
 
 #include "test/support/load.h"
 #include "test/support/pgweir.h"
+#include "test/support/pooled_backends.h"
 
 namespace weir::test {
 namespace {
@@ -375,7 +376,8 @@ TEST_F(LimitsTest, a_connection_ends_while_it_is_handed_over) {
   ASSERT_TRUE(expect_soon("everybody served", [&] { return load.all_served(3); }));
   for (int round = 0; round < 60; ++round) {
     server.must(
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+        kIsNoService);
     const int before = load.done(0, 12);
     ASSERT_TRUE(expect_soon("work goes on", [&] { return load.done(0, 12) >= before + round % 7; }))
         << round;
@@ -392,7 +394,8 @@ TEST_F(LimitsTest, min_pool_size_over_all_children) {
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
   const auto there = [&] {
     return server.value(
-        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+        kIsNoService);
   };
   std::vector<std::unique_ptr<Connection>> clients;
   for (int i = 0; i < 6; ++i) {
@@ -408,7 +411,8 @@ TEST_F(LimitsTest, min_pool_size_over_all_children) {
   sampler.stop();
   EXPECT_LE(sampler.most_of("app", "app"), 6);
   server.must(
-      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+      kIsNoService);
   EXPECT_TRUE(expect_soon("three again", [&] { return there() == "3"; })) << there();
 }
 
@@ -421,7 +425,8 @@ TEST_F(LimitsTest, idle_ones_of_min_pool_size_stay) {
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
   const auto there = [&] {
     return server.value(
-        "SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+        "SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+        kIsNoService);
   };
   {
     std::vector<std::unique_ptr<Connection>> clients;
@@ -501,7 +506,8 @@ TEST_F(WaitingTest, a_lowered_limit_is_enforced) {
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
   const auto there = [&] {
     return server.value(
-        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+        kIsNoService);
   };
   const auto held = in_blocks(weir, 3);
   ASSERT_EQ(there(), "3");

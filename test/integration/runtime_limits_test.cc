@@ -11,6 +11,7 @@
 
 #include "test/support/load.h"
 #include "test/support/pgweir.h"
+#include "test/support/pooled_backends.h"
 
 namespace weir::test {
 namespace {
@@ -172,7 +173,8 @@ TEST_P(TransactionLimitsTest, a_lowered_limit_takes_idle_ones_first) {
   Connection server(cluster.conninfo(0, "postgres", "postgres"));
   const auto there = [&] {
     return server.value(
-        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'");
+        "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+        kIsNoService);
   };
   for (const Way& way : kWays) {
     const auto inside = clients(weir, 4, "BEGIN");
@@ -248,7 +250,8 @@ TEST_P(RuntimeLimitsTest, up_and_down_under_load) {
       most = std::max(
           most,
           std::stoi(server.value(
-              "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND application_name <> 'pgweir service'")));
+              "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND datname = 'app' AND " +
+              kIsNoService)));
     return most;
   };
   Load load;

@@ -14,6 +14,7 @@
 
 #include "test/support/cluster.h"
 #include "test/support/connection.h"
+#include "test/support/pooled_backends.h"
 
 namespace weir::test {
 
@@ -64,9 +65,8 @@ private:
     while (!stopping_) {
       const Answer answer = server.exec(
           "SELECT usename, datname, count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' "
-          "AND usename <> 'postgres' AND application_name <> 'pgweir service' AND usename <> 'weir_check' "
-          // A starting backend appears a moment before its application_name does.
-          "AND state IS NOT NULL GROUP BY 1, 2");
+          "AND usename <> 'postgres' AND usename <> 'weir_check' AND " +
+          kIsNoService + " GROUP BY 1, 2");
       EXPECT_TRUE(answer.ok()) << answer.text();
       if (!answer.ok()) return;
       take(answer);
