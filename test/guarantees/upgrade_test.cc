@@ -1,5 +1,6 @@
 // A pair is upgraded one machine at a time. It starts with PGWEIR_PREVIOUS_BINARY, or else with
 // the latest release.
+#include "test/support/init_settings.h"
 #include "test/support/paths.h"
 #include "test/support/vip_fixture.h"
 
@@ -22,7 +23,14 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
     GTEST_SKIP() << previous << " is missing; ./check builds it from the Git history";
   const std::string current = program_under_test();
   ::setenv("PGWEIR_TEST_BINARY", previous.c_str(), 1);
-  make(GetParam(), {{"causal_reads", ""}, {"login_cache_ttl", ""}});
+  // Only parameters that the first release has.
+  make(GetParam(), with_pgpool_defaults({{"pool_mode", "transaction"},
+                                         {"health_check_timeout", "3"},
+                                         {"backend_weight0", "0"},
+                                         {"primary_weight", ""},
+                                         {"synchronous_mode", ""},
+                                         {"causal_reads", ""},
+                                         {"login_cache_ttl", ""}}));
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
   const int first = holder();
   ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
