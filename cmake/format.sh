@@ -7,7 +7,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 if ! command -v clang-format-14 >/dev/null; then
-  echo "clang-format-14 is not installed: the layout was not looked at" >&2
+  echo "clang-format-14 is not installed: the layout was not checked" >&2
   exit 77
 fi
 
@@ -19,6 +19,6 @@ format() {
 if [ "${1:-}" != --check ]; then
   format -i
 elif ! format --dry-run -Werror; then
-  echo "Run cmake/format.sh to mend this." >&2
+  echo "Run cmake/format.sh to fix this." >&2
   exit 1
 fi
