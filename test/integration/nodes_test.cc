@@ -338,7 +338,9 @@ TEST_F(NodesTest, reads_go_on_while_the_primary_has_an_address_where_nobody_answ
     expect_soon("all are served", [&] { return load.all_served(20); });
     Connection writer(weir.conninfo());
     writer.must("INSERT INTO written(v) VALUES ('before it moves')");
-    writer.must(kRead); // without a primary, reads would wait for a write that no standby has
+    // Without a primary, reads would wait for a write that no standby is known to have.
+    writer.must("PGPOOL SET log_per_node_statement = on");
+    ASSERT_TRUE(weir.reaches_standby(writer, "SELECT count(*) FROM written"));
     const auto pause_behind = [&](const std::string& port) {
       weir.set("backend_port0", port);
       weir.reload();
