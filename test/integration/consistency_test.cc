@@ -115,7 +115,8 @@ TEST_P(ConsistencyTest, global_covers_ddl_for_reads_without_a_table) {
     await_lookup(reader, read);
     ASSERT_NE(direct_.exec(read).text(), before) << ddl;
     EXPECT_EQ(reader.exec(read).text(), direct_.exec(read).text()) << ddl;
-    EXPECT_GT(weir.node_of(reader, "SELECT 1"), 0) << ddl;
+    // Replay is still paused. The last read counts as a write while any of its names is unknown.
+    EXPECT_TRUE(weir.reaches_standby(reader, "SELECT 1")) << ddl;
   }
 }
 
