@@ -414,6 +414,7 @@ TEST(routing, encoding_names_as_clients_write_them) {
 // Size never pins: what a text does to its session is found out while it streams by.
 class LongStatementTest : public RoutingTest {
 protected:
+  explicit LongStatementTest(const Settings& settings = {}) : RoutingTest(settings) {}
   static std::string rows(const std::string& value) {
     std::string sql = "INSERT INTO written(v) VALUES (" + value + ")";
     while (sql.size() < 200000) sql += ", ('long')";
@@ -521,13 +522,23 @@ TEST_F(LongStatementTest, a_long_prepare_and_a_long_copy) {
   }));
 }
 
-TEST_F(LongStatementTest, but_what_it_may_hide_does) {
-  client_.must("SELECT set_config('search_path', 'other', false) WHERE 1 IN (" + numbers() + ")");
-  EXPECT_EQ(client_.value("SELECT v FROM plain WHERE id = 1"), "other 1");
-  EXPECT_TRUE(stays_on_primary(kRead));
-}
+class HiddenSettingTest : public LongStatementTest,
+                          public testing::WithParamInterface<std::string> {
+protected:
+  HiddenSettingTest() : LongStatementTest({{"pool_mode", GetParam()}}) {}
+};
 
-TEST_F(LongStatementTest, and_so_does_what_reads_what_a_long_string_makes) {
+// Transaction pooling reads the session's state from the server, and then releases the connection.
+TEST_P(HiddenSettingTest, a_long_statement_keeps_its_effect) {
+  client_.must("SELECT set_config('search_path', 'other', false) WHERE 1 IN (" + numbers() + ")");
+  EXPECT_EQ(client_.value(kRead), "other 1");
+  EXPECT_TRUE(GetParam() == "session" ? stays_on_primary(kRead) : reads_go_on());
+  EXPECT_EQ(client_.value(kRead), "other 1");
+}
+INSTANTIATE_TEST_SUITE_P(modes, HiddenSettingTest, testing::Values("session", "transaction"),
+                         [](const auto& mode) { return mode.param; });
+
+TEST_F(LongStatementTest, a_temporary_table_that_a_long_string_makes_is_found) {
   client_.must("CREATE TEMP TABLE hidden (v text); INSERT INTO hidden VALUES ('" +
                std::string(100000, 'x') + "')");
   for (int i = 0; i < 4; ++i) {
