@@ -61,7 +61,8 @@ TEST_F(ProcessTest, the_tree) {
 }
 
 TEST_F(ProcessTest, a_killed_child_is_replaced_and_only_its_clients_notice) {
-  Pgweir weir(cluster_, {{"num_init_children", "4"}});
+  // Transaction pooling need not spread the clients evenly over the children.
+  Pgweir weir(cluster_, {{"num_init_children", "4"}, {"pool_mode", "session"}});
   std::vector<std::unique_ptr<RawClient>> clients;
   for (int i = 0; i < 40; ++i) {
     clients.push_back(std::make_unique<RawClient>(weir.port()));
