@@ -57,6 +57,15 @@ void log_start(const config::Config& config, std::int64_t descriptor_limit, bool
             config.num_init_children);
 }
 
+// The handlers end with the Server. A signal after that would replace the exit status.
+void block_control_signals() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2})
+    sigaddset(&signals, number);
+  sigprocmask(SIG_BLOCK, &signals, nullptr);
+}
+
 } // namespace
 
 Server::Server(Accepted accepted, int ready_pipe, const StartFlags& flags, Activation activation)
@@ -163,6 +172,7 @@ int Server::run() {
   tick_.arm(kTick);
   shutdown_.set(loop_, [this] { await_shutdown(); });
   loop_.run();
+  block_control_signals();
   sockets_.unlink_files();
   pcp_sockets_.unlink_files(); // until now, so that a smart stop can be made a fast one
   // After -R the files belong to the successor.

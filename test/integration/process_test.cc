@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <memory>
 #include <set>
+#include <thread>
 
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
@@ -313,6 +314,16 @@ TEST_F(ProcessTest, immediate_stop) {
   ASSERT_TRUE(weir.wait_end().has_value());
   EXPECT_TRUE(busy.wait_closed());
   weir.expect_nothing_left();
+}
+
+TEST_F(ProcessTest, signals_during_the_exit_do_not_change_its_status) {
+  Pgweir weir(cluster_);
+  const auto deadline = std::chrono::steady_clock::now() + kPatience;
+  while (weir.running() && std::chrono::steady_clock::now() < deadline) {
+    weir.signal(SIGINT);
+    std::this_thread::sleep_for(std::chrono::microseconds(50)); // shorter than the exit
+  }
+  EXPECT_EQ(weir.wait_end(), 0);
 }
 
 TEST_F(ProcessTest, fast_after_smart) {

@@ -43,7 +43,6 @@ TEST_F(ReplicasTest, instances_that_share_a_port_see_each_others_writes) {
     ASSERT_TRUE(insert());
     EXPECT_EQ(kept.value(kCount), std::to_string(rows));
   }
-  weir_->stop(); // before its last client leaves, after which it would exit by itself
 }
 
 TEST(GradualDrainTest, clients_are_served_and_then_closed_between_transactions) {
