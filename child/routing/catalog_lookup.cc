@@ -338,7 +338,10 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
       log::info("catalog lookup in database \"{}\" failed for \"{}\": {}", database.name,
                 names.front().name,
                 rows ? "the result is too large or invalid" : rows.error().one_line());
-      database.rejected[id_of(names.front())] = now + kRejectedFor;
+      // A timeout may have come from a lock or a busy moment, which soon ends.
+      database.timeout_pause = std::clamp(2 * database.timeout_pause, kLookupRetry, kRejectedFor);
+      database.rejected[id_of(names.front())] =
+          now + (database.failing ? database.timeout_pause : kRejectedFor);
       database.known.erase(id_of(names.front()));
     }
     return;
@@ -346,6 +349,7 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
   const std::vector<lb::Missing> names = database.graph->names();
   database.graph->add(std::move(*objects), *versions);
   take_facts(database);
+  if (database.graph == nullptr) database.timeout_pause = {};
   const Monotonic end = monotonic_now(); // the loop's clock does not include the analysis
   database.spent += end - database.sent_at;
   if (!is_expensive(database.name, names)) return;

@@ -85,6 +85,7 @@ private:
     Monotonic graph_since{};
     std::uint64_t epoch = 0; // of the shared facts at graph_since
     Monotonic retry_at{};
+    std::chrono::seconds timeout_pause{}; // doubles until a lookup is complete
     Monotonic waits_since{}; // where names are put off: the first of those that wait was met
     Monotonic last_name{};   // ... and the last
   };

@@ -71,6 +71,22 @@ TEST_F(ServiceTest, a_blocked_reset_is_cancelled_and_frees_its_pool_slot) {
   EXPECT_TRUE(Connection(weir.conninfo()).exec("SELECT txid_current()").ok());
 }
 
+// A cancel request has the same SQLSTATE as statement_timeout.
+TEST_F(ServiceTest, a_lookup_that_has_timed_out_is_repeated_soon) {
+  Pgweir weir(cluster_, {{"pool_mode", "session"}, {"internal_query_timeout", "60000"}});
+  Connection reader(weir.conninfo());
+  const std::string read = "SELECT count(*) FROM plain";
+  block_lookups();
+  expect_soon("a failed lookup of the table", [&] {
+    reader.must(read);
+    server_.must(std::string("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE ") +
+                 kBlockedLookup);
+    return weir.logged("failed for \"plain\": canceling statement");
+  });
+  locker_.must("ROLLBACK");
+  EXPECT_TRUE(weir.reaches_standby(reader, read));
+}
+
 TEST_F(ServiceTest, a_frozen_lookup_does_not_hold_the_pool) {
   Pgweir weir(cluster_, pooled({{"default_pool_size", "1"}, {"internal_query_timeout", "3000"}}));
   Connection reader(weir.conninfo());
