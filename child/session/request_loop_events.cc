@@ -142,6 +142,7 @@ void RequestLoop::on_backend_failed(int node, const AcquireFailure& failure) {
 }
 
 void RequestLoop::start(SetupQueryPtr query) {
+  if (query->companion != nullptr) start(std::move(query->companion));
   if (query->handler) set_phase(ClientState::Preparing);
   core.runner.start(std::move(query), [this](SetupQuery& done, InternalResult& result) {
     on_setup_done(done, result);
@@ -155,7 +156,9 @@ void RequestLoop::roll_back_abandoned() {
 void RequestLoop::on_setup_done(SetupQuery& query, InternalResult& result) {
   setup.on_result(query.backend, result);
   if (!query.handler) {
-    if (result.error) lose(query.backend, *result.error, CloseCause::SetupFailed);
+    if (query.listener) query.listener(result);
+    const bool is_unusable = query.listener ? result.lost : result.error.has_value();
+    if (is_unusable) lose(query.backend, *result.error, CloseCause::SetupFailed);
     release();
     return resume();
   }

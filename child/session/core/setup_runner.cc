@@ -58,6 +58,7 @@ SetupQueryPtr setup_sync(Backend& backend) {
 
 void SetupRunner::start(SetupQueryPtr query, Done done) {
   Backend& backend = query->backend;
+  query->sent_at = client_.now();
   if (!query->keeps_unnamed) backend.prepared.erase(std::string());
   auto finished = [this, &backend, user = backend.user(),
                    done = std::move(done)](InternalResult& result) {

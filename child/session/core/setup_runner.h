@@ -30,6 +30,11 @@ struct SetupQuery {
   bool keeps_unnamed = false; // the server's unnamed statement survives it
   bool takes_locks = false;   // it prepares a client's statement, which may wait behind DDL
   bool handles_loss = false;  // the handler is also called if the connection is lost
+  // For a query in the background: gets its result, and deals with any error but a loss.
+  std::function<void(const InternalResult&)> listener{};
+  // A query in the background on another connection, which is sent at the same time.
+  std::unique_ptr<SetupQuery> companion{};
+  Monotonic sent_at{};
 };
 // Null: there is nothing to do.
 using SetupQueryPtr = std::unique_ptr<SetupQuery>;

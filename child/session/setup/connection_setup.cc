@@ -204,7 +204,9 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend, const Batch& b
     return takes_snapshot && !core_.transaction.ties().any() ? SetupOutcome::Continue
                                                              : SetupOutcome::Moved;
   };
-  return setup_messages(backend, std::move(messages), opened, count);
+  auto query = setup_messages(backend, std::move(messages), opened, count);
+  if (takes_snapshot) query->companion = visibility_.query_recent_commits(backend);
+  return query;
 }
 
 void ConnectionSetup::on_opened(Backend& backend) {

@@ -1,5 +1,6 @@
 #include "child/session/setup/visibility_wait.h"
 
+#include "child/state/hidden_commits.h"
 #include "common/base/ascii.h"
 
 namespace weir::child {
@@ -15,6 +16,15 @@ std::string numbers_in(const InternalResult& result, std::string_view separators
     return is_digit(c) || separators.find(c) != separators.npos;
   };
   return std::ranges::all_of(text, is_valid) ? text : std::string();
+}
+
+std::string recent_commits_sql() {
+  return fmt::format(
+      "SELECT pg_catalog.concat(a, ':', b, ':', (SELECT pg_catalog.string_agg(x::pg_catalog.text, ',') "
+      "FROM pg_catalog.generate_series(GREATEST(a, b - {}), b - 1) x "
+      "WHERE pg_catalog.txid_status(x) <> 'committed')) FROM pg_catalog.txid_current_snapshot() s, "
+      "pg_catalog.txid_snapshot_xmin(s) a, pg_catalog.txid_snapshot_xmax(s) b",
+      kRecentTransactions);
 }
 
 // txid_status() rejects an ID that the standby has not reached.
@@ -69,19 +79,58 @@ void VisibilityWait::give_up(const InternalResult& result) {
         result.error->one_line());
 }
 
+// Null if that node needs no query, or its connection is gone.
+Backend* VisibilityWait::standby_to_query(int node, const Backend& primary) const {
+  const bool is_unconfirmed =
+      core_.transaction.split().unconfirmed().test(static_cast<std::size_t>(node));
+  const bool is_read_only = node == core_.transaction.ties().node();
+  return is_unconfirmed && !is_read_only && node != primary.node() ? core_.connections.at(node)
+                                                                   : nullptr;
+}
+
+SetupQueryPtr VisibilityWait::query_recent_commits(const Backend& primary) {
+  if (core_.transaction.ties().any()) return nullptr;
+  for (int node = 0; node < client_.nodes().count; ++node) {
+    Backend* standby = standby_to_query(node, primary);
+    if (standby == nullptr || core_.connections.is_busy(*standby)) continue;
+    if (node == core_.transaction.node()) core_.transaction.detach();
+    auto query = setup_sql(*standby, after_rollback(*standby, recent_commits_sql()));
+    recent_ = {node, {}};
+    // A later batch may have read more than this result shows.
+    query->listener = [this, node](const InternalResult& result) {
+      if (recent_.node == node && !result.error) recent_.text = numbers_in(result, ":,");
+    };
+    return query;
+  }
+  return nullptr;
+}
+
+// False if the standby needs ask_standby().
+bool VisibilityWait::compare_recent_commits() {
+  const auto hidden = hidden_commits(snapshot_, recent_.text);
+  if (hidden) add_hidden(fmt::format("{}", fmt::join(*hidden, ",")));
+  return hidden.has_value();
+}
+
+void VisibilityWait::add_hidden(std::string_view ids) {
+  if (!ids.empty() && !hidden_.empty()) hidden_ += ',';
+  hidden_ += ids;
+}
+
 Step VisibilityWait::next(Backend& primary) {
   SplitState& split = core_.transaction.split();
   for (int node = 0; node < client_.nodes().count; ++node) {
     if (!split.unconfirmed().test(static_cast<std::size_t>(node))) continue;
-    Backend* standby = core_.connections.at(node);
-    // A tied transaction is READ ONLY.
-    if (standby == nullptr || standby == &primary || node == core_.transaction.ties().node()) {
+    Backend* standby = standby_to_query(node, primary);
+    if ((node == recent_.node && compare_recent_commits()) || standby == nullptr) {
       split.confirm(node);
     } else if (snapshot_.empty()) {
-      return Step::run(setup_check(primary, {kSnapshot}, [this](InternalResult& result) {
+      auto query = setup_check(primary, {kSnapshot}, [this](InternalResult& result) {
         on_snapshot(result);
         return result.status == 'T' ? SetupOutcome::Continue : SetupOutcome::Refuse;
-      }));
+      });
+      query->companion = query_recent_commits(primary);
+      return Step::run(std::move(query));
     } else {
       return core_.connections.is_busy(*standby) ? Step::Wait : Step::run(ask_standby(*standby));
     }
@@ -90,17 +139,17 @@ Step VisibilityWait::next(Backend& primary) {
   return std::exchange(has_polled_, false) ? Step::Sleep : Step::run(poll(primary));
 }
 
-// It also rolls back the standby's copy of the transaction.
+std::string VisibilityWait::after_rollback(Backend& standby, std::string sql) const {
+  if (standby.status == 'I') return sql;
+  standby.applied = std::min(standby.applied, core_.state.block_version());
+  return "ROLLBACK; " + std::move(sql);
+}
+
 SetupQueryPtr VisibilityWait::ask_standby(Backend& standby) {
-  std::string sql = committed_among_hidden(snapshot_);
-  if (standby.status != 'I') {
-    sql.insert(0, "ROLLBACK; ");
-    standby.applied = std::min(standby.applied, core_.state.block_version());
-  }
+  const std::string sql = after_rollback(standby, committed_among_hidden(snapshot_));
   return setup_sql(standby, sql, [this, node = standby.node()](InternalResult& result) {
     core_.transaction.split().confirm(node);
-    if (const std::string found = numbers_in(result, ","); !found.empty())
-      hidden_ += (hidden_.empty() ? "" : ",") + found;
+    add_hidden(numbers_in(result, ","));
     if (result.error) give_up(result);
     return SetupOutcome::Continue;
   });

@@ -2,8 +2,9 @@
 // synchronous standby. Before a transaction that has read there continues on the primary, this
 // finds such commits and waits for them. Otherwise an UPDATE could miss a row that was just read.
 //
-// The primary's snapshot gives the transactions that it hides, and the standby says which of those
-// it has seen commit. So the result is exact, also for writers that do not use pgweir.
+// Both servers are queried at the same time: the primary for the transactions that it hides, and
+// the standby for those that it has seen commit. Only an old transaction needs a second query
+// there. The result is exact, also for writers that do not use pgweir.
 #pragma once
 
 #include "child/session/core/session_core.h"
@@ -24,14 +25,28 @@ public:
   // they fail, its status is 'T'.
   static std::span<const std::string_view> snapshot_statements();
   void on_snapshot(const InternalResult& result);
+  // The companion of that query. It rolls back the standby's copy of the transaction, which is
+  // deferred from then on. Null if no standby can be queried now.
+  SetupQueryPtr query_recent_commits(const Backend& primary);
 
   void next_batch() {
     snapshot_.clear();
+    recent_ = {};
     hidden_.clear();
     has_polled_ = false;
   }
 
 private:
+  // What a standby has returned to query_recent_commits().
+  struct RecentCommits {
+    int node = -1;
+    std::string text; // see hidden_commits()
+  };
+
+  Backend* standby_to_query(int node, const Backend& primary) const;
+  bool compare_recent_commits();
+  std::string after_rollback(Backend& standby, std::string sql) const;
+  void add_hidden(std::string_view ids);
   SetupQueryPtr ask_standby(Backend& standby);
   SetupQueryPtr poll(Backend& primary);
   void give_up(const InternalResult& result);
@@ -40,6 +55,7 @@ private:
   const ClientContext& client_;
   std::string snapshot_; // the primary's, as xmin:xmax:xip
   std::string hidden_;   // transaction IDs, separated by commas
+  RecentCommits recent_;
   bool has_polled_ = false;
 };
 
