@@ -235,6 +235,7 @@ void Backend::on_readable() {
   if (got.outcome != Stream::Outcome::Data) {
     return read_failed(got.outcome);
   }
+  if (ignored.outstanding() > 0) return receive_filtered(scratch.subspan(kept, got.count));
   received_ += got.count;
   left_over_.clear();
   offer(Bytes(scratch.data(), kept + got.count));
@@ -247,13 +248,29 @@ bool Backend::look() {
   const Stream::ReadResult got = stream_->read(bytes);
   if (got.outcome == Stream::Outcome::WouldBlock) return false;
   if (got.outcome == Stream::Outcome::Data) {
-    received_ += got.count;
-    left_over_.append(as_text(Bytes(bytes.data(), got.count)));
-    poke();
+    receive_filtered(Bytes(bytes.data(), got.count));
   } else {
     read_failed(got.outcome);
   }
   return true;
+}
+
+void Backend::receive_filtered(Bytes bytes) {
+  const std::size_t before = left_over_.size();
+  const bool is_usable = ignored.filter(bytes, left_over_);
+  received_ += left_over_.size() - before;
+  if (is_usable) return poke();
+  lost(make_error(sqlstate::kConnectionFailure, name() + " could not end a transaction"),
+       CloseCause::ResetFailed);
+}
+
+void Backend::anticipate(Bytes reply) {
+  ignored.expect();
+  status = 'I';
+  if (reply.empty()) return;
+  received_ += reply.size();
+  left_over_.insert(0, as_text(reply)); // the rest is a part of a message that comes unasked
+  poke();
 }
 
 void Backend::poke() {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "child/backend/backend_services.h"
+#include "child/protocol/ignored_replies.h"
 #include "child/protocol/reported_parameters.h"
 #include "child/protocol/result_shape.h"
 #include "child/protocol/server_statements.h"
@@ -141,6 +142,9 @@ public:
   void send_soon(Bytes bytes) {
     if (stream_) stream_->write_soon(bytes);
   }
+  // The last request has ended the transaction and cannot fail, so its reply is not awaited: the
+  // user gets `reply` now, in place of the server's. If it fails after all, the connection is lost.
+  void anticipate(Bytes reply);
   std::size_t pending() const { return stream_ ? stream_->pending() : 0; }
   // Only while alive().
   Stream& stream() { return *stream_; }
@@ -200,6 +204,7 @@ public:
   std::int32_t pid = 0;
   std::string cancel_key; // as the server sent it; never leaves this process
   ReportedParameters parameters;
+  IgnoredReplies ignored; // see anticipate()
   Monotonic connected_at;
   Monotonic released_at;
   std::uint64_t uses = 0;
@@ -251,6 +256,7 @@ private:
   void let_go(bool over, CloseCause cause);
   void count_close(CloseCause cause);
   void offer(Bytes bytes);
+  void receive_filtered(Bytes bytes);
   void read_failed(Stream::Outcome outcome);
 
   const BackendServices& services_;

@@ -39,7 +39,7 @@ bool HandOver::may_give(const Backend& backend) const {
   return backend.alive() && backend.tls() == nullptr && backend.quiet() && backend.lease >= 0 &&
          backend.pid > 0 && backend.state() == BackendState::Idle && backend.status == 'I' &&
          !backend.tainted() && !named && backend.key().is_default() &&
-         !backend.has_buffered_input();
+         !backend.has_buffered_input() && !backend.ignored.is_mid_message();
 }
 
 bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& call) {
@@ -72,10 +72,12 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.baseline = backend->baseline;
   parcel.outside_ddl = backend->outside_ddl;
   parcel.custom_settings = backend->custom_settings;
+  parcel.ignored_replies = backend->ignored.outstanding();
   const std::string bytes = encode_parcel(parcel);
   if (bytes.size() > kMaxParcelBytes) return false;
   backend->set_user(nullptr);
   backend->pause_reading();
+  backend->stream().send_queued(); // the end of its last transaction
   cache_.leases().begin_handing(*backend);
   if (!services_.siblings.send(call.waiter_child, Siblings::Kind::Connection, bytes,
                                backend->fd())) {
@@ -164,6 +166,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->baseline = std::move(parcel.baseline);
   backend->outside_ddl = parcel.outside_ddl;
   backend->custom_settings = parcel.custom_settings;
+  backend->ignored = IgnoredReplies(static_cast<std::uint32_t>(parcel.ignored_replies));
   backend->take_over(std::move(arrived.fd));
   cache_.leases().bind(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);

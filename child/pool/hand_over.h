@@ -58,6 +58,7 @@ struct Parcel {
   Baseline baseline = {};
   std::uint64_t outside_ddl = 0;
   parser::SettingBits custom_settings = 0;
+  std::uint64_t ignored_replies = 0; // see Backend::anticipate()
   bool operator==(const Parcel& other) const;
 };
 

@@ -82,6 +82,10 @@ public:
   std::uint32_t describing() const { return describing_; } // Describes that are
   // What is outstanding, in order, without what pgweir itself has sent.
   std::vector<Sent> outstanding() const;
+  // The same with pgweir's own messages, and as the server gets them.
+  template <typename Visit> void each_queued(Visit visit) const {
+    for (std::size_t i = head_; i < queue_.size(); ++i) visit(queue_[i].what);
+  }
   void clear();
 
 private:

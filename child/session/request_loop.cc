@@ -1,5 +1,7 @@
 #include "child/session/request_loop.h"
 
+#include "child/session/relay/early_end.h"
+
 #include "common/base/invariant.h"
 
 namespace weir::child {
@@ -117,7 +119,9 @@ Step RequestLoop::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
     return Step::Wait;
   }
   set_phase(ClientState::InExchange);
+  const std::string_view end_tag = known_end_tag(core, backend, batch);
   on_send(backend, batch, plan);
+  if (!end_tag.empty()) answer_end_early(core, backend, end_tag);
   return Step::Restart;
 }
 

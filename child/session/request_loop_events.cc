@@ -150,6 +150,7 @@ void RequestLoop::start(SetupQueryPtr query) {
 }
 
 void RequestLoop::roll_back_abandoned() {
+  setup.end_unused_anchor();
   while (auto rollback = setup.roll_back_abandoned()) start(std::move(rollback));
 }
 

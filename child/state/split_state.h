@@ -36,7 +36,14 @@ public:
     connection_ = connection;
     anchored_at_ = now;
   }
-  void set_anchor(Anchor anchor) { anchor_ = anchor; }
+  void set_anchor(Anchor anchor) {
+    anchor_ = anchor;
+    connection_ = 0;
+  }
+  // Once after the transaction has ended without using its anchor: that connection. Otherwise 0.
+  std::uint64_t take_unused_anchor() {
+    return anchor_ == Anchor::None ? std::exchange(connection_, 0) : 0;
+  }
 
   IdleTimeout idle_timeout() const { return idle_timeout_; }
   void set_idle_timeout(IdleTimeout state) { idle_timeout_ = state; }

@@ -52,12 +52,14 @@ bool ParameterReporter::record(std::string_view name, std::string_view value) {
   if (std::string* known = reported_value(own_, name)) {
     if (*known == value) return false;
     *known = value;
+    has_changed_ = true;
     return true;
   }
   const std::string* shared = reported_value(client_.login->parameters, name);
   if ((shared != nullptr && *shared == value) || own_.size() >= ReportedParameters::kMaxNames)
     return false;
   own_.emplace_back(name, value);
+  has_changed_ = true;
   return true;
 }
 

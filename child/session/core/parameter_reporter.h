@@ -25,6 +25,9 @@ public:
   // Updates and sends one value, or all that the connection has reported.
   void report(const Backend& backend, std::string_view name, std::string_view value);
   void report_all(const Backend& backend);
+  bool has_changed_in_transaction() const { return has_changed_; }
+  void on_transaction_end() { has_changed_ = false; }
+
   // The connection was opened with the role and database defaults that the client knows.
   bool knows_defaults(const Backend& backend) const {
     return login_change_ == backend.login_change;
@@ -43,6 +46,7 @@ private:
   ClientWriter& output_;
   ParameterList own_;
   std::uint64_t login_change_ = 0; // see login_defaults.h
+  bool has_changed_ = false;
 };
 
 } // namespace weir::child

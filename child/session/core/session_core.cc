@@ -74,7 +74,9 @@ void SessionCore::on_finished(Outcome outcome) {
     attempt = {};
     parameters.invalidate();
   }
-  if (exchange.at_sync_point()) output.drop_held();
+  if (!exchange.at_sync_point()) return;
+  output.drop_held();
+  if (transaction.idle()) parameters.on_transaction_end();
 }
 
 std::pair<std::optional<Error>, Monotonic> SessionCore::check_timers(Monotonic now) {

@@ -78,6 +78,17 @@ void AnchorSetup::on_continued() {
   if (split_.idle_timeout() == IdleTimeout::Lifted) split_.set_idle_timeout(IdleTimeout::Running);
 }
 
+void AnchorSetup::end_unused() {
+  const std::uint64_t serial = split_.take_unused_anchor();
+  if (serial == 0) return;
+  Backend* anchor = core_.connections.find([serial](Backend& one) { return one.serial == serial; });
+  if (anchor == nullptr || anchor->status == 'I' || core_.is_in_use(*anchor)) return;
+  std::string message;
+  wire::encode_query(message, "ROLLBACK");
+  anchor->send(message);
+  anchor->anticipate({});
+}
+
 SetupQueryPtr AnchorSetup::adjust_idle_timeout(Backend& backend, const Batch& batch) {
   const auto run = [](Backend& primary, std::string_view sql) {
     return setup_sql(primary, sql, [](InternalResult& result) {

@@ -17,6 +17,8 @@ public:
   std::vector<std::string> continuation() const;
   // Call when continuation() has run.
   void on_continued();
+  // Rolls back an anchor whose transaction has ended elsewhere, without waiting for the reply.
+  void end_unused();
   // Before a batch on any connection. Lifts the primary's idle timeout if the batch runs elsewhere,
   // and otherwise restores it. Null if there is nothing to do.
   SetupQueryPtr adjust_idle_timeout(Backend& backend, const Batch& batch);

@@ -35,6 +35,7 @@ public:
   }
   // The next round trip, while SplitRules::needs_anchor(). See AnchorSetup.
   SetupQueryPtr open_anchor(Backend& primary, const Batch& batch);
+  void end_unused_anchor() { anchor_.end_unused(); }
   // Rolls back a transaction that the session has left on a connection: on a standby, in the
   // background.
   SetupQueryPtr roll_back_abandoned() const;

@@ -40,6 +40,7 @@ public:
   // Forwards the notifications that came with the result.
   void on_result(const Backend& backend, const InternalResult& result);
   // See ConnectionSetup.
+  void end_unused_anchor() { connection.end_unused_anchor(); }
   SetupQueryPtr roll_back_abandoned() const { return connection.roll_back_abandoned(); }
   SetupQueryPtr keep_tied_standby() const { return connection.keep_tied_standby(); }
   // Next if the connections can be released, a Query that must run first, or Wait.
