@@ -120,6 +120,7 @@ void Connector::compare_defaults(Attempt& attempt) {
 }
 
 void Connector::check(Job job) {
+  job.backend->prepared.erase(std::string()); // a Query destroys the unnamed statement
   Attempt& attempt = attempts_.emplace_back(Attempt{std::move(job), nullptr});
   query(attempt, check_query(services_.runtime.config()), [this, &attempt](const auto& result) {
     if (!result.lost && !result.error && result.status == 'I')

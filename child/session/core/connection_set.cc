@@ -80,7 +80,21 @@ void ConnectionSet::withdraw() {
 
 Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
   waiter_ = nullptr;
+  if (backend->serial == unnamed_.serial) recover_unnamed(*backend);
   return *set_.emplace_back(std::move(backend));
+}
+
+void ConnectionSet::note_unnamed(const Backend& backend) {
+  if (backend.prepared.size() != 1) return;
+  const auto& [name, generation] = *backend.prepared.begin();
+  if (name.empty() && generation != 0) unnamed_ = {backend.serial, backend.uses, generation};
+}
+
+void ConnectionSet::recover_unnamed(Backend& backend) {
+  const LeftStatement left = std::exchange(unnamed_, {});
+  const auto there = backend.prepared.find(std::string_view());
+  if (backend.uses == left.uses + 1 && there != backend.prepared.end())
+    there->second = left.generation;
 }
 
 [[gnu::always_inline]] inline std::unique_ptr<Backend> ConnectionSet::take(Backend& backend) {
@@ -127,10 +141,12 @@ bool ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateI
   for (std::size_t i = set_.size(); i-- > 0;) {
     Backend& backend = *set_[i];
     backend.hold.finish();
-    if (!is_busy(backend) && (pin == Pin::None || !client_.is_home(backend)))
+    if (!is_busy(backend) && (pin == Pin::None || !client_.is_home(backend))) {
+      note_unnamed(backend);
       return_to_pool(client_.services.backends, take(backend), version, image);
-    else
+    } else {
       backend.hold.set_holder(pin);
+    }
   }
   // SHOW PINS counts each change of the reason.
   if (empty()) pin = Pin::None;

@@ -72,12 +72,23 @@ private:
   }
   std::unique_ptr<Backend> take(Backend& backend);
 
+  // The session's unnamed statement, on a connection that it has released. lib/pq binds it in the
+  // next request, and need not prepare it again if no other session has had that connection.
+  struct LeftStatement {
+    std::uint64_t serial = 0; // these two are the connection's
+    std::uint64_t uses = 0;
+    std::uint64_t generation = 0;
+  };
+  void note_unnamed(const Backend& backend);
+  void recover_unnamed(Backend& backend);
+
   const ClientContext& client_;
   SetupRunner& runner_;
   std::vector<std::unique_ptr<Backend>> set_;
   Backend* active_ = nullptr;
   BackendWaiter* waiter_ = nullptr;
   CustomSettingUse custom_settings_;
+  LeftStatement unnamed_;
   int requested_node_ = -1;
   Pin counted_pin_ = Pin::None;
 };
