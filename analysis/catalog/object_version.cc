@@ -141,6 +141,14 @@ std::string version_query(std::span<const CatalogRequest> requests) {
   return fmt::format("{}", fmt::join(queries, "\nUNION ALL "));
 }
 
+std::string version_assertion(std::span<const CatalogRequest> requests,
+                              std::span<const std::int64_t> versions) {
+  return fmt::format(
+      "SELECT CASE WHEN array_agg(coalesce(v, 0)::int8 ORDER BY i) = '{{{}}}' THEN '0' "
+      "ELSE 'pgweir: a definition has changed, so a read is routed again' END::int FROM ({}) s (i, v)",
+      fmt::join(versions, ","), version_query(requests));
+}
+
 // A client's statement waits for the query, so it gives up soon if a catalog is locked.
 std::string_view version_settings() {
   return "SELECT pg_catalog.concat(pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true), "

@@ -28,6 +28,9 @@ struct ObjectVersion {
 
 // One statement. It needs the settings of a lookup, or those of version_settings().
 std::string version_query(std::span<const CatalogRequest> requests);
+// The same as a statement that fails, with SQLSTATE 22P02, unless they have these versions.
+std::string version_assertion(std::span<const CatalogRequest> requests,
+                              std::span<const std::int64_t> versions);
 // A statement that prepares the current transaction of a client's connection for version_query().
 std::string_view version_settings();
 // The versions in the order of the requests, or nothing if one is missing. Ignores the rows of

@@ -37,7 +37,8 @@ PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& param
       return {Outcome::Invalid, at};
     if (header.total() > rest.size()) break;
     at += header.total();
-    if (header.tag == '3') return {Outcome::Done, at};
+    if (header.tag == '3' && --closes_left_ == 0) return {Outcome::Done, at};
+    if (header.tag == '3') continue;
     if (const auto told = wire::parse_parameter_status(rest.subspan(5, header.total() - 5)))
       parameters.note(told->name, told->value);
   }

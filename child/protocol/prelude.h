@@ -25,10 +25,15 @@ public:
     std::size_t taken = 0; // while it is Pending the rest is to come again, with more behind it
   };
 
+  // The prelude ends with the last of that many Close messages.
+  explicit PreludeAnswers(std::size_t closes = 1) : closes_left_(closes) {}
+  std::size_t closes_left() const { return closes_left_; }
+
   // What the server reports on the way is noted in PARAMETERS.
   Step read(Bytes bytes, ReportedParameters& parameters);
 
 private:
+  std::size_t closes_left_;
   std::size_t missing_ = 0; // of a message that has come in part
 };
 

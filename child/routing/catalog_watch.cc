@@ -31,6 +31,13 @@ std::uint64_t mark_time(Monotonic time) {
   return static_cast<std::uint64_t>(monotonic_milliseconds(time));
 }
 
+std::vector<lb::CatalogRequest> requests_of(const CatalogWatch::Objects& objects) {
+  std::vector<lb::CatalogRequest> requests;
+  requests.reserve(objects.size());
+  for (const auto& object : objects) requests.push_back(object->seen.request);
+  return requests;
+}
+
 // A built-in function or operator changes only if a user adds another with its name.
 bool is_only_builtin(const lb::ObjectVersion& seen) {
   return seen.objects == 0 && seen.request.id.kind != lb::ObjectKind::Read;
@@ -39,10 +46,14 @@ bool is_only_builtin(const lb::ObjectVersion& seen) {
 } // namespace
 
 std::string CatalogWatch::Check::query() const {
-  std::vector<lb::CatalogRequest> requests;
-  requests.reserve(objects.size());
-  for (const auto& object : objects) requests.push_back(object->seen.request);
-  return lb::version_query(requests);
+  return lb::version_query(requests_of(objects));
+}
+
+std::string CatalogWatch::Check::assertion() const {
+  std::vector<std::int64_t> versions;
+  versions.reserve(objects.size());
+  for (const auto& object : objects) versions.push_back(object->seen.version);
+  return lb::version_assertion(requests_of(objects), versions);
 }
 
 CatalogWatch::Database& CatalogWatch::database(const std::string& name) {
@@ -224,6 +235,10 @@ CatalogWatch::Outcome CatalogWatch::finish(const Check& check,
     ++outside_ddl_->of(check.database->name);
   discard(changed);
   return Outcome::Changed;
+}
+
+void CatalogWatch::confirm(const Check& check) const {
+  for (const auto& object : check.objects) write(*object, Mark::StandbyLsn, check.lsn);
 }
 
 void CatalogWatch::discard(const Check& check) const {

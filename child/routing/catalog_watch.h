@@ -66,6 +66,8 @@ public:
 
     bool empty() const { return objects.empty(); }
     std::string query() const;
+    // A statement that fails if an object has changed. Otherwise call confirm().
+    std::string assertion() const;
   };
   enum class Outcome : std::uint8_t { Unchanged, Changed, Failed };
 
@@ -100,6 +102,7 @@ public:
 
   // Takes the result of check.query().
   Outcome finish(const Check& check, std::span<const lb::CatalogRow> rows);
+  void confirm(const Check& check) const;
   // A client's connection cannot run the check, so take_for_service() returns it.
   static void leave_to_service(const Check& check) { check.database->left_over = check.objects; }
   // Discards the facts that depend on these objects.

@@ -109,8 +109,11 @@ PreludeAnswers::Step RelayPart::read_prelude(Backend& backend, Bytes bytes) {
   if (step.outcome != PreludeAnswers::Outcome::Refused) return step;
   const bool was_canceled = tracking_.sync.prelude_cancelled();
   core_.cancel.set_postponed(was_canceled);
-  pooling_.close(backend, was_canceled ? CloseCause::Canceled : CloseCause::SetupFailed);
-  client_.services.runtime.count_retry(RetryCause::SetupFailed);
+  const bool found_ddl = backend.tainted() == CloseCause::OutsideDdl;
+  const CloseCause cause = found_ddl ? CloseCause::OutsideDdl : CloseCause::SetupFailed;
+  pooling_.close(backend, was_canceled ? CloseCause::Canceled : cause);
+  client_.services.runtime.count_retry(found_ddl ? RetryCause::OutsideDdl
+                                                 : RetryCause::SetupFailed);
   core_.transaction.detach();
   core_.attempt.choose_again();
   return step;

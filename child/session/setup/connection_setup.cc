@@ -41,12 +41,22 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
+  SetupQueryPtr query = next_round_trip(backend, batch, plan);
+  if (query == nullptr && core_.attempt.node() == backend.node())
+    definitions_.add_guard(backend, batch, plan);
+  return query;
+}
+
+SetupQueryPtr ConnectionSetup::next_round_trip(Backend& backend, const Batch& batch,
+                                               const RoutePlan& plan) {
   // This comes first, because the other steps would take a snapshot in the anchor or abort it.
   if (&backend == core_.anchor()) {
     if (!core_.transaction.idle()) return move_transaction(backend, batch);
     core_.transaction.split().clear(); // the batch has its own BEGIN
   }
   if (auto query = anchor_.adjust_idle_timeout(backend, batch)) return query;
+  // A guard would come after the BEGIN, and rule out SET TRANSACTION.
+  if (core_.transaction.deferred() && !opens_with_batch(batch)) definitions_.forgo_guard();
   // A transaction that has its snapshot cannot move, so a check could change nothing.
   if (!core_.transaction.ties().has_snapshot()) {
     if (auto query = definitions_.next_query(backend, batch, plan);

@@ -18,7 +18,7 @@ public:
   ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
                   StateSync& sync, StatementSetup& preparer, VisibilityWait& visibility)
       : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
-        preparer_(preparer), visibility_(visibility), definitions_(core), anchor_(core) {}
+        preparer_(preparer), visibility_(visibility), definitions_(core, sync), anchor_(core) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -27,7 +27,9 @@ public:
     if (auto query = definitions_.next_query(backend, batch, {}); query || core_.attempt.node() < 0)
       return query;
     if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
-    return sync_.replay(backend, batch);
+    if (auto query = sync_.replay(backend, batch)) return query;
+    definitions_.add_guard(backend, batch, {});
+    return nullptr;
   }
   // next_settings_query() might check the catalog before this statement.
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
@@ -52,6 +54,7 @@ public:
   }
 
 private:
+  SetupQueryPtr next_round_trip(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The connection's cached plans may be wrong for this batch.
   bool must_discard_plans(const Backend& backend, const RoutePlan& plan) const;
   SetupQueryPtr catch_up(Backend& backend, const Batch& batch, const RoutePlan& plan);

@@ -22,10 +22,62 @@ SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
   if (CatalogWatch::may_be_due(database, server, client_.now()) && backend.status == 'I') {
     if (auto query = periodic_check(backend, server)) return query;
   }
-  const bool is_strict_read =
-      server == Server::Standby && client_.causal_mode() == config::CausalMode::Strict;
-  // The check could only move the read to the primary.
-  return is_strict_read && !client_.standby_only ? strict_check(backend, batch, plan) : nullptr;
+  if (!is_strict_read(backend) || can_guard(backend, batch)) return nullptr;
+  CatalogWatch::Check check = take_strict_check(backend, batch, plan);
+  return check.empty() ? nullptr : run(backend, std::move(check));
+}
+
+// On the standby route, a check could only move the read to the primary.
+bool DefinitionCheck::is_strict_read(const Backend& backend) const {
+  return client_.causal_mode() == config::CausalMode::Strict && !client_.is_primary(backend) &&
+         !client_.standby_only;
+}
+
+// A failed guard costs the connection, so the session must have nothing there that it needs.
+bool DefinitionCheck::can_guard(const Backend& backend, const Batch& batch) const {
+  const Transaction& transaction = core_.transaction;
+  if (needs_round_trip_ || !batch.complete() || client_.is_home(backend)) return false;
+  const bool can_leave =
+      backend.node() == transaction.node()
+          ? backend.status == 'T' && transaction.can_move()
+          : backend.status == 'I' && (transaction.idle() || transaction.deferred());
+  // Inside such a transaction the check would take the snapshot.
+  const bool is_repeatable_read = core_.attempt.target().repeatable;
+  return can_leave && !transaction.ties().any() && !is_repeatable_read &&
+         !client_.services.unknown_code.lookups_fail(login_key(), client_.now());
+}
+
+void DefinitionCheck::add_guard(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  constexpr std::string_view kName = "pgweir_check";
+  constexpr std::string_view kChanged = "22P02";
+  if (!is_strict_read(backend) || !can_guard(backend, batch)) return;
+  CatalogWatch::Check check = take_strict_check(backend, batch, plan);
+  if (check.empty()) return;
+
+  StateSync::Guard guard;
+  const auto add = [&](std::string_view sql) {
+    encode_named_run(guard.messages, kName, sql);
+    guard.closes += 2;
+  };
+  const bool in_transaction = backend.status != 'I';
+  add(in_transaction ? "SAVEPOINT pgweir_check" : "START TRANSACTION");
+  add(lb::version_settings());
+  add(check.assertion());
+  if (in_transaction) add("ROLLBACK TO pgweir_check");
+  add(in_transaction ? "RELEASE pgweir_check" : "END");
+  guard.done = [this, &backend, kChanged, check = std::move(check)](const Error* error) {
+    if (error == nullptr) return client_.services.catalog_lookup.watch().confirm(check);
+    // The retry finds out what has changed, in a round trip of its own.
+    needs_round_trip_ = true;
+    verified_on_ = 0;
+    if (error->sqlstate == kChanged) backend.taint(CloseCause::OutsideDdl);
+    if (error->sqlstate == sqlstate::kInsufficientPrivilege) {
+      InternalResult result;
+      result.error = *error;
+      on_failure(backend, check, result);
+    }
+  };
+  sync_.add_guard(std::move(guard));
 }
 
 // The checks of plain tables are limited in rate, and other reads use up that rate.
@@ -61,11 +113,12 @@ SetupQueryPtr DefinitionCheck::periodic_check(Backend& backend, CatalogWatch::Se
   return run(backend, std::move(check));
 }
 
-SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch,
-                                            const RoutePlan& plan) {
+// Empty if the batch needs none. Otherwise it counts as verified on this connection.
+CatalogWatch::Check DefinitionCheck::take_strict_check(const Backend& backend, const Batch& batch,
+                                                       const RoutePlan& plan) {
   const bool can_move =
       !core_.attempt.tied() && backend.status != 'E' && !core_.attempt.primary_only();
-  if (!can_move || verified_on_ == backend.serial) return nullptr;
+  if (!can_move || verified_on_ == backend.serial) return {};
   // The standby was chosen because this position is at or after the read's barrier.
   CatalogWatch::Check check;
   check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
@@ -83,9 +136,9 @@ SetupQueryPtr DefinitionCheck::strict_check(Backend& backend, const Batch& batch
   if (const auto item = std::ranges::find_if(batch.items, has_text);
       plan.entries.empty() && item != batch.items.end())
     add(core_.parsing.resolve(item->text_facts()));
-  if (check.empty() || (only_tables && !watch.admits_table_check(client_.now()))) return nullptr;
+  if (check.empty() || (only_tables && !watch.admits_table_check(client_.now()))) return {};
   verified_on_ = backend.serial;
-  return run(backend, std::move(check));
+  return check;
 }
 
 SetupQueryPtr DefinitionCheck::run(Backend& backend, CatalogWatch::Check check) {

@@ -3,7 +3,8 @@
 //
 // The periodic check runs between transactions. A strict read also verifies its own objects on its
 // standby, unless they were verified at the standby's current WAL position. For reads of plain
-// tables, the rate of those checks is limited.
+// tables, the rate of those checks is limited. That check usually travels with the read, as a
+// statement that fails on a change, so that the server skips the read.
 #pragma once
 
 #include <cstdint>
@@ -13,23 +14,35 @@
 #include "child/routing/catalog_watch.h"
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
+#include "child/session/tracking/state_sync.h"
 
 namespace weir::child {
 
 class DefinitionCheck {
 public:
-  explicit DefinitionCheck(SessionCore& core) : core_(core), client_(core.client) {}
+  DefinitionCheck(SessionCore& core, StateSync& sync)
+      : core_(core), client_(core.client), sync_(sync) {}
 
   // If null, go on, unless the attempt now has another node. A plain read has an empty plan.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // Call when the batch is the connection's next message. Adds what next_query() has left to it.
+  void add_guard(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // The current batch gets no guard.
+  void forgo_guard() { needs_round_trip_ = true; }
   // False if a read of this text can do without next_query().
   bool may_be_due(const Backend& backend, const FactsPtr& facts) const;
-  void next_batch() { verified_on_ = 0; }
+  void next_batch() {
+    verified_on_ = 0;
+    needs_round_trip_ = false;
+  }
 
 private:
   bool checks_periodically() const;
   SetupQueryPtr periodic_check(Backend& backend, CatalogWatch::Server server);
-  SetupQueryPtr strict_check(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  bool is_strict_read(const Backend& backend) const;
+  bool can_guard(const Backend& backend, const Batch& batch) const;
+  CatalogWatch::Check take_strict_check(const Backend& backend, const Batch& batch,
+                                        const RoutePlan& plan);
   SetupQueryPtr run(Backend& backend, CatalogWatch::Check check);
   void on_failure(const Backend& backend, const CatalogWatch::Check& check,
                   const InternalResult& result);
@@ -38,7 +51,10 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  std::uint64_t verified_on_ = 0; // the connection's serial, for the current batch
+  StateSync& sync_;
+  // Of the current batch.
+  std::uint64_t verified_on_ = 0; // the connection's serial
+  bool needs_round_trip_ = false;
 };
 
 } // namespace weir::child

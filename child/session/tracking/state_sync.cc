@@ -24,6 +24,14 @@ SetupQueryPtr replay_query(Backend& backend, const Replay& replay, SetupQuery::H
   return setup_messages(backend, std::move(messages.bytes), std::move(handler), messages.ready);
 }
 
+// `bytes` begin with an ErrorResponse. The result is empty if only a part of that has arrived.
+Error refusal_in(Bytes bytes) {
+  const std::size_t size = wire::peek_frame(wire::Direction::FromServer, bytes).total();
+  const auto fields =
+      size <= bytes.size() ? wire::parse_error_fields(bytes.subspan(5, size - 5)) : std::nullopt;
+  return fields ? fields->to_error() : Error();
+}
+
 // False for what drivers send to clean up a connection.
 bool may_use_settings(const parser::Statement& statement) {
   using enum parser::StatementKind;
@@ -84,10 +92,29 @@ void StateSync::start_prelude(Backend& backend, Replay replay) {
   backend.prepared.erase(std::string());
 }
 
+void StateSync::add_guard(Guard guard) {
+  const std::size_t later_closes = in_prelude() ? prelude_->answers.closes_left() : 0;
+  if (in_prelude()) guard.messages += prelude_->messages;
+  prelude_ =
+      std::make_unique<Prelude>(Prelude{.messages = std::move(guard.messages),
+                                        .answers = PreludeAnswers(guard.closes + later_closes),
+                                        .on_guard_done = std::move(guard.done),
+                                        .closes_after_guard = later_closes});
+}
+
 PreludeAnswers::Step StateSync::read_prelude(Backend& backend, Bytes bytes) {
-  const PreludeAnswers::Step step = prelude_->answers.read(bytes, backend.parameters);
-  if (step.outcome == PreludeAnswers::Outcome::Refused) prelude_refused_ = core_.state.version();
+  Prelude& prelude = *prelude_;
+  const PreludeAnswers::Step step = prelude.answers.read(bytes, backend.parameters);
+  if (prelude.on_guard_done && prelude.answers.closes_left() <= prelude.closes_after_guard)
+    std::exchange(prelude.on_guard_done, nullptr)(nullptr);
   if (step.outcome == PreludeAnswers::Outcome::Done) drop_prelude();
+  if (step.outcome != PreludeAnswers::Outcome::Refused) return step;
+  if (!prelude.on_guard_done) {
+    prelude_refused_ = core_.state.version();
+  } else if (!prelude.cancelled) {
+    const Error error = refusal_in(bytes.subspan(step.taken));
+    prelude.on_guard_done(&error);
+  }
   return step;
 }
 

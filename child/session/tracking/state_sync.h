@@ -29,6 +29,15 @@ public:
   Replay prelude_for(const Backend& backend, bool discard_sequences);
   // From now on the connection counts as current, and the batch must be its next message.
   void start_prelude(Backend& backend, Replay replay);
+  // A check that fails on the server unless the batch may run. It goes before the settings.
+  struct Guard {
+    std::string messages;
+    std::size_t closes = 0; // among them; the last message is one
+    // Gets the server's error, or null. Not called after a cancel request or a lost connection.
+    std::function<void(const Error*)> done;
+  };
+  // The batch must be the connection's next message.
+  void add_guard(Guard guard);
   bool in_prelude() const { return prelude_ != nullptr; }
   Bytes with_prelude(Bytes batch) {
     return in_prelude() ? as_bytes(prelude_->messages.append(as_text(batch))) : batch;
@@ -64,6 +73,8 @@ private:
     std::string messages;
     PreludeAnswers answers{};
     bool cancelled = false;
+    std::function<void(const Error*)> on_guard_done{};
+    std::size_t closes_after_guard = 0;
   };
 
   void update_image();
