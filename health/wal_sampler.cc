@@ -27,6 +27,7 @@ constexpr std::string_view kShowReadOnly = "RESET default_transaction_read_only;
 constexpr std::string_view kFormatColumns =
     ", pg_catalog.current_setting('wal_block_size'), "
     "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
+constexpr std::size_t kColumnsWithFormat = 6;
 // An empty transaction with an ID makes the WAL writer flush everything before it.
 constexpr std::string_view kFlushColumn =
     ", CASE WHEN pg_catalog.pg_current_wal_flush_lsn() < '{}' THEN pg_catalog.txid_current() END";
@@ -36,18 +37,34 @@ constexpr std::string_view kStandbyQuery =
     "pg_catalog.pg_is_in_recovery(), {}";
 // No rows if the server, a database or a role lets commits return before a standby has flushed
 // them. Both surveys need pg_read_all_stats.
-constexpr const char* kPrimarySurvey =
-    "SELECT application_name FROM pg_catalog.pg_stat_replication WHERE sync_priority > 0 "
-    "AND pg_catalog.current_setting('synchronous_commit') IN ('on', 'remote_apply') "
-    "AND NOT EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
-    "WHERE c ~* '^synchronous_commit=(?!(on|remote_apply)$)')";
+constexpr std::string_view kPrimarySurvey =
+    "SELECT application_name FROM pg_catalog.pg_stat_get_wal_senders() w, pg_catalog.pg_stat_get_activity(w.pid) "
+    "WHERE sync_priority > 0 "
+    "AND pg_catalog.current_setting('synchronous_commit') IN ('on', 'remote_apply') AND NOT {}";
 // One row with a null if commits can return before the primary has flushed them.
-constexpr const char* kCommitSurvey =
-    "SELECT NULL WHERE pg_catalog.current_setting('synchronous_commit') = 'off' "
-    "OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
-    "WHERE c ~* '^synchronous_commit=(off|false|no|0)$')";
+constexpr std::string_view kCommitSurvey =
+    "SELECT NULL WHERE pg_catalog.current_setting('synchronous_commit') = 'off' OR {}";
+constexpr std::string_view kAnyOverride =
+    "EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
+    "WHERE c ~* '^synchronous_commit={}')";
 constexpr const char* kStandbySurvey =
     "SELECT conninfo FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'";
+
+const std::string& standby_query() {
+  static const std::string sql = fmt::format(kStandbyQuery, kServerIdSql);
+  return sql;
+}
+
+// The settings of all roles are scanned only if the health check has found one that matters.
+std::string primary_survey(const shmem::Observation& primary) {
+  const auto any_override = [&](std::string_view values) {
+    return primary.replication.may_override_commits ? fmt::format(kAnyOverride, values) : "false";
+  };
+  const std::string commits = fmt::format(kCommitSurvey, any_override("(off|false|no|0)$"));
+  if (!primary.synchronous) return commits;
+  return fmt::format(kPrimarySurvey, any_override("(?!(on|remote_apply)$)")) + " UNION ALL " +
+         commits;
+}
 
 std::int64_t clock_us() {
   return monotonic_microseconds(monotonic_now());
@@ -116,6 +133,7 @@ void WalSampler::replace(int id, const std::optional<ServerLogin>& login) {
 
 void WalSampler::on_closed(int node) {
   horizons_.forget(node);
+  if (at(node).query == nullptr || !at(node).query->busy()) at(node).flight.reset();
   if (!at(node).primary) return;
   format_ = {};
   quiet_ = {};
@@ -131,9 +149,26 @@ SampleDemand WalSampler::demand(std::int64_t now) const {
           .replay_delay = horizons_.least_delay_us()};
 }
 
+// When the node's connection takes another sample; INT64_MAX if not before an answer.
+std::int64_t WalSampler::free_at(const Node& node) const {
+  if (node.query == nullptr) return INT64_MAX;
+  if (!node.query->busy()) return 0;
+  const std::int64_t now = clock_us();
+  const bool needs_other_query =
+      survey_is_overdue(node, now) ||
+      (node.primary && (format_.timeline == 0 || unflushed_.overdue(now) != 0));
+  const bool is_usual = node.health == Health::Answers && silence_.outage_since() == 0;
+  return node.query->can_ask_again() && is_usual && !needs_other_query ? node.flight.next_at()
+                                                                       : INT64_MAX;
+}
+
 std::int64_t WalSampler::due(int id, const SampleDemand& demand) const {
   const Node& node = at(id);
-  if (node.query == nullptr || node.query->busy()) return INT64_MAX;
+  if (node.query == nullptr) return INT64_MAX;
+  if (node.query->busy()) {
+    if (!node.primary) return INT64_MAX;
+    return std::max(primary_due(demand, node.sent_at, reads_served_), free_at(node));
+  }
   if (node.health != Health::Answers) return node.sent_at + node.pause;
   if (node.primary) {
     const std::int64_t due = primary_due(demand, node.sent_at, reads_served_);
@@ -145,25 +180,44 @@ std::int64_t WalSampler::due(int id, const SampleDemand& demand) const {
 }
 
 void WalSampler::sample() {
-  static const std::string standby_query = fmt::format(kStandbyQuery, kServerIdSql);
   follow_nodes();
   if (watch_primary(clock_us())) publish();
   // In this order, so that the sample's time is later than the requests that it serves.
   const SampleDemand wanted = demand(clock_us());
   const std::int64_t now = clock_us();
   for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
-    Node& node = at(id);
-    if (due(id, wanted) > now) {
-      if (needs_survey(node, now)) survey(id, now);
-    } else if (node.primary) {
-      sample_primary(id, now);
-    } else {
-      node.sent_at = now;
-      node.query->ask_prepared(standby_query, kQueryTimeout,
-                               [this, id](const Result<SqlRows>& rows) { on_answer(id, rows); });
+    const Node& node = at(id);
+    if (needs_survey(node, now) && (due(id, wanted) > now || survey_is_overdue(node, now)))
+      survey(id, now);
+    if (due(id, wanted) > now) continue;
+    if (!node.primary) {
+      send(id, standby_query(), now);
+      continue;
     }
+    const bool is_requested = std::max({wanted.write, wanted.read, wanted.barrier}) >= node.sent_at;
+    sample_primary(id, now);
+    if (is_requested && node.flight.is_distant()) sample_standbys_too(now);
   }
   schedule(now, wanted);
+}
+
+// Positions can be compared in whichever order they were read.
+void WalSampler::sample_standbys_too(std::int64_t now) {
+  for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
+    const Node& node = at(id);
+    const bool takes_part = !node.primary && node.health == Health::Answers &&
+                            node.flight.is_distant() && node.sent_at != now;
+    if (needs_survey(node, now) && takes_part && survey_is_overdue(node, now)) survey(id, now);
+    if (takes_part && free_at(node) <= now) send(id, standby_query(), now);
+  }
+}
+
+void WalSampler::send(int node, const std::string& sql, std::int64_t now) {
+  at(node).sent_at = now;
+  at(node).flight.on_sent(now);
+  ServerQuery& query = *at(node).query;
+  const auto done = [this, node](const Result<SqlRows>& rows) { on_answer(node, rows); };
+  query.busy() ? query.ask_again(done) : query.ask_prepared(sql, kQueryTimeout, done);
 }
 
 void WalSampler::schedule(std::int64_t now, const SampleDemand& wanted) {
@@ -175,7 +229,7 @@ void WalSampler::schedule(std::int64_t now, const SampleDemand& wanted) {
     const Node& node = at(id);
     const bool standbys_wait_too = silence_.outage_since() != 0 || horizons_.primary_is_read_only();
     if (!node.primary || node.query == nullptr || standbys_wait_too) continue;
-    primary_is_free = !node.query->busy() && wanted.barrier < node.sent_at;
+    primary_is_free = free_at(node) != INT64_MAX && wanted.barrier < node.sent_at;
   }
   // During a stream of writes, polling is cheaper than a wake-up from every writer.
   const std::int64_t last_request = std::max(wanted.write, wanted.read);
@@ -191,28 +245,35 @@ void WalSampler::schedule(std::int64_t now, const SampleDemand& wanted) {
 
 void WalSampler::sample_primary(int node, std::int64_t now) {
   static const std::string short_query(kPrimaryQuery);
-  at(node).sent_at = now;
   silence_.on_asked(now);
   reads_served_ = positions_.requests().take_waiting_reads();
-  const auto done = [this, node](const Result<SqlRows>& rows) { on_answer(node, rows); };
   const std::uint64_t overdue = unflushed_.overdue(now);
-  if (format_.timeline != 0 && overdue == 0)
-    return at(node).query->ask_prepared(short_query, kQueryTimeout, done);
+  if (at(node).query->busy() || (format_.timeline != 0 && overdue == 0))
+    return send(node, short_query, now);
   std::string sql = fmt::format("{}{}{}", kShowReadOnly, kPrimaryQuery, kFormatColumns);
   if (overdue != 0) sql += fmt::format(kFlushColumn, format_lsn(overdue));
-  at(node).query->ask(std::move(sql), kQueryTimeout, done);
+  at(node).sent_at = now;
+  at(node).flight.on_sent(now);
+  at(node).query->ask(std::move(sql), kQueryTimeout,
+                      [this, node](const Result<SqlRows>& rows) { on_answer(node, rows); });
 }
 
 void WalSampler::on_answer(int id, const Result<SqlRows>& rows) {
   Node& node = at(id);
-  const bool timed_out = !rows && clock_us() - node.sent_at >= kIdleSamplePeriod;
+  const std::int64_t sent_at = node.flight.on_answered(clock_us());
+  const bool timed_out = !rows && clock_us() - sent_at >= kIdleSamplePeriod;
   if (node.primary && !timed_out) silence_.on_answered();
-  if (!rows || rows->size() != 1 || lsn_in(rows->front(), 0) == 0) {
+  if (node.primary && node.query->busy()) silence_.on_asked(clock_us());
+  // A sample that follows a failed one lacks the WAL format.
+  const bool needs_format = node.primary && format_.timeline == 0;
+  const bool is_valid = rows && rows->size() == 1 && lsn_in(rows->front(), 0) != 0 &&
+                        (!needs_format || rows->front().size() >= kColumnsWithFormat);
+  if (!is_valid) {
     on_failure(id, rows);
   } else {
     node.health = Health::Answers;
     node.pause = 0;
-    node.primary ? on_primary(id, rows->front()) : on_standby(id, rows->front());
+    node.primary ? on_primary(rows->front(), sent_at) : on_standby(id, rows->front(), sent_at);
   }
   watch_primary(clock_us());
   publish();
@@ -238,12 +299,11 @@ void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
   on_closed(id);
 }
 
-void WalSampler::on_primary(int node, const SqlRow& row) {
-  constexpr std::size_t kColumnsWithFormat = 6;
+void WalSampler::on_primary(const SqlRow& row, std::int64_t sent_at) {
   if (row.size() >= kColumnsWithFormat) {
     format_ = {timeline_of_wal_file(cell_text(row, 5)), cell_number(row, 4)};
   }
-  const PrimarySample sample{.sent_at_us = at(node).sent_at,
+  const PrimarySample sample{.sent_at_us = sent_at,
                              .inserted = record_end(lsn_in(row, 0), format_.page_size),
                              .flushed = lsn_in(row, 1),
                              .snapshot = cell_text(row, 2),
@@ -269,8 +329,7 @@ void WalSampler::on_primary(int node, const SqlRow& row) {
   if (has_forced_flush) unflushed_ = {};
 }
 
-void WalSampler::on_standby(int node, const SqlRow& row) {
-  const std::int64_t sent_at = at(node).sent_at;
+void WalSampler::on_standby(int node, const SqlRow& row, std::int64_t sent_at) {
   const ServerId server = parse_server_id(cell_text(row, 4));
   const bool in_recovery = cell_text(row, 3) == "t";
   if (horizons_.server(node) != server)
@@ -305,20 +364,24 @@ bool WalSampler::needs_survey(const Node& node, std::int64_t now) const {
          now - node.surveyed_at >= kIdleSamplePeriod;
 }
 
+// The connection to a distant server may never become idle by itself.
+bool WalSampler::survey_is_overdue(const Node& node, std::int64_t now) const {
+  const bool has_survey = node.primary || is_synchronous_;
+  return has_survey && node.flight.is_distant() && now - node.surveyed_at >= 2 * kIdleSamplePeriod;
+}
+
 // Finds out which nodes are synchronous standbys, and whether commits wait for the flush.
 void WalSampler::survey(int node, std::int64_t now) {
   at(node).surveyed_at = now;
   shmem::Observation primary;
   if (view_.primary < 0 || !mapping_.observations().read(view_.primary, primary)) return;
+  is_synchronous_ = primary.synchronous;
   if (!primary.synchronous) horizons_.on_synchronous({}, now);
   if (!primary.synchronous && !at(node).primary) return;
   const auto done = [this, node, now](const Result<SqlRows>& rows) { on_survey(node, now, rows); };
   if (!at(node).primary) return at(node).query->ask(kStandbySurvey, kQueryTimeout, done);
   silence_.on_asked(now);
-  at(node).query->ask(primary.synchronous
-                          ? fmt::format("{} UNION ALL {}", kPrimarySurvey, kCommitSurvey)
-                          : kCommitSurvey,
-                      kQueryTimeout, done);
+  at(node).query->ask(primary_survey(primary), kQueryTimeout, done);
 }
 
 void WalSampler::on_survey(int node, std::int64_t sent_at, const Result<SqlRows>& rows) {
@@ -386,9 +449,10 @@ void WalSampler::publish() {
   for (int id = 0; std::cmp_less(id, nodes_.size()); ++id) {
     const Node& node = at(id);
     const bool is_asked = node.query != nullptr && node.query->busy();
-    shmem::Replay replay = horizons_.replay(id, is_asked ? now : 0);
-    const bool is_silent =
-        is_asked && now - std::max(node.sent_at, node.surveyed_at) >= kStandbyPatience;
+    shmem::Replay replay = horizons_.replay(id, is_asked ? now - node.flight.round_trip() : 0);
+    const std::int64_t asked_at =
+        node.flight.oldest() != 0 ? node.flight.oldest() : node.surveyed_at;
+    const bool is_silent = is_asked && now - asked_at >= kStandbyPatience;
     if (node.query == nullptr || node.health != Health::Answers || is_silent)
       replay.flushes.lag_us = shmem::ReplayPace::kUnknownLag;
     positions_.publish(id, replay);

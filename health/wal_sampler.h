@@ -1,7 +1,8 @@
 // Queries the primary's WAL position and the standbys' replay positions, publishes what Horizons
 // makes of them in WalPositions, and wakes the children that wait for it. It connects at the first
-// request of a child, with one connection to each usable node, so at most one sample of the primary
-// is in flight. sample_schedule.h says when it samples.
+// request of a child, with one connection to each usable node. sample_schedule.h says when it
+// samples. If the servers are distant, a read waits for one round trip only: its sample does not
+// wait for an unanswered one, and the standbys are queried together with the primary.
 #pragma once
 
 #include <functional>
@@ -15,6 +16,7 @@
 #include "health/horizons.h"
 #include "health/primary_silence.h"
 #include "health/quiet_tracker.h"
+#include "health/sample_flight.h"
 #include "health/unflushed_wal.h"
 
 namespace weir::health {
@@ -41,6 +43,7 @@ private:
     std::int64_t pause = 0;   // between attempts while it does not answer
     std::int64_t sent_at = 0; // the last sample
     std::int64_t surveyed_at = 0;
+    SampleFlight flight{};
   };
   // Of the primary, as read on the current connection.
   struct WalFormat {
@@ -55,12 +58,16 @@ private:
   SampleDemand demand(std::int64_t now) const;
   std::int64_t due(int id, const SampleDemand& demand) const;
   void schedule(std::int64_t now, const SampleDemand& demand);
+  std::int64_t free_at(const Node& node) const;
   void sample_primary(int node, std::int64_t now);
+  void sample_standbys_too(std::int64_t now);
+  void send(int node, const std::string& sql, std::int64_t now);
   void on_answer(int id, const Result<SqlRows>& rows);
   void on_failure(int id, const Result<SqlRows>& rows);
-  void on_primary(int node, const SqlRow& row);
-  void on_standby(int node, const SqlRow& row);
+  void on_primary(const SqlRow& row, std::int64_t sent_at);
+  void on_standby(int node, const SqlRow& row, std::int64_t sent_at);
   bool needs_survey(const Node& node, std::int64_t now) const;
+  bool survey_is_overdue(const Node& node, std::int64_t now) const;
   void survey(int node, std::int64_t now);
   void on_survey(int node, std::int64_t sent_at, const Result<SqlRows>& rows);
   bool watch_primary(std::int64_t now);
@@ -85,6 +92,7 @@ private:
   WalFormat format_;
   std::uint32_t reads_served_ = 0;     // by the last sample of the primary
   bool primary_is_unreadable_ = false; // there is no login, or it has rejected the query
+  bool is_synchronous_ = false;        // at the last survey
   PrimarySilence silence_;
   std::int64_t reported_outage_ = 0; // its start
   UnflushedWal unflushed_;

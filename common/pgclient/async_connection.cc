@@ -9,7 +9,9 @@ void AsyncConnection::close() {
   socket_.release();
   connection_.reset();
   results_.clear();
-  awaits_results_ = false;
+  read_on_.disarm();
+  pipelined_ = 0;
+  awaits_results_ = has_reported_results_ = false;
 }
 
 void AsyncConnection::connect(PGVerbosity verbosity) {
@@ -56,9 +58,43 @@ bool AsyncConnection::await_results(int sent) {
   return awaits_results_;
 }
 
+bool AsyncConnection::send_pipelined(const char* statement) {
+  if (pipelined_ == 0) {
+    // It is still on after a call that has failed.
+    if (PQpipelineStatus(get()) != PQ_PIPELINE_OFF || PQenterPipelineMode(get()) == 0) return false;
+    results_.clear();
+  }
+  const bool is_sent =
+      PQsendQueryPrepared(get(), statement, 0, nullptr, nullptr, nullptr, 0) != 0 &&
+      PQpipelineSync(get()) != 0 && PQflush(get()) == 0;
+  if (is_sent) ++pipelined_;
+  return is_sent;
+}
+
+void AsyncConnection::read_pipeline() {
+  if (std::exchange(has_reported_results_, false)) results_.clear();
+  while (PQisBusy(get()) == 0) {
+    LibpqResult result(PQgetResult(get()));
+    if (PQstatus(get()) != CONNECTION_OK) return handler_(Outcome::Lost);
+    if (result == nullptr) continue; // it precedes the Sync's result
+    if (PQresultStatus(result.get()) != PGRES_PIPELINE_SYNC) {
+      results_.push_back(std::move(result));
+      continue;
+    }
+    has_reported_results_ = --pipelined_ > 0;
+    if (pipelined_ > 0) {
+      read_on_.arm(Milliseconds::zero());
+    } else {
+      PQexitPipelineMode(get());
+    }
+    return handler_(Outcome::Answered);
+  }
+}
+
 void AsyncConnection::read() {
   if (PQconsumeInput(get()) == 0 || PQstatus(get()) != CONNECTION_OK)
     return handler_(Outcome::Lost);
+  if (pipelined_ > 0) return read_pipeline();
   if (!awaits_results_) PQisBusy(get()); // libpq reports a notice only when it parses its input
   // PQgetResult() blocks unless the next result has arrived completely.
   while (awaits_results_ && PQisBusy(get()) == 0) {

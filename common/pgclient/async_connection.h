@@ -20,7 +20,9 @@ public:
   // message until close().
   AsyncConnection(EventLoop& loop, const security::ServiceLogin& login,
                   std::function<void(Outcome)> handler)
-      : loop_(loop), login_(login), handler_(std::move(handler)) {}
+      : loop_(loop), login_(login), handler_(std::move(handler)) {
+    read_on_.set(loop, [this] { read(); });
+  }
 
   // May report LoginFailed before it returns.
   void connect(PGVerbosity verbosity);
@@ -29,6 +31,9 @@ public:
   bool send(const std::string& sql) { return await_results(PQsendQuery(get(), sql.c_str())); }
   // The same after another of libpq's PQsend functions, which has returned `sent`.
   bool await_results(int sent);
+  // The same for a prepared statement. Further calls may follow before it is answered, and each
+  // gets its own Answered.
+  bool send_pipelined(const char* statement);
   // Of the last query, as far as they have arrived.
   const std::vector<LibpqResult>& results() const { return results_; }
   const PGresult* last_result() const { return results_.empty() ? nullptr : results_.back().get(); }
@@ -42,6 +47,7 @@ public:
 private:
   void poll();
   void read();
+  void read_pipeline();
 
   EventLoop& loop_;
   const security::ServiceLogin& login_;
@@ -49,6 +55,9 @@ private:
   std::unique_ptr<PGconn, LibpqDeleter> connection_;
   std::vector<LibpqResult> results_;
   FdEvent socket_;
+  Timer read_on_;     // libpq may have read the next reply of a pipeline already
+  int pipelined_ = 0; // unanswered calls of send_pipelined()
+  bool has_reported_results_ = false;
   bool awaits_results_ = false;
   bool was_accepted_ = false;
   bool began_tls_ = false;

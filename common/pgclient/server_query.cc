@@ -46,6 +46,7 @@ void ServerQuery::close() {
   stage_ = Stage::Closed;
   if (statement_ != Statement::Lost) statement_ = Statement::None;
   done_ = nullptr;
+  followers_.clear();
 }
 
 void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
@@ -63,19 +64,22 @@ void ServerQuery::ask_prepared(const std::string& sql, Milliseconds limit, Done 
   sql_ = sql;
   done_ = std::move(done);
   uses_statement_ = true;
-  deadline_.arm(limit);
+  deadline_.arm(limit_ = limit);
   // If sending fails here, it fails again from the loop, where `done` may be called.
   if (stage_ != Stage::Ready || !send_statement()) start_.arm(Milliseconds::zero());
 }
 
+void ServerQuery::ask_again(Done done) {
+  WEIR_CHECK(can_ask_again());
+  followers_.push_back(std::move(done));
+  if (!send_statement()) deadline_.arm(limit_ = Milliseconds::zero());
+}
+
 bool ServerQuery::send_statement() {
-  PGconn* connection = connection_.get();
-  if (statement_ != Statement::Prepared) statement_ = Statement::Preparing;
-  const int sent =
-      statement_ == Statement::Prepared
-          ? PQsendQueryPrepared(connection, kStatementName, 0, nullptr, nullptr, nullptr, 0)
-          : PQsendPrepare(connection, kStatementName, sql_.c_str(), 0, nullptr);
-  return connection_.await_results(sent);
+  if (statement_ == Statement::Prepared) return connection_.send_pipelined(kStatementName);
+  statement_ = Statement::Preparing;
+  return connection_.await_results(
+      PQsendPrepare(connection_.get(), kStatementName, sql_.c_str(), 0, nullptr));
 }
 
 void ServerQuery::send_question() {
@@ -97,6 +101,7 @@ void ServerQuery::on_results() {
   if (lost) {
     statement_ = Statement::Lost;
     uses_statement_ = false;
+    if (!followers_.empty()) return failed("the connection has lost a prepared statement");
   }
   lost || (was_preparing && answer) ? send_question() : finish(std::move(answer));
 }
@@ -155,6 +160,11 @@ void ServerQuery::close_with(const Error& error) {
 void ServerQuery::finish(Result<SqlRows> result) {
   deadline_.disarm();
   const Done done = std::exchange(done_, nullptr);
+  if (!followers_.empty()) {
+    done_ = std::move(followers_.front());
+    followers_.erase(followers_.begin());
+    deadline_.arm(limit_);
+  }
   if (done) done(std::move(result));
 }
 

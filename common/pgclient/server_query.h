@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "common/base/io/event.h"
 #include "common/pgclient/async_connection.h"
@@ -34,6 +35,12 @@ public:
   // The same for one statement that is asked often, and that stays prepared on the connection. A
   // ServerQuery keeps only one. It may be sent before this returns.
   void ask_prepared(const std::string& sql, Milliseconds limit, Done done);
+  // While that statement is unanswered, ask_again() sends it once more on the same connection. The
+  // answers come in order. If the connection ends, only the first `done` is called.
+  bool can_ask_again() const {
+    return busy() && uses_statement_ && statement_ == Statement::Prepared && !start_.armed();
+  }
+  void ask_again(Done done);
   // As server_version_num; 0 without a connection.
   int server_version() const {
     return stage_ != Stage::Closed ? PQserverVersion(connection_.get()) : 0;
@@ -66,6 +73,8 @@ private:
   Timer start_;
   std::string sql_;
   Done done_;
+  std::vector<Done> followers_; // of ask_again()
+  Milliseconds limit_{};        // for each of them, from the answer before it
   std::function<void()> closed_;
   Stage stage_ = Stage::Closed;
   Statement statement_ = Statement::None;
