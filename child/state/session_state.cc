@@ -97,14 +97,14 @@ bool SessionState::takes_back_startup(const parser::Statement& statement) const 
 }
 
 void SessionState::apply_local(const parser::SetChange& change) {
-  using What = Local::What;
+  using What = LocalSettings::What;
   has_local_ = true;
   const bool to_default = back_to_default(change);
-  add_local({to_default           ? What::Default
-             : change.has_literal ? What::Value
-                                  : What::Unclear,
-             change.parameter, to_default ? std::string() : change.literal});
-  if (change.parameter == "session_authorization") add_local({What::Default, "role", {}});
+  locals_.add({to_default           ? What::Default
+               : change.has_literal ? What::Value
+                                    : What::Unclear,
+               change.parameter, to_default ? std::string() : change.literal});
+  if (change.parameter == "session_authorization") locals_.add({What::Default, "role", {}});
   const auto value = to_default ? startup_value(change.parameter) : std::nullopt;
   if (value && block_.is_open()) local_again_.emplace_back(change.parameter, *value);
 }
@@ -112,16 +112,14 @@ void SessionState::apply_local(const parser::SetChange& change) {
 // Precedes a change for the session, which overrules SET LOCAL. Without a name: of all parameters.
 void SessionState::begin_change(std::string_view parameter) {
   if (!base_) base_ = entries_;
-  if (!locals_.empty()) add_local({Local::What::OfSession, std::string(parameter), {}});
+  if (!locals_.empty()) locals_.add({LocalSettings::What::OfSession, std::string(parameter), {}});
 }
 
 SessionState::Current SessionState::current(std::string_view parameter) const {
-  const auto local = std::find_if(locals_.rbegin(), locals_.rend(), [&](const Local& one) {
-    return one.parameter == parameter || (one.parameter.empty() && !is_identity(parameter));
-  });
-  if (local != locals_.rend() && local->what != Local::What::OfSession) {
-    if (local->what == Local::What::Unclear) return {false, std::nullopt};
-    if (local->what == Local::What::Value) return {true, local->value};
+  const LocalSettings::Change* local = locals_.latest(parameter);
+  if (local != nullptr && local->what != LocalSettings::What::OfSession) {
+    if (local->what == LocalSettings::What::Unclear) return {false, std::nullopt};
+    if (local->what == LocalSettings::What::Value) return {true, local->value};
     return {true, startup_value(parameter)};
   }
   const auto value = literal(parameter);
@@ -203,12 +201,6 @@ void SessionState::restore(std::vector<Entry> entries) {
   entries_ = std::move(entries);
 }
 
-void SessionState::add_local(Local local) {
-  local.memory = (locals_.empty() ? 0 : locals_.back().memory) + sizeof(local) +
-                 local.parameter.size() + local.value.size();
-  locals_.push_back(std::move(local));
-}
-
 void SessionState::add_savepoint(const std::string& name) {
   const Savepoint* last = savepoints_.empty() ? nullptr : &savepoints_.back();
   std::size_t memory = (last != nullptr ? last->memory : 0) + 2 * sizeof(Savepoint) + name.size();
@@ -226,8 +218,8 @@ std::size_t SessionState::memory() const {
   // Settings are searched linearly, so a minimum charge also limits their number. The factor
   // covers the copies for rollback and in state images.
   constexpr std::size_t kMinimumCharge = 16U << 10U;
-  std::size_t bytes = block_.memory() + (savepoints_.empty() ? 0 : savepoints_.back().memory) +
-                      (locals_.empty() ? 0 : locals_.back().memory);
+  std::size_t bytes =
+      block_.memory() + (savepoints_.empty() ? 0 : savepoints_.back().memory) + locals_.memory();
   for (const Entry& entry : entries_) bytes += std::max(kMinimumCharge, 3 * entry_memory(entry));
   return bytes;
 }
@@ -252,7 +244,7 @@ void SessionState::note_set(const parser::SetChange& change) {
 void SessionState::end_transaction(bool committed) {
   if (!committed && base_) restore(std::move(*base_));
   base_.reset();
-  locals_.clear();
+  locals_.truncate(0);
   block_.end();
   savepoints_.clear();
 }
@@ -289,7 +281,7 @@ void SessionState::on_completed(const parser::Statement& statement, std::string_
     if (it == savepoints_.rend()) break;
     restore(*it->entries);
     block_.roll_back(it->block_size, it->modes);
-    locals_.resize(std::min(locals_.size(), it->locals));
+    locals_.truncate(it->locals);
     savepoints_.erase(it.base(), savepoints_.end());
     break;
   }

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "child/state/block_record.h"
+#include "child/state/local_settings.h"
 #include "child/state/state_image.h"
 #include "parser/facts.h"
 #include <memory>
@@ -105,12 +106,7 @@ public:
   // SET LOCAL or its kin has succeeded in the transaction at hand.
   bool has_local() const { return has_local_; }
   // ... and may have changed what names mean.
-  bool has_local_path() const {
-    return std::ranges::any_of(locals_, [](const Local& local) {
-      return local.what != Local::What::OfSession &&
-             (local.parameter == "search_path" || is_identity(local.parameter));
-    });
-  }
+  bool has_local_path() const { return locals_.affects_names(); }
   // Nothing to replay for a backend that has caught up to APPLIED.
   bool caught_up(StateVersion applied) const { return applied == version_; }
   // BEFORE_BLOCK: without what the open block has changed so far: it will be opened there by
@@ -189,14 +185,6 @@ private:
     parser::TransactionModes modes;
     std::size_t locals = 0; // how many of them there were
   };
-  // SET LOCAL, and what has set the parameter for the session since; without a name: all of them.
-  struct Local {
-    enum class What : std::uint8_t { Value, Unclear, Default, OfSession } what = What::OfSession;
-    std::string parameter;
-    std::string value;
-    std::size_t memory = 0; // of this one and all earlier ones
-  };
-
   static const Entry* find(const std::vector<Entry>& entries, std::string_view parameter);
   // Null also if the parameter has been reset.
   static const Entry* find_set(const std::vector<Entry>& entries, std::string_view parameter);
@@ -218,14 +206,13 @@ private:
   void note_set(const parser::SetChange& change);
   void require_left_out();
   void apply_local(const parser::SetChange& change);
-  void add_local(Local local);
   void begin_change(std::string_view parameter);
 
   Parameters startup_;
   std::vector<Entry> entries_;
   std::optional<std::vector<Entry>> base_; // committed entries, once an uncommitted change was made
   std::vector<Savepoint> savepoints_;
-  std::vector<Local> locals_; // of the transaction, in order
+  LocalSettings locals_;
   BlockRecord block_;
   StateVersion block_version_ = 1;
   bool in_packets_ = false;
