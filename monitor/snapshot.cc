@@ -146,7 +146,9 @@ std::pair<std::string, std::string> NameLimit::admit(std::string_view database,
                                                      std::string_view user) {
   std::pair name(valid_utf8(database), valid_utf8(user));
   if (names_.size() < kMaxNames) names_.insert(name);
-  return names_.contains(name) ? name : std::pair(std::string(kOther), std::string(kOther));
+  if (!names_.contains(name)) return {std::string(kOther), std::string(kOther)};
+  in_use_.insert(name);
+  return name;
 }
 
 Snapshot SnapshotReader::read_cluster(const config::Config& config) {
@@ -194,6 +196,7 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
 Snapshot SnapshotReader::read_all(const config::Config& config) {
   Snapshot out = read_cluster(config);
   for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
+  pool_names_.release_unused();
   for (auto& [key, pool] : out.pools) {
     out.waiting_clients += pool.waiting;
     pool.route =
@@ -225,6 +228,7 @@ void SnapshotReader::add_budget(Snapshot& snapshot) {
     tenant.granted += row.granted;
     tenant.used += row.used;
   }
+  tenant_names_.release_unused();
 }
 
 void SnapshotReader::add_nodes(Snapshot& snapshot) {

@@ -156,15 +156,18 @@ struct Snapshot {
 };
 
 // Clients choose database and user names. The first names that are seen become label values, and
-// all later ones share one, so a series never moves between labels.
+// all later ones share one, so a series never moves between labels while its name is in use.
 class NameLimit {
 public:
   static constexpr std::size_t kMaxNames = 100;
   static constexpr std::string_view kOther = "(other)";
   std::pair<std::string, std::string> admit(std::string_view database, std::string_view user = {});
+  // Frees the labels of the names that admit() has not got since the last call.
+  void release_unused() { names_ = std::exchange(in_use_, {}); }
 
 private:
   std::set<std::pair<std::string, std::string>> names_;
+  std::set<std::pair<std::string, std::string>> in_use_; // of those
 };
 
 class SnapshotReader {

@@ -13,6 +13,19 @@ TEST(NameLimit, LaterNamesShareOneLabel) {
   EXPECT_EQ(NameLimit().admit("a\xff").first, "a\uFFFD");
 }
 
+TEST(NameLimit, UnusedNamesGiveUpTheirLabels) {
+  NameLimit limit;
+  for (std::size_t i = 0; i < NameLimit::kMaxNames; ++i) limit.admit(std::to_string(i));
+  limit.release_unused();
+  EXPECT_EQ(limit.admit("late").first, "(other)");
+  limit.admit("7");
+  limit.release_unused();
+  for (std::size_t i = 1; i < NameLimit::kMaxNames; ++i)
+    EXPECT_NE(limit.admit("new" + std::to_string(i)).first, "(other)");
+  EXPECT_EQ(limit.admit("7").first, "7");
+  EXPECT_EQ(limit.admit("8").first, "(other)");
+}
+
 TEST(Metrics, LabelsAreEscapedAndBucketsAccumulate) {
   Snapshot snapshot;
   shmem::Histogram times;
