@@ -65,13 +65,17 @@ void add_named(const Statement& statement, Effects& out) {
   }
 }
 
+bool may_change_only_temp(const Statement& statement) {
+  return statement.temp_use == parser::TempUse::Drops ||
+         statement.temp_use == parser::TempUse::Indexes;
+}
+
 void add_temp(const Statement& statement, Effects& out) {
   const bool ddl = statement.kind == StatementKind::Ddl || statement.select_into;
   if (statement.makes_only_temp()) {
     out.named.push_back({NamedChange::CreateTemp, statement.written_relations.front().name});
   } else if (ddl && statement.temp_use != parser::TempUse::None &&
-             statement.temp_use != parser::TempUse::Drops &&
-             statement.temp_use != parser::TempUse::Routine) {
+             !may_change_only_temp(statement) && statement.temp_use != parser::TempUse::Routine) {
     out.temp_unclear = true;
     out.unnamed_temp |= statement.creates_temp && !statement.written_relations.empty();
   }
@@ -172,8 +176,8 @@ Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
     return statement.kind == StatementKind::Unknown;
   };
   out.catalog_by_tag = out.changes_catalog && std::ranges::all_of(facts.statements, unclassified);
-  out.only_drops = facts.statements.size() == 1 && out.changed_objects &&
-                   facts.statements.front().temp_use == parser::TempUse::Drops;
+  out.only_named_relations = facts.statements.size() == 1 && out.changed_objects &&
+                             may_change_only_temp(facts.statements.front());
   if (resolved.user_functions) out.opaque_state = true;
   out.code.add(resolved.code);
   out.session_locks = resolved.session_locks;

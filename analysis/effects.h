@@ -69,8 +69,8 @@ struct Effects {
   parser::CodeEffects code = {}; // behind opaque_state; it may turn out to be quiet
   // With changes_catalog: the objects that it may change. Nothing if they could be any.
   std::optional<std::vector<std::string>> changed_objects = std::vector<std::string>();
-  // The text only drops the relations in changed_objects, which may be temporary ones.
-  bool only_drops = false;
+  // The text only drops or indexes the relations in changed_objects, which may be temporary ones.
+  bool only_named_relations = false;
   // The text itself creates, alters or drops permanent objects.
   bool defines_objects = false;
 

@@ -156,6 +156,9 @@ TempUse temp_use(const Message& statement, const Statement& facts) {
     return facts.written_relations.size() == 1 ? TempUse::Names : TempUse::Unclear;
   if (facts.creates_temp && !is<PgQuery__DropStmt>(statement)) return TempUse::Unclear;
   if (drops_unqualified_relations(statement)) return TempUse::Drops;
+  if (const auto* index = as<PgQuery__IndexStmt>(statement);
+      index != nullptr && text_of(index->relation->schemaname).empty())
+    return TempUse::Indexes;
   return cannot_touch_temp(statement) ? TempUse::None : TempUse::Unclear;
 }
 

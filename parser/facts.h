@@ -132,6 +132,7 @@ enum class TempUse : std::uint8_t {
   None,    // nothing of the kind
   Names,   // makes those that `written_relations` names, which are temporary, and nothing else
   Drops,   // drops only the relations in `changed_objects`, which are named without a schema
+  Indexes, // only adds an index to the relation in `changed_objects`, which is named likewise
   Routine, // creates or drops a temporary function that does not outlast the query string
 };
 

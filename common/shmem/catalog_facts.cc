@@ -6,7 +6,7 @@
 //   4 epoch of the last change of everything in its database
 //   5 key: kind, length of database, length of name (a byte each), database, name; padded with
 //     zeros to whole words
-//   . epoch of the request, number of dependencies, then their indexes in the array of changes
+//   . epoch of the request, number of dependencies, then their places in the array of changes
 //   . length of the versions, then their bytes; padded likewise
 //   . number of schemas, then for each the flags, effects and texts, each text behind its length;
 //     effects have four bytes, other numbers two; padded likewise
@@ -48,7 +48,7 @@ constexpr int kMaxSteps = 64;             // along one bucket
 constexpr std::size_t kPrefixWords = 5;
 constexpr std::size_t kMaxBytes = std::size_t{1} << 31;
 
-constexpr std::size_t kMaxDependencies = 200;
+constexpr std::size_t kMaxDependencies = 20'000;
 constexpr std::string_view kAnyName = "\n"; // changes with every name of its database
 
 std::uint64_t load(std::uint64_t& word, std::memory_order order = std::memory_order_relaxed) {
@@ -157,11 +157,19 @@ std::span<std::uint64_t> CatalogFacts::changes() const {
   return {slot_at(1, header_->arena_bytes), header_->changes};
 }
 
-std::size_t CatalogFacts::change_index(std::string_view database, std::string_view name) const {
-  const std::size_t first = header_->changes / 4;
-  return first +
-         make_key(0, database_of(database), FactKind::Relation, name.substr(0, kMaxNameBytes))[0] %
-             (header_->changes - first);
+std::uint64_t CatalogFacts::change_places(std::string_view database, std::string_view name) const {
+  const std::uint32_t first = header_->changes / 4;
+  const std::uint32_t count = header_->changes - first;
+  const std::uint64_t hash =
+      make_key(0, database_of(database), FactKind::Relation, name.substr(0, kMaxNameBytes))[0];
+  return pair_of(first + upper_of(hash) % count, first + lower_of(hash) % count);
+}
+
+bool CatalogFacts::has_changed(std::uint64_t places, std::uint64_t epoch) const {
+  const auto is_later = [&](std::uint32_t index) {
+    return load(changes()[index % header_->changes], std::memory_order_acquire) > epoch;
+  };
+  return is_later(upper_of(places)) && is_later(lower_of(places));
 }
 
 std::size_t CatalogFacts::database_index(std::string_view database) const {
@@ -192,8 +200,12 @@ void CatalogFacts::note_shared_change() const {
 void CatalogFacts::invalidate(std::string_view database, std::span<const std::string> names) const {
   if (!valid()) return;
   std::vector<std::uint64_t*> words;
-  for (const std::string& name : names) words.push_back(&changes()[change_index(database, name)]);
-  if (!names.empty()) words.push_back(&changes()[change_index(database, kAnyName)]);
+  const auto add = [&](std::string_view name) {
+    const std::uint64_t places = change_places(database, name);
+    words.insert(words.end(), {&changes()[upper_of(places)], &changes()[lower_of(places)]});
+  };
+  std::ranges::for_each(names, add);
+  if (!names.empty()) add(kAnyName);
   record_change(words, changes()[database_index(database) + 1]);
 }
 
@@ -221,7 +233,7 @@ std::uint64_t CatalogFacts::base_epoch(std::string_view database) const {
 bool CatalogFacts::has_changed(std::string_view database, std::string_view name,
                                std::uint64_t epoch) const {
   return !valid() || base_epoch(database) > epoch ||
-         load(changes()[change_index(database, name)], std::memory_order_acquire) > epoch;
+         has_changed(change_places(database, name), epoch);
 }
 
 CatalogChecks CatalogFacts::checks() const {
@@ -235,9 +247,8 @@ bool CatalogFacts::is_current(std::span<const std::uint64_t>& value) const {
   const std::uint64_t requested = value[0];
   const auto dependencies = value.subspan(2, value[1]);
   value = value.subspan(2 + dependencies.size());
-  return std::ranges::all_of(dependencies, [&](std::uint64_t index) {
-    return load(changes()[index % header_->changes], std::memory_order_acquire) <= requested;
-  });
+  return std::ranges::none_of(dependencies,
+                              [&](std::uint64_t places) { return has_changed(places, requested); });
 }
 
 std::uint32_t CatalogFacts::generation() const {
@@ -297,9 +308,10 @@ bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKi
   static constexpr SchemaFact kAnySchema{};
   const std::vector<std::uint64_t> key = make_key(base, database, kind, name);
   std::vector<std::uint64_t> indexes;
-  for (const std::string& one : dependencies) indexes.push_back(change_index(database, one));
-  if (indexes.empty() || indexes.size() > kMaxDependencies)
-    indexes = {change_index(database, kAnyName)};
+  for (const std::string& one : dependencies) indexes.push_back(change_places(database, one));
+  const std::size_t room = header_->arena_bytes / 8 / 8; // half of the largest slot, in words
+  if (indexes.empty() || indexes.size() > std::min(kMaxDependencies, room))
+    indexes = {change_places(database, kAnyName)};
   const MergedSchemas merged(schemas);
   for (const bool whole : {true, false}) {
     if (whole && !merged.fits(kMaxSchemas)) continue;
@@ -340,7 +352,7 @@ bool CatalogFacts::find_in(std::uint32_t generation, std::span<const std::uint64
     const std::size_t words = upper_of(load(slot[1]));
     if (words < kLargeWords || words > (header_->arena_bytes - at) / 8) return false;
     const std::size_t start = 3 + key.size();
-    buffer.resize(2 + std::min<std::uint64_t>(load(slot[start + 1]), kMaxDependencies));
+    buffer.resize(2 + std::min<std::uint64_t>(load(slot[start + 1]), words - start - 2));
     for (std::size_t i = 0; i < buffer.size(); ++i) buffer[i] = load(slot[start + i]);
     std::span<const std::uint64_t> value(buffer);
     return !is_current(value);

@@ -11,8 +11,10 @@
 // through two generations and then scribbles over a slot can make a fact unknown, never wrong.
 // Readers look in the current and in the previous generation.
 //
-// Behind the halves lies an array with the epoch of the last change for each hash of a name. A fact
-// lists the hashes that it depends on, and is valid while none has changed since it was requested.
+// Behind the halves lies an array with the epochs of the last changes. A name has two places there,
+// and counts as changed only if both have, so that a table with thousands of partitions is not hit
+// by unrelated names. A fact lists the names that it depends on, and is valid while none has
+// changed since it was requested.
 // Its first quarter has two words for each hash of a database: such an epoch, on which all facts of
 // the database depend, and a count of its changes.
 // The words of CatalogChecks come last.
@@ -111,7 +113,9 @@ private:
   explicit CatalogFacts(Header* header) : header_(header) {}
 
   std::span<std::uint64_t> changes() const;
-  std::size_t change_index(std::string_view database, std::string_view name) const;
+  // Both indexes of the name in changes(), one in each half of the word.
+  std::uint64_t change_places(std::string_view database, std::string_view name) const;
+  bool has_changed(std::uint64_t places, std::uint64_t epoch) const;
   std::size_t database_index(std::string_view database) const;
   void record_change(std::span<std::uint64_t* const> words, std::uint64_t& count) const;
   bool is_current(std::span<const std::uint64_t>& value) const;

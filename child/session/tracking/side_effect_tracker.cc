@@ -144,7 +144,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   if (effects.session_locks && !effects.only_unlocks) pins_.add(Pin::Locks);
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
-      !(effects.only_drops && pins_.are_temp_tables(*effects.changed_objects)))
+      !(effects.only_named_relations && pins_.are_temp_tables(*effects.changed_objects)))
     changes_.add(effects.changed_objects);
   if (effects.may_have_temp || effects.session_locks || effects.changes_catalog) request_probe();
   if (!names_.add_running(effects.unverified)) on_too_many_names();

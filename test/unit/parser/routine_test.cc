@@ -231,6 +231,11 @@ TEST(BoundSetCache, OnlyValuesOfCustomParametersShareAPattern) {
   EXPECT_EQ(cache.get(select, std::vector<BoundValue>{"app.token"}), nullptr);
 }
 
+TEST(DdlFacts, IndexesThatMayTouchOnlyTemporaryRelations) {
+  EXPECT_EQ(classify("CREATE INDEX ON a (x)").statements.at(0).temp_use, TempUse::Indexes);
+  EXPECT_EQ(classify("CREATE INDEX ON s.a (x)").statements.at(0).temp_use, TempUse::None);
+}
+
 TEST(DdlFacts, DropsThatMayTouchOnlyTemporaryRelations) {
   for (const char* text : {"DROP TABLE a", "DROP TABLE IF EXISTS a, b", "DROP VIEW a"})
     EXPECT_EQ(classify(text).statements.at(0).temp_use, TempUse::Drops) << text;

@@ -370,6 +370,23 @@ TEST(CatalogFacts, AChangeInvalidatesOnlyWhatDependsOnIt) {
   EXPECT_FALSE(known("db", "other") || known("db2", "t"));
 }
 
+TEST(CatalogFacts, ATableWithManyPartitionsDependsOnlyOnThose) {
+  Mapping mapping(8U << 20U);
+  const CatalogFacts facts = CatalogFacts::create(mapping.span());
+  std::vector<std::string> partitions;
+  partitions.reserve(2000);
+  for (int i = 0; i < 2000; ++i) partitions.push_back("day" + std::to_string(i));
+  const SchemaFact fact{.schema = "s"};
+  std::vector<std::uint64_t> buffer;
+  const auto survives = [&](const std::string& changed) {
+    facts.insert(facts.epoch(), "db", FactKind::Relation, "days", {&fact, 1}, 0, partitions);
+    facts.invalidate("db", std::array{changed});
+    return facts.find("db", FactKind::Relation, "days", 0, 0, buffer).known == Known::Yes;
+  };
+  for (int i = 0; i < 100; ++i) EXPECT_TRUE(survives("other" + std::to_string(i))) << i;
+  EXPECT_FALSE(survives("day1999"));
+}
+
 TEST(CatalogFacts, WritersMayDieAnywhere) {
   Mapping mapping(CatalogFacts::kMinBytes);
   const CatalogFacts facts = CatalogFacts::create(mapping.span());
