@@ -17,6 +17,11 @@ CREATE TABLE basket (item int);
 -- No unique index, so that a repeated write shows.
 CREATE TABLE entry (id bigint CHECK (id > 0));
 CREATE INDEX ON entry (id);
+CREATE TABLE day_total (day int, price int) PARTITION BY LIST (day);
+DO $$ BEGIN FOR i IN 1..210 LOOP EXECUTE format(
+  'CREATE TABLE day%1$s PARTITION OF day_total FOR VALUES IN (%1$s)', i);
+END LOOP; END $$;
+INSERT INTO day_total VALUES (1, 10);
 CREATE TABLE document AS SELECT id AS tenant FROM item;
 ALTER TABLE document ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON document
@@ -58,6 +63,19 @@ def single_read(session):
 def single_write(session):
     session.acknowledge(insert(session))
     read_latest(session)
+
+
+def partitioned_read(session):
+    session.expect([10], "query",
+                   f"SELECT price{PROBE}FROM day_total WHERE day = 1")
+
+
+def housekeeping(session):
+    """As Prisma does in its mode for PgBouncer."""
+    session.call("begin")
+    session.call("query", "DEALLOCATE ALL")
+    look_up(session)
+    session.call("commit")
 
 
 def reading_transaction(session, mode=""):
@@ -191,6 +209,8 @@ CLIENTS = {
     "savepoints": Client(import_with_savepoints, may_write=True, holds=True),
     "tenant": Client(tenant, may_write=True, holds=True),
     "prepared": Client(prepared),
+    "partitioned": Client(partitioned_read),
+    "housekeeping": Client(housekeeping, may_write=True),
     "pipeline": Client(lambda s: write_rows(s, "pipeline", INSERT),
                        splits=False),
     "copy": Client(

@@ -65,19 +65,29 @@ LocalReply LocalStatements::execute(const Batch& batch, std::string& out) {
   if (!executes(batch) || !may_deallocate(*statement)) return LocalReply::NeedsServer;
   deallocated_ = statement->identifier;
   answer(batch, "DEALLOCATE", out);
-  core_.names.forget(deallocated_);
+  statement->all ? core_.names.forget_all() : core_.names.forget(deallocated_);
   return LocalReply::Done;
 }
 
 bool LocalStatements::may_deallocate(const parser::Statement& statement) const {
-  if (statement.all || core_.transaction.status() == 'E' || core_.transaction.lost()) return false;
+  if (core_.transaction.status() == 'E' || core_.transaction.lost()) return false;
   // Code may have deallocated it already.
   if (effects_.pins().has(Pin::Code, Pin::Prepared)) return false;
   if (core_.connections.find([this](Backend& one) { return core_.connections.is_busy(one); }) !=
       nullptr)
     return false;
+  if (statement.all) return client_.has_other_nodes() && has_nothing_to_deallocate();
   const bool saves_a_trip = client_.shares_statements() || client_.has_other_nodes();
   return saves_a_trip && core_.names.find_parsed(statement.identifier) != nullptr;
+}
+
+// Shared statements stay on the servers for other clients in any case.
+bool LocalStatements::has_nothing_to_deallocate() const {
+  const auto has_named = [](const Backend& backend) {
+    return backend.prepared.size() > (backend.prepared.contains(std::string_view()) ? 1U : 0U);
+  };
+  return !effects_.used_sql_prepare() && !effects_.awaits_catalog() &&
+         core_.connections.find(has_named) == nullptr;
 }
 
 SetupQueryPtr LocalStatements::next_close() {

@@ -1,5 +1,5 @@
 // Answers the statements that drivers send around every request, so that a request that only reads
-// needs no primary: DEALLOCATE of a protocol-level statement, and a SET that the primary has
+// needs no primary: DEALLOCATE of protocol-level statements, and a SET that the primary has
 // accepted before. Such a SET reaches the servers by replay (rule 1).
 #pragma once
 
@@ -36,6 +36,7 @@ private:
 
   const parser::Statement* sole_statement(const Batch& batch) const;
   bool may_deallocate(const parser::Statement& statement) const;
+  bool has_nothing_to_deallocate() const;
   bool may_set(const parser::Statement& statement) const;
   LocalReply set(const Batch& batch, const parser::Statement& statement, std::string& out);
   void answer(const Batch& batch, std::string_view tag, std::string& out);
