@@ -399,11 +399,21 @@ Target route_in_standby_block(std::span<const RouteItem> items, const SessionRou
                    : walk.with_modes({Scope::SameNode, Reason::BlockOnStandby});
 }
 
+// The exchange is a BEGIN whose transaction would start on a standby with route = split.
+bool is_deferred_by_split(std::span<const RouteItem> items, SessionRouting session,
+                          const Policy& policy) {
+  session.primary_route = false;
+  return items.size() == 1 && items[0].facts->statements.size() == 1 && !items[0].primary_pattern &&
+         may_hold(items[0].facts->statements[0], session, policy);
+}
+
 Target route_idle(std::span<const RouteItem> items, const SessionRouting& session,
                   const Policy& policy) {
   const Hint hint = find_hint(items, session);
   if (const auto objection = objection_of_text_or_hint(session, hint))
     return {Scope::Primary, *objection};
+  if (session.primary_route && is_deferred_by_split(items, session, policy))
+    return primary_route_target();
   Walk walk(session, session.block_held ? Walk::Block::Opening : Walk::Block::None);
   for (const RouteItem& item : items) {
     if (std::ranges::any_of(item.facts->statements, [&](auto& one) { return is_read(one, item); }))

@@ -59,6 +59,28 @@ json::object advice_object(const Advice& advice, bool with_text) {
   return out;
 }
 
+json::array gain_objects(const std::vector<admin::UserGain>& users) {
+  constexpr std::size_t kMaxUsers = 100;
+  const auto seconds = [](std::uint64_t time) { return static_cast<double>(time) / 1e6; };
+  json::array out;
+  for (const admin::UserGain& one : std::span(users).first(std::min(users.size(), kMaxUsers))) {
+    const std::string_view reason = one.main_reason();
+    out.push_back(
+        json::object{{"database", one.database},
+                     {"user", one.user},
+                     {"calls", one.totals[StatementSum::Calls]},
+                     {"primary_seconds", seconds(one.primary_time())},
+                     {"standby_seconds", seconds(one.standby_time())},
+                     {"standby_time_ratio", one.standby_ratio()},
+                     {"movable_seconds", seconds(one.movable_time())},
+                     {"own_seconds", seconds(one.own_time())},
+                     {"wait_seconds", seconds(one.totals[StatementSum::Wait])},
+                     {"primary_reason",
+                      reason.empty() ? json::value(nullptr) : json::value(std::string(reason))}});
+  }
+  return out;
+}
+
 } // namespace
 
 json::object statements_api(const admin::StatementReport& report, const config::Config& config) {
@@ -72,11 +94,9 @@ json::object statements_api(const admin::StatementReport& report, const config::
   for (const Advice& one :
        admin::advise(report, with_text ? admin::ObjectNames::Shown : admin::ObjectNames::Hidden))
     advice.push_back(advice_object(one, with_text));
-  return {{"tracked", config.track_statements},
-          {"text_shown", with_text},
-          {"since_epoch_seconds", report.since},
-          {"top", std::move(top)},
-          {"advice", std::move(advice)}};
+  return {{"tracked", config.track_statements},  {"text_shown", with_text},
+          {"since_epoch_seconds", report.since}, {"top", std::move(top)},
+          {"advice", std::move(advice)},         {"gain", gain_objects(report.users)}};
 }
 
 } // namespace weir::monitor

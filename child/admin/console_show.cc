@@ -107,6 +107,7 @@ Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   case ConsoleShow::Routes: return show_routes(view);
   case ConsoleShow::Statements: return show_statements(view.statements);
   case ConsoleShow::Advice: return show_advice(view.statements);
+  case ConsoleShow::Gain: return show_gain(view.statements.users);
   case ConsoleShow::Activity: return show_activity(view);
   case ConsoleShow::StatementLimits: return show_statement_limits(view);
   case ConsoleShow::Pins: return show_pins(view);

@@ -32,7 +32,7 @@ struct ConsoleView {
   std::vector<ledger::Override> overrides;
   std::vector<DatabaseTraffic> traffic;
   shmem::EventTotals events;
-  StatementReport statements;                       // for SHOW STATEMENTS and SHOW ADVICE
+  StatementReport statements;                       // for SHOW STATEMENTS, ADVICE and GAIN
   std::shared_ptr<const shmem::BudgetBoard> budget; // for SHOW BUDGET and SHOW TENANTS
   std::shared_ptr<const shmem::Warnings> warnings;  // for SHOW WARNINGS
   const shmem::PoolerState* pooler = nullptr;       // null: no command has set anything

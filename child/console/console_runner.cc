@@ -49,7 +49,8 @@ std::map<std::string, std::int32_t> clients_by_user(const Runtime& runtime) {
 }
 
 bool shows_statements(admin::ConsoleShow show) {
-  return show == admin::ConsoleShow::Statements || show == admin::ConsoleShow::Advice;
+  return show == admin::ConsoleShow::Statements || show == admin::ConsoleShow::Advice ||
+         show == admin::ConsoleShow::Gain;
 }
 
 ledger::OverrideKind kind_of(config::Section section) {

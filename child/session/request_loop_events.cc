@@ -156,6 +156,7 @@ void RequestLoop::roll_back_abandoned() {
 
 void RequestLoop::on_setup_done(SetupQuery& query, InternalResult& result) {
   setup.on_result(query.backend, result);
+  statistics.on_setup_done(query);
   if (!query.handler) {
     if (query.listener) query.listener(result);
     const bool is_unusable = query.listener ? result.lost : result.error.has_value();

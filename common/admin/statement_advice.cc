@@ -296,6 +296,12 @@ std::vector<Advice> all_folding_advice(const StatementReport& report, ObjectName
 
 } // namespace
 
+Remedy remedy_of(std::string_view reason) {
+  const auto* known = std::ranges::find(kReasonAdvice, reason, &ReasonAdvice::reason);
+  if (known == std::end(kReasonAdvice) || known->topic != Topic::Movable) return Remedy::None;
+  return known->is_tunable ? Remedy::Parameter : Remedy::Application;
+}
+
 std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
   std::vector<Advice> all = all_folding_advice(report, names);
   constexpr std::size_t kRowsBeforeFirstCalls = 3;

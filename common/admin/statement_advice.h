@@ -27,6 +27,10 @@ struct Advice {
   std::string fix{};
 };
 
+// What it takes to move a statement that runs on the primary for that reason.
+enum class Remedy : std::uint8_t { None, Application, Parameter };
+Remedy remedy_of(std::string_view reason);
+
 // Whether `cause` and `fix` may name the tables and functions that a statement uses.
 enum class ObjectNames : std::uint8_t { Hidden, Shown };
 

@@ -61,13 +61,17 @@ shmem::Obstacle with_valid_names(shmem::Obstacle obstacle) {
   return obstacle;
 }
 
-void add_causes(const MergedStatement& group, StatementSummary& summary) {
-  std::map<std::uint8_t, std::uint64_t> times;
+void add_reason_times(const MergedStatement& group, std::map<std::uint8_t, std::uint64_t>& times) {
   for (const shmem::StatementRow* row : group.rows) {
     for (const shmem::ReasonTime& one : row->reasons()) {
       if (one.time > 0 && one.reason < std::size(kRouteReasons)) times[one.reason] += one.time;
     }
   }
+}
+
+void add_causes(const MergedStatement& group, StatementSummary& summary) {
+  std::map<std::uint8_t, std::uint64_t> times;
+  add_reason_times(group, times);
   const auto main = std::ranges::max_element(times, {}, [](auto& one) { return one.second; });
   if (main != times.end()) summary.reason = kRouteReasons[main->first];
   for (const shmem::StatementRow* row : group.rows) {
@@ -97,6 +101,25 @@ bool add_name(const MergedStatement& group, StatementSummary& summary) {
   return false;
 }
 
+std::vector<UserGain> sum_by_user(const std::vector<MergedStatement>& groups) {
+  std::map<std::pair<std::string, std::string>, UserGain> by_name;
+  for (const MergedStatement& group : groups) {
+    StatementSummary named;
+    if (group.key != shmem::StatementTable::kOthersKey && !add_name(group, named)) continue;
+    UserGain& user =
+        by_name.try_emplace({named.database, named.user}, UserGain{named.database, named.user})
+            .first->second;
+    user.totals.add(totals_of(group));
+    add_reason_times(group, user.primary_times);
+  }
+  std::vector<UserGain> users;
+  for (auto& [name, user] : by_name) {
+    if (user.totals[StatementSum::Calls] > 0) users.push_back(std::move(user));
+  }
+  std::ranges::stable_sort(users, std::greater(), &UserGain::primary_time);
+  return users;
+}
+
 double per_served_call(const shmem::StatementTotals& totals, double amount) {
   const auto calls = totals[StatementSum::PrimaryCalls] + totals[StatementSum::StandbyCalls];
   return calls > 0 ? amount / static_cast<double>(calls) : 0;
@@ -118,7 +141,9 @@ StatementReport read_statement_report(shmem::Mapping& mapping, std::size_t limit
   report.since = reset_at != 0 ? reset_at / 1'000'000 : mapping.status().started_at.load();
   StatementSummary others;
   others.text = "(other statements)";
-  for (const MergedStatement& group : group_rows(mapping, reset_at)) {
+  const std::vector<MergedStatement> groups = group_rows(mapping, reset_at);
+  report.users = sum_by_user(groups);
+  for (const MergedStatement& group : groups) {
     if (group.key == shmem::StatementTable::kOthersKey || report.statements.size() >= limit) {
       others.totals.add(totals_of(group));
       continue;

@@ -8,6 +8,7 @@
 
 #include "common/admin/route_reasons.h"
 #include "common/admin/rowset.h"
+#include "common/admin/user_gain.h"
 #include "common/shmem/counters/statement_table.h"
 
 namespace weir::shmem {
@@ -40,6 +41,8 @@ struct StatementReport {
   std::int64_t since = 0; // the start or the last reset, in seconds since the epoch
   // By total time, highest first. If statements were left out, one last row has their sums.
   std::vector<StatementSummary> statements;
+  // Of all statements, by time on the primary, highest first.
+  std::vector<UserGain> users{};
 };
 
 // At most `limit` statements. Takes up to about a millisecond for each full table.

@@ -70,6 +70,11 @@ void StatementMeter::on_pipelined(Monotonic started_at) {
   call.wait = microseconds_between(arrived_at_, started_at);
 }
 
+void StatementMeter::on_own_query(const Backend& backend, Monotonic sent_at) {
+  (client_.is_primary(backend) ? own_primary_time_ : own_standby_time_) +=
+      microseconds_between(sent_at, client_.now());
+}
+
 void StatementMeter::explain_primary(Call& call, const FactsPtr& facts) {
   if (facts == nullptr || facts == client_.services.resolver.unclassified()) {
     call.reason = reasons_.of_statement(std::nullopt);
@@ -160,8 +165,10 @@ void StatementMeter::settle(std::size_t end) {
     const auto shares = static_cast<std::uint64_t>(std::ranges::count_if(calls, &Call::does_work));
     for (Call& call : calls) {
       call.wait = call.does_work ? call.wait / shares : 0;
-      recorder_.record(call.facts, measured(call, call.does_work ? time / shares : 0),
-                       call.obstacle.get());
+      shmem::StatementCall whole = measured(call, call.does_work ? time / shares : 0);
+      whole.own_primary_time = std::exchange(own_primary_time_, 0);
+      whole.own_standby_time = std::exchange(own_standby_time_, 0);
+      recorder_.record(call.facts, whole, call.obstacle.get());
     }
   }
   head_ = end;

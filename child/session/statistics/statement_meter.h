@@ -29,6 +29,9 @@ public:
   // The last message sent was too long to be parsed, and has been scanned by now.
   void on_scanned(const FactsPtr& facts);
 
+  // A query of pgweir's own has ended. Its time counts for the session's next statement.
+  void on_own_query(const Backend& backend, Monotonic sent_at);
+
   // Replies that the client gets, in order.
   void on_message(char tag, std::size_t size) {
     rows_ += tag == 'D' ? 1 : 0;
@@ -90,6 +93,8 @@ private:
   Call prepared_;           // of a batch that only prepares; it counts if it fails
   std::uint64_t rows_ = 0;  // since the last completion
   std::uint64_t bytes_ = 0;
+  std::uint64_t own_primary_time_ = 0; // these two are not recorded yet
+  std::uint64_t own_standby_time_ = 0;
   Monotonic arrived_at_{};
   Monotonic settled_at_{}; // a pipelined statement starts no earlier
   int node_ = -1;

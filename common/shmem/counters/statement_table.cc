@@ -96,6 +96,8 @@ void StatementRow::add_reason(std::uint8_t reason, std::uint64_t time) {
 void StatementRow::add(const StatementCall& call) {
   add(StatementSum::Calls, 1);
   add(StatementSum::Wait, call.wait);
+  if (call.own_primary_time != 0) add(StatementSum::OwnPrimaryTime, call.own_primary_time);
+  if (call.own_standby_time != 0) add(StatementSum::OwnStandbyTime, call.own_standby_time);
   if (call.failed) add(StatementSum::Errors, 1);
   if (call.server == StatementCall::Server::None) return;
   add(StatementSum::Rows, call.rows);

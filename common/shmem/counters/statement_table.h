@@ -58,8 +58,11 @@ enum class StatementSum : std::uint8_t {
   PipelinedCalls,
   CachedCalls,
   Pins,
+  OwnPrimaryTime, // of the statements that pgweir has added
+  OwnStandbyTime,
 };
-inline constexpr std::size_t kStatementSums = static_cast<std::size_t>(StatementSum::Pins) + 1;
+inline constexpr std::size_t kStatementSums =
+    static_cast<std::size_t>(StatementSum::OwnStandbyTime) + 1;
 
 struct ReasonTime {
   std::uint8_t reason = 0;
@@ -88,6 +91,8 @@ struct StatementCall {
   std::uint64_t wait = 0;
   std::uint64_t rows = 0;
   std::uint64_t bytes = 0;
+  std::uint64_t own_primary_time = 0;
+  std::uint64_t own_standby_time = 0;
 };
 
 struct StatementName {

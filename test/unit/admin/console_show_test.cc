@@ -121,6 +121,7 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   view_.overrides.push_back({ledger::OverrideKind::User, "", "app", {}});
   StatementSummary& write = view_.statements.statements.emplace_back();
   write.fingerprint = "1";
+  view_.statements.users.push_back({"shop", "app"});
   write.reason = {"Write", "it writes"};
   write.totals.sums[static_cast<std::size_t>(shmem::StatementSum::PrimaryTime)] = 1;
   for (int i = 0; i < static_cast<int>(ConsoleShow::Help); ++i) {

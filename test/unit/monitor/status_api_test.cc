@@ -78,6 +78,7 @@ TEST(StatusApi, TheManualListsExactlyItsFields) {
   admin::StatementSummary& statement = report.statements.emplace_back();
   statement.fingerprint = "0123456789abcdef";
   statement.totals.sums.fill(1);
+  report.users.push_back({"shop", "ann"});
   Paths paths;
   add_paths(json::parse(status_api(full_snapshot(), statements_api(report, config::Config{}))), "",
             paths);
