@@ -45,8 +45,13 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   plan.public_may_connect =
       primary.text("SELECT has_database_privilege('public', current_database(), 'CONNECT')") != "f";
   plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
+  if (!plan.has_wal_positions &&
+      (options.causal_reads == "global" || options.causal_reads == "strict"))
+    return rejoin::failure("--causal-reads " + options.causal_reads +
+                           " needs WAL positions, which this server does not report");
   plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
   plan.wants_promotion = options.auto_promote;
+  plan.causal_reads = options.causal_reads;
   const shmem::ReplicationFacts replication = health::read_replication_facts(primary.get());
   plan.has_patroni = replication.has_patroni;
   plan.synchronous_list = replication.synchronous_list.view();

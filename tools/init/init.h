@@ -16,6 +16,7 @@ struct InitOptions {
   std::string conninfo;
   bool auto_promote = false;
   bool apply = false;
+  std::string causal_reads; // empty: what suits the installation
   std::vector<std::string> members;
   std::string vip;
   std::vector<std::string> vip_names;

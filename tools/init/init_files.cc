@@ -87,9 +87,13 @@ wd_handover_timeout = 5s          # how long open transactions may delay a plann
 
 // Without WAL positions, global would keep every read on the primary.
 const char* causal_reads_lines(const InitPlan& plan) {
+  if (plan.causal_reads == "off")
+    return "causal_reads = off                # a read may miss even its own client's writes";
   if (!plan.has_wal_positions)
     return "causal_reads = session            # a client that has written reads on the primary";
-  if (plan.has_members())
+  if (plan.causal_reads == "session")
+    return "causal_reads = session            # a read sees the earlier writes of its own client";
+  if (plan.causal_reads == "strict" || (plan.causal_reads.empty() && plan.has_members()))
     return "causal_reads = strict             # a read sees every earlier write, through any proxy\n"
            "#causal_reads = global            # faster, and enough if all writes go through the virtual IP";
   return "causal_reads = global             # a read sees every earlier write through this pgweir\n"

@@ -69,6 +69,7 @@ struct InitPlan {
   bool has_wal_positions = true;
   bool asks_for_password = true; // the primary did, of `user`
   bool wants_promotion = false;
+  std::string causal_reads{}; // see InitOptions
   bool has_patroni = false;
   std::string synchronous_list; // the primary's synchronous_standby_names
   bool packaged = false;        // use the directories of the systemd unit

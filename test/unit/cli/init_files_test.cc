@@ -52,6 +52,14 @@ TEST(InitFilesTest, strict_is_offered_only_with_wal_positions) {
   EXPECT_EQ(init_config(plan).find("strict"), std::string::npos);
 }
 
+TEST(InitFilesTest, the_option_chooses_the_mode_of_causal_reads) {
+  InitPlan plan = plan_without(nullptr);
+  for (const std::string mode : {"off", "session", "global", "strict"}) {
+    plan.causal_reads = mode;
+    EXPECT_NE(init_config(plan).find("\ncausal_reads = " + mode + " "), std::string::npos) << mode;
+  }
+}
+
 TEST(InitFilesTest, promotion_needs_wal_positions) {
   InitPlan plan = plan_without(nullptr);
   EXPECT_TRUE(plan.promotes());
