@@ -163,6 +163,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A member cannot take the virtual IP. SHOW WARNINGS has the cause."}
+      - alert: PgweirWritesWithoutVip
+        expr: pgweir_warning{code="writes_without_vip"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A member without the virtual IP has served a write, which reads through the holder can miss."}
       - alert: PgweirRestartPending
         expr: pgweir_warning{code="restart_pending"} == 1
         for: 15m

@@ -100,6 +100,7 @@ shmem::Warnings find_warnings(const WarningFacts& facts) {
     add(finding<NodeListsDiffer>(cluster.node_list_difference.view()));
   if (!facts.pending_restart.empty()) add(finding<RestartPending>(facts.pending_restart));
   if (!facts.file_refusal.empty()) add(finding<FileRefused>(facts.file_refusal));
+  if (facts.has_writes_without_vip) add(finding<WritesWithoutVip>(facts.vip));
   add(test_defaults(facts));
   return found;
 }
@@ -109,7 +110,14 @@ void WarningReporter::look(const config::Config& config, shmem::Mapping& mapping
   WarningFacts facts{StateDisk::of(config), {}, config.delegate_ip, std::move(pending_restart)};
   if (config.use_watchdog) {
     const auto word = std::make_unique<shmem::WatchdogWord>();
-    if (mapping.watchdog().watchdog.read(*word)) facts.cluster = word->findings;
+    const std::int64_t written_at_ms = mapping.wal_positions().requests().write();
+    const bool is_read = mapping.watchdog().watchdog.read(*word);
+    if (is_read) facts.cluster = word->findings;
+    const bool relies_on_vip = !config.delegate_ip.empty() && config.causal_reads == "global";
+    facts.has_writes_without_vip =
+        stray_writes_.update(!is_read || word->has_address, written_at_ms,
+                             monotonic_milliseconds(monotonic_now())) &&
+        relies_on_vip;
     facts.vip_obstacle = watchdog::vip_obstacle(config);
   }
   facts.file_refusal = std::move(file_refusal);

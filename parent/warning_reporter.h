@@ -34,6 +34,26 @@ struct WarningFacts {
   int primary = -1;
   std::string file_refusal{}; // FileWatcher::refusal()
   std::string vip_obstacle{};
+  bool has_writes_without_vip = false;
+};
+
+// Finds writes through a member that does not hold the virtual IP. Pure. Times are monotonic.
+class StrayWrites {
+public:
+  // The clients of a former holder may finish their requests.
+  static constexpr std::int64_t kGraceMs = 5'000;
+  static constexpr std::int64_t kShownMs = 300'000;
+
+  // True for kShownMs after such a write. `written_at_ms` is 0 if there was no write.
+  bool update(bool holds_vip, std::int64_t written_at_ms, std::int64_t now_ms) {
+    if (holds_vip) held_until_ms_ = now_ms + kGraceMs;
+    if (written_at_ms > held_until_ms_) stray_at_ms_ = written_at_ms;
+    return stray_at_ms_ != 0 && now_ms - stray_at_ms_ < kShownMs;
+  }
+
+private:
+  std::int64_t held_until_ms_ = 0;
+  std::int64_t stray_at_ms_ = 0;
 };
 // Pure.
 shmem::Warnings find_warnings(const WarningFacts& facts);
@@ -46,6 +66,7 @@ public:
 
 private:
   shmem::Warnings last_{};
+  StrayWrites stray_writes_;
 };
 
 } // namespace weir::parent

@@ -15,6 +15,6 @@ enum class DiskSpace : std::uint8_t { Enough, Low, Full };
 BOOST_DESCRIBE_ENUM(DiskSpace, Enough, Low, Full)
 
 // The messages of the first rows of findings.def, by findings::Kind. Empty: that fault is absent.
-using Warnings = std::array<FixedText<600>, 11>;
+using Warnings = std::array<FixedText<600>, 12>;
 
 } // namespace weir::shmem

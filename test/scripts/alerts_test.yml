@@ -149,6 +149,7 @@ tests:
       - {series: 'pgweir_warning{code="file_refused"}', values: 0 0 1x30}
       - {series: 'pgweir_warning{code="vip_unusable"}', values: 0 0 1x30}
       - {series: 'pgweir_warning{code="defaults_differ"}', values: 0 0 1x30}
+      - {series: 'pgweir_warning{code="writes_without_vip"}', values: 0 0 1x30}
     alert_rule_test:
       - {alertname: PgweirNoVipHolder, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirNoVipHolder
@@ -190,6 +191,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, code: vip_unusable}
             exp_annotations: {summary: "A member cannot take the virtual IP. SHOW WARNINGS has the cause."}
+      - alertname: PgweirWritesWithoutVip
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: writes_without_vip}
+            exp_annotations: {summary: "A member without the virtual IP has served a write, which reads through the holder can miss."}
       - alertname: PgweirServerDefaultsDiffer
         eval_time: 20m
         exp_alerts:
