@@ -125,9 +125,11 @@ constexpr std::array kQueryTexts{
         }},
     QueryText{
         CheckQuery::Promotion, "read the settings that affect a promotion",
+        "WITH overrides AS (SELECT * FROM pg_catalog.pg_db_role_setting "
+        "WHERE pg_catalog.array_to_string(setconfig, ',') LIKE '%synchronous_commit=%') "
         "SELECT COALESCE((SELECT COALESCE('role ' || r.rolname || ' in database ' || d.datname, "
         "'role ' || r.rolname, 'database ' || d.datname, 'default of all roles') "
-        "FROM pg_catalog.pg_db_role_setting s CROSS JOIN pg_catalog.unnest(setconfig) c "
+        "FROM overrides s CROSS JOIN pg_catalog.unnest(setconfig) c "
         "LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole "
         "LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase "
         "WHERE c ~* '^synchronous_commit=(off|false|no|0|local)$' ORDER BY setdatabase, setrole LIMIT 1), "
@@ -135,33 +137,36 @@ constexpr std::array kQueryTexts{
         "pg_catalog.min('server, as far as pgweir can tell: the role or database of its checks "
         "overrides the default') FILTER (WHERE name = 'synchronous_commit' "
         "AND source IN ('user', 'database', 'database user') AND setting NOT IN ('off', 'local') "
-        "AND EXISTS (SELECT FROM pg_catalog.pg_db_role_setting "
-        "WHERE setconfig::pg_catalog.text ~* 'synchronous_commit='))), "
+        "AND EXISTS (SELECT FROM overrides))), "
         "pg_catalog.current_setting('allow_alter_system', true) = 'off', "
         "pg_catalog.bool_or(name ~ '^recovery_target(_name|_time|_xid|_lsn)?$' AND setting <> ''), "
         "pg_catalog.bool_or(name = 'primary_conninfo' AND source = 'command line'), "
-        "(SELECT pg_catalog.string_agg(' ' || pg_catalog.lower(application_name), '') || ' ' "
-        "FROM pg_catalog.pg_stat_get_activity(NULL) "
-        "JOIN pg_catalog.pg_stat_get_wal_senders() USING (pid)), "
-        "EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name ~ '^pgweir_lost_[0-9]+$'), "
         "pg_catalog.bool_or(name = 'synchronous_standby_names' AND sourcefile ~ 'postgresql[.]auto[.]conf$'), "
-        "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000, "
-        "EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) "
-        "WHERE {1} > 0 AND backend_type = 'client backend' "
-        "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1}), "
-        "pg_catalog.bool_or(name = 'default_transaction_read_only' AND reset_val = 'on') "
-        "FROM pg_catalog.pg_settings",
+        "pg_catalog.bool_or(name = 'default_transaction_read_only' AND reset_val = 'on'), "
+        "EXISTS (SELECT FROM overrides) FROM pg_catalog.pg_settings",
         [](ResultRow row, ProbeAnswer& answer) {
           answer.facts.lazy_commits.assign(row.text(0));
           answer.facts.allows_alter_system = !row.is_true(1);
           answer.facts.has_recovery_target = row.is_true(2);
           answer.facts.has_fixed_conninfo = row.is_true(3);
-          answer.facts.downstream.assign(row.text(4));
-          answer.facts.has_loss_mark = row.is_true(5);
-          answer.facts.list_is_altered = row.is_true(6);
-          answer.server_time = row.number<std::int64_t>(7);
-          answer.has_lazy_logins = row.is_true(8);
-          answer.facts.is_read_only = row.is_true(9);
+          answer.facts.list_is_altered = row.is_true(4);
+          answer.facts.is_read_only = row.is_true(5);
+          answer.facts.may_override_commits = *row.text(6) != 'f';
+        }},
+    QueryText{
+        CheckQuery::Sessions, "read the sessions and slots that affect a promotion",
+        "SELECT (SELECT pg_catalog.string_agg(' ' || pg_catalog.lower(application_name), '') || ' ' "
+        "FROM pg_catalog.pg_stat_get_wal_senders() w, pg_catalog.pg_stat_get_activity(w.pid)), "
+        "EXISTS (SELECT FROM pg_catalog.pg_get_replication_slots() WHERE slot_name ~ '^pgweir_lost_[0-9]+$'), "
+        "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000, "
+        "{1} > 0 AND EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) "
+        "WHERE backend_type = 'client backend' "
+        "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1})",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.downstream.assign(row.text(0));
+          answer.facts.has_loss_mark = row.is_true(1);
+          answer.server_time = row.number<std::int64_t>(2);
+          answer.has_lazy_logins = row.is_true(3);
         }},
     // The connection has set some of them itself.
     QueryText{
@@ -263,6 +268,12 @@ constexpr std::array kQueryTexts{
               "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') "
               "OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))",
               [](ResultRow, ProbeAnswer&) {}},
+    QueryText{
+        CheckQuery::SettingsVersion, "read pg_conf_load_time() and pg_db_role_setting",
+        "SELECT pg_catalog.concat(pg_catalog.pg_conf_load_time(), pg_catalog.pg_is_in_recovery(), "
+        "pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE'), pg_catalog.count(*), ':', "
+        "pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8)) FROM pg_catalog.pg_db_role_setting",
+        [](ResultRow row, ProbeAnswer& answer) { answer.settings_version = row.text(0); }},
     QueryText{CheckQuery::StartTime, "read the server's start time",
               "SELECT (EXTRACT(EPOCH FROM pg_catalog.pg_postmaster_start_time()) * "
               "1000000)::pg_catalog.int8",
@@ -293,7 +304,7 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
   if (query == CheckQuery::Defaults)
     return fmt::format(fmt::runtime(sql), fmt::format("{},{}", fmt::join(kResultParameters, ","),
                                                       fmt::join(kSessionTimeouts, ",")));
-  if (query == CheckQuery::Promotion)
+  if (query == CheckQuery::Sessions)
     return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to);
   // Before PostgreSQL 14, only a superuser may read subsynccommit.
   if (query == CheckQuery::Logical)
@@ -309,6 +320,11 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
 
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer) {
   text_of(query).read(ResultRow(result), answer);
+}
+
+bool reads_only_settings(CheckQuery query) {
+  using enum CheckQuery;
+  return query == Settings || query == Promotion || query == Defaults || query == Archive;
 }
 
 std::vector<std::string>
@@ -327,7 +343,8 @@ try_check_queries(bool in_recovery, const std::function<Status(const std::string
 shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
   using enum CheckQuery;
   ProbeAnswer answer;
-  for (const CheckQuery query : {Settings, Promotion, ReplayTime, Commits, Logical, Patroni}) {
+  for (const CheckQuery query :
+       {Settings, Promotion, Sessions, ReplayTime, Commits, Logical, Patroni}) {
     const LibpqResult result(
         PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()));
     read_check_result(query, result.get(), answer);
@@ -345,7 +362,8 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
                                           Monotonic now) {
   using enum CheckQuery;
   was_in_recovery_ = was_in_recovery_ || in_recovery;
-  std::vector<CheckQuery> queries{Settings, Promotion, Defaults, Clients, Logical, Patroni};
+  std::vector<CheckQuery> queries{SettingsVersion, Settings, Promotion, Sessions,
+                                  Defaults,        Clients,  Logical,   Patroni};
   if (in_recovery) {
     queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
   } else {

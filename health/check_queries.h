@@ -32,6 +32,7 @@ enum class CheckQuery : std::uint8_t {
   Defaults,
   Settings,
   Promotion,
+  Sessions,
   Archive,
   Replication,
   InactiveSlots,
@@ -41,6 +42,7 @@ enum class CheckQuery : std::uint8_t {
   Logical,
   Patroni,
   Terminate,
+  SettingsVersion,
   StartTime,
   Control
 };
@@ -50,6 +52,9 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
 // Adds the query's rows to `answer`. Ignores rows of another shape.
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer);
 
+// Its result depends on the server's settings alone, so it needs to run again only when the result
+// of CheckQuery::SettingsVersion changes. See SettingsSurvey.
+bool reads_only_settings(CheckQuery query);
 // Runs each query that a regular check of a node in this role makes. Returns
 // CheckQueries::errors().
 std::vector<std::string>

@@ -185,6 +185,7 @@ void Probe::set_up() {
     return send(std::string(kIdentityQuery));
   }
   queries_.connected();
+  survey_ = {};
   state_ = State::SettingUp;
   deadline_.arm(target_.query_timeout);
   send(service_settings_sql({.server_version = PQserverVersion(connection_.get())}));
@@ -221,6 +222,7 @@ void Probe::role_answered() {
   answer_.pids = target_.pids;
   answer_.in_recovery = PQgetvalue(result, 0, 0)[0] == 't' ? 1 : 0;
   pending_ = queries_.due(target_, answer_.in_recovery == 1, monotonic_now());
+  survey_.postpone(pending_, monotonic_now());
   ask_details();
 }
 
@@ -233,9 +235,13 @@ void Probe::details_answered() {
     if (PQresultStatus(result.get()) == PGRES_TUPLES_OK) {
       read_check_result(query, result.get(), answer_);
       queries_.succeeded(query);
+      survey_.keep(query, result.get());
     } else {
       queries_.failed(query, error_of(result.get()).text(), monotonic_now());
     }
+    if (query == CheckQuery::SettingsVersion)
+      std::ranges::copy(survey_.on_version(answer_.settings_version, monotonic_now()),
+                        std::back_inserter(pending_));
   }
   ask_details();
 }
@@ -245,6 +251,7 @@ void Probe::ask_details() {
   for (const CheckQuery query : pending_)
     sql += check_sql(query, target_, PQserverVersion(connection_.get())) + ';';
   if (!sql.empty()) return send(sql);
+  survey_.complete(answer_);
   answer_.errors = queries_.errors();
   answer_.answered = monotonic_now();
   state_ = State::Idle;

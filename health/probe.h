@@ -15,6 +15,7 @@
 #include "common/shmem/observations.h"
 #include "health/check_queries.h"
 #include "health/lazy_commits.h"
+#include "health/settings_survey.h"
 
 namespace weir::health {
 
@@ -72,6 +73,7 @@ struct ProbeAnswer {
   shmem::ReplicationFacts facts;
   std::int64_t server_time = 0; // in epoch microseconds
   bool has_lazy_logins = false;
+  std::string settings_version; // see SettingsSurvey
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;
@@ -142,6 +144,7 @@ private:
   State state_ = State::Closed;
   AsyncConnection connection_;
   CheckQueries queries_;
+  SettingsSurvey survey_;
   std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
   ProbeAnswer answer_;              // of the running check, so far
   UniqueFd bare_;

@@ -23,18 +23,20 @@ constexpr const char* kTakeListLock =
 
 // One row for each WAL sender, and at least one. The join leaves out a sender that its standby has
 // replaced after losing the connection.
-constexpr const char* kSenderReport =
+constexpr std::string_view kSenderReport =
     "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8, "
     "pg_current_wal_flush_lsn() - '0/0', current_setting('synchronous_standby_names'), "
     "EXISTS (SELECT FROM pg_stat_activity "
     "WHERE wait_event IN ('CheckpointerMain', 'CheckpointWriteDelay')), "
     "r.application_name, r.state = 'streaming', r.sync_priority > 0, r.flush_lsn - '0/0', r.pid, "
-    "CASE WHEN current_setting('synchronous_commit') = 'remote_apply' OR EXISTS ("
-    "SELECT FROM pg_db_role_setting WHERE setconfig::text ~* 'synchronous_commit=remote_apply') "
+    "CASE WHEN current_setting('synchronous_commit') = 'remote_apply' OR {} "
     "THEN COALESCE(r.replay_lsn - '0/0', 0) END "
     "FROM (SELECT) one LEFT JOIN pg_stat_replication r ON r.flush_lsn IS NOT NULL AND NOT EXISTS ("
     "SELECT FROM pg_stat_replication n WHERE n.application_name = r.application_name "
     "AND n.backend_start > GREATEST(r.reply_time, r.backend_start) AND n.flush_lsn >= r.flush_lsn)";
+
+constexpr std::string_view kAnyRoleAwaitsReplay =
+    "EXISTS (SELECT FROM pg_db_role_setting WHERE setconfig::text ~* 'synchronous_commit=remote_apply')";
 
 PrimaryReport primary_report_in(const Result<SqlRows>& rows) {
   const SqlRow first = rows->empty() ? SqlRow() : rows->front();
@@ -82,10 +84,14 @@ void SynchronousSession::lock() {
   });
 }
 
+// The settings of all roles are scanned only if the health check has found one that matters.
 void SynchronousSession::poll() {
-  server_.ask_prepared(kSenderReport, kStatementLimit, [this](const Result<SqlRows>& rows) {
+  const auto done = [this](const Result<SqlRows>& rows) {
     rows ? act(primary_report_in(rows)) : end(rows.error());
-  });
+  };
+  if (cluster_.layout().primary.may_override_commits)
+    return server_.ask(fmt::format(kSenderReport, kAnyRoleAwaitsReplay), kStatementLimit, done);
+  server_.ask_prepared(fmt::format(kSenderReport, "false"), kStatementLimit, done);
 }
 
 void SynchronousSession::act(PrimaryReport report) {

@@ -14,6 +14,7 @@ struct ReplicationFacts {
   bool commits_wait = false;       // the default synchronous_commit waits for that list
   // A role or database whose own synchronous_commit does not, such as "database shop"; or empty.
   FixedText<160> lazy_commits;
+  bool may_override_commits = true; // a role or database has its own synchronous_commit
   bool allows_alter_system = true;
   bool has_loss_mark = false; // see cluster/failover/fork_check.h
   // Separated by spaces. Of a primary: all. Of a standby: the usable copies of failover slots.
