@@ -21,6 +21,11 @@ TEST(LostConnection, in_session_pooling) {
   FaultSweep(stage, Fault::Cut).run({"prepared_read", "pipeline"});
 }
 
+TEST(LostConnection, with_strict_reads) {
+  Stage stage({{"causal_reads", "strict"}});
+  FaultSweep(stage, Fault::Cut).run({"read", "reading_transaction"});
+}
+
 TEST(LostConnection, with_tls) {
   Stage stage({}, Transport::Tls);
   FaultSweep(stage, Fault::Cut).run({"long_read", "described_write"});

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cluster/cluster_controller.h"
+#include "common/admin/statement_report.h"
 #include "common/process/role.h"
 #include "common/shmem/counters/connection_events.h"
 #include "parent/listen_sockets.h"
@@ -30,6 +31,9 @@ public:
   bool is_healthy() const;
   // The counts of SHOW EVENTS since the last call, as in "opened=1 retried.connection_lost=1".
   std::string take_events();
+  admin::StatementReport statements() {
+    return admin::read_statement_report(*context_.mapping, 100);
+  }
   // Of invariants. Only a release build survives them.
   std::uint64_t violations() const { return context_.mapping->status().events.internal_errors; }
 
