@@ -22,7 +22,7 @@ TEST(LostConnection, in_session_pooling) {
 }
 
 TEST(LostConnection, with_strict_reads) {
-  Stage stage({{"causal_reads", "strict"}});
+  Stage stage(Settings{{"causal_reads", "strict"}});
   FaultSweep(stage, Fault::Cut).run({"read", "reading_transaction"});
 }
 
