@@ -104,8 +104,11 @@ struct SetConfigCall {
   Argument name;
   Argument value;
   Argument is_local;
-  // `name` is a bound JSON array of [name, value] pairs, and there is one call for each.
-  bool is_list = false;
+  // `name` and `value` are bound lists, and there is one call for each element. Only Arrays has two
+  // different parameters. See settings/setting_list.h.
+  enum class List : std::uint8_t { None, JsonPairs, JsonObject, JsonbObject, Arrays };
+  List list = List::None;
+  bool is_list() const { return list != List::None; }
   bool operator==(const SetConfigCall&) const = default;
 };
 

@@ -8,6 +8,7 @@
 #include "common/base/sql_literal.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
+#include "parser/settings/bound_list.h"
 #include "parser/settings/bound_sets.h"
 #include "parser/settings/setting_list.h"
 
@@ -157,11 +158,11 @@ std::optional<SetConfigCall> read_list_call(const PgQuery__SelectStmt& select) {
   const PgQuery__FuncCall* call = call_of(select.target_list[0]);
   if (select.n_target_list != 1 || call == nullptr || !is_set_config(*call)) return std::nullopt;
   const auto is_local = read_argument(call->args[2]);
-  const auto parameter = setting_list_parameter(*call, *select.from_clause[0]);
-  if (!parameter || !is_local || boolean_of(is_local->value.value_or("")) != Tristate::Yes)
+  auto list = setting_list_call(*call, *select.from_clause[0]);
+  if (!list || !is_local || boolean_of(is_local->value.value_or("")) != Tristate::Yes)
     return std::nullopt;
-  return SetConfigCall{
-      .name = {*parameter, {}}, .value = {}, .is_local = *is_local, .is_list = true};
+  list->is_local = *is_local;
+  return list;
 }
 
 // All arguments must be constants.
@@ -326,10 +327,13 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
 std::optional<Statement> bind_set_config(const Statement& select,
                                          std::span<const BoundValue> values) {
   Statement bound = select;
-  if (!select.bound_sets.empty() && select.bound_sets.front().is_list) {
-    const auto number = static_cast<std::size_t>(select.bound_sets.front().name.parameter);
-    auto calls =
-        number <= values.size() ? read_setting_list(values[number - 1].value_or("")) : std::nullopt;
+  if (!select.bound_sets.empty() && select.bound_sets.front().is_list()) {
+    const auto text_of_list = [&](const SetConfigCall::Argument& argument) {
+      const auto number = static_cast<std::size_t>(argument.parameter);
+      return number <= values.size() ? values[number - 1].value_or("") : std::string_view();
+    };
+    const SetConfigCall& call = select.bound_sets.front();
+    auto calls = read_bound_list(call.list, text_of_list(call.name), text_of_list(call.value));
     if (!calls) return std::nullopt;
     bound = {}; // its other names only take the list apart
     bound.kind = StatementKind::Select;

@@ -1,79 +1,91 @@
 #include "parser/settings/setting_list.h"
 
-#include <boost/json.hpp>
+#include <array>
 
 namespace weir::parser {
 namespace {
 
-// alias->>index
-bool is_element(const PgQuery__Node* node, std::string_view alias, int index) {
+using List = SetConfigCall::List;
+
+// column or alias.column
+bool is_column(const PgQuery__Node* node, std::string_view name) {
+  const auto* column = as<PgQuery__ColumnRef>(node);
+  return column != nullptr && column->n_fields <= 2 && !name.empty() &&
+         string_of(column->fields[column->n_fields - 1]) == name;
+}
+
+// column->>index
+bool is_element(const PgQuery__Node* node, std::string_view column, int index) {
   const auto* expression = as<PgQuery__AExpr>(node);
   if (expression == nullptr || expression->kind != PG_QUERY__A__EXPR__KIND__AEXPR_OP ||
       expression->n_name != 1 || string_of(expression->name[0]) != "->>")
     return false;
-  const auto* column = as<PgQuery__ColumnRef>(expression->lexpr);
   const auto* constant = as<PgQuery__AConst>(expression->rexpr);
   const bool has_index = constant != nullptr &&
                          constant->val_case == PG_QUERY__A__CONST__VAL_IVAL &&
                          constant->ival->ival == index;
-  return has_index && column && column->n_fields == 1 && string_of(column->fields[0]) == alias;
+  return has_index && is_column(expression->lexpr, column);
 }
 
-// The argument of json_array_elements(), if that is the whole FROM item.
-const PgQuery__Node* expanded_array(const PgQuery__RangeFunction& range) {
+// The built-in function that is the whole FROM item, or null.
+const PgQuery__FuncCall* only_function(const PgQuery__RangeFunction& range) {
   if (range.n_functions != 1 || range.ordinality != 0) return nullptr;
   const auto* function = as<PgQuery__List>(range.functions[0]);
   if (function == nullptr || function->n_items == 0) return nullptr;
   const auto* call = as<PgQuery__FuncCall>(function->items[0]);
   if (call == nullptr) return nullptr;
-  const bool is_builtin = call->n_funcname == 1 || string_of(call->funcname[0]) == "pg_catalog";
-  const std::string_view name = string_of(call->funcname[call->n_funcname - 1]);
-  const bool expands = name == "json_array_elements" || name == "jsonb_array_elements";
-  return is_builtin && expands && call->n_args == 1 ? call->args[0] : nullptr;
+  return call->n_funcname == 1 || string_of(call->funcname[0]) == "pg_catalog" ? call : nullptr;
 }
 
-const PgQuery__Node* without_json_cast(const PgQuery__Node* node) {
-  const auto* cast = as<PgQuery__TypeCast>(node);
-  if (cast == nullptr) return node;
-  const std::string_view name = string_of(cast->type_name->names[cast->type_name->n_names - 1]);
-  return name == "json" || name == "jsonb" ? cast->arg : node;
+List list_of(const PgQuery__FuncCall& function) {
+  const std::string_view name = string_of(function.funcname[function.n_funcname - 1]);
+  if (function.n_args == 2) return name == "unnest" ? List::Arrays : List::None;
+  if (function.n_args != 1) return List::None;
+  if (name == "json_array_elements" || name == "jsonb_array_elements") return List::JsonPairs;
+  if (name == "json_each_text") return List::JsonObject;
+  return name == "jsonb_each_text" ? List::JsonbObject : List::None;
+}
+
+// The number of a parameter, also under a cast that keeps the list's values. Otherwise 0.
+int parameter_in(const PgQuery__Node* node, List list) {
+  if (const auto* cast = as<PgQuery__TypeCast>(node)) {
+    const PgQuery__TypeName& type = *cast->type_name;
+    const std::string_view name = string_of(type.names[type.n_names - 1]);
+    const bool is_text = (name == "text" || name == "varchar") && type.n_typmods == 0;
+    if (list == List::Arrays ? is_text : name == "json" || name == "jsonb") node = cast->arg;
+  }
+  const auto* parameter = as<PgQuery__ParamRef>(node);
+  return parameter != nullptr ? std::max(parameter->number, 0) : 0;
+}
+
+// The names of the function's first two columns.
+std::array<std::string_view, 2> columns_of(const PgQuery__Alias* alias, List list) {
+  std::array<std::string_view, 2> columns;
+  if (list == List::JsonObject || list == List::JsonbObject) columns = {"key", "value"};
+  if (alias == nullptr) return columns;
+  if (list == List::JsonPairs) columns[0] = text_of(alias->aliasname);
+  for (std::size_t i = 0; i < std::min(alias->n_colnames, columns.size()); ++i)
+    columns.at(i) = string_of(alias->colnames[i]);
+  return columns;
 }
 
 } // namespace
 
-std::optional<int> setting_list_parameter(const PgQuery__FuncCall& call,
-                                          const PgQuery__Node& from) {
+std::optional<SetConfigCall> setting_list_call(const PgQuery__FuncCall& call,
+                                               const PgQuery__Node& from) {
   const auto* range = as<PgQuery__RangeFunction>(&from);
-  const PgQuery__Node* array = range != nullptr ? expanded_array(*range) : nullptr;
-  if (array == nullptr || range->alias == nullptr) return std::nullopt;
-  const PgQuery__Alias* alias = range->alias;
-  const std::string_view element =
-      alias->n_colnames == 0 ? text_of(alias->aliasname) : string_of(alias->colnames[0]);
-  if (!is_element(call.args[0], element, 0) || !is_element(call.args[1], element, 1))
-    return std::nullopt;
-  const auto* parameter = as<PgQuery__ParamRef>(without_json_cast(array));
-  if (parameter == nullptr || parameter->number <= 0) return std::nullopt;
-  return parameter->number;
-}
-
-std::optional<std::vector<SetConfigCall>> read_setting_list(std::string_view json) {
-  constexpr std::size_t kMaxSettings = 200;
-  // The bytes of such an escape depend on the encodings.
-  if (json.find("\\u") != std::string_view::npos) return std::nullopt;
-  boost::system::error_code error;
-  const boost::json::value list = boost::json::parse(json, error);
-  if (error || !list.is_array() || list.get_array().size() > kMaxSettings) return std::nullopt;
-  std::vector<SetConfigCall> calls;
-  for (const boost::json::value& element : list.get_array()) {
-    const boost::json::array* pair = element.if_array();
-    if (pair == nullptr || pair->size() != 2 || !pair->front().is_string() ||
-        !pair->back().is_string())
-      return std::nullopt;
-    calls.push_back({{0, std::string(pair->front().get_string())},
-                     {0, std::string(pair->back().get_string())},
-                     {0, "true"}});
-  }
-  return calls;
+  const PgQuery__FuncCall* function = range != nullptr ? only_function(*range) : nullptr;
+  const List list = function != nullptr ? list_of(*function) : List::None;
+  if (list == List::None) return std::nullopt;
+  const auto [first, second] = columns_of(range->alias, list);
+  const bool passes_columns =
+      list == List::JsonPairs
+          ? is_element(call.args[0], first, 0) && is_element(call.args[1], first, 1)
+          : is_column(call.args[0], first) && is_column(call.args[1], second);
+  const int names = parameter_in(function->args[0], list);
+  const int values = parameter_in(function->args[function->n_args - 1], list);
+  if (!passes_columns || names == 0 || values == 0) return std::nullopt;
+  return SetConfigCall{.name = {names, {}}, .value = {values, {}}, .is_local = {}, .list = list};
 }
 
 } // namespace weir::parser

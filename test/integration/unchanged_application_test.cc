@@ -55,6 +55,12 @@ TEST_F(UnchangedApplicationTest, the_usual_ways_to_set_a_tenant_keep_the_split) 
   Connection client(weir_->conninfo());
   const std::pair<std::string, std::string> ways[] = {
       {kList, R"([["role", "app"], ["app.tenant", "first"], ["App.Tenant", "it's \"\\\n é"]])"},
+      {"SELECT set_config(key, value, true) FROM json_each_text($1)",
+       R"({"App.Tenant": "first", "role": "app", "app.tenant": "it's \"\\"})"},
+      {"SELECT set_config(t.k, t.v, true) FROM jsonb_each_text($1::jsonb) t (k, v)",
+       R"({"app.tenant": "last", "App.Tenant": "first"})"},
+      {"SELECT set_config(n, v, true) FROM unnest($1::text[], $1::text[]) t (n, v)",
+       R"({app.kind,"app.tenant"})"},
       {"SELECT enter($1)", "it's \\"},
       {"SELECT enter_sql($1)", "a"},
       {"SELECT set_config('app.tenant', $1::int::text, true)", "007"},

@@ -10,11 +10,20 @@
 namespace weir::child {
 namespace {
 
+constexpr std::uint32_t kBool = 16, kText = 25, kJson = 114, kUnknown = 705, kTextArray = 1009,
+                        kVarcharArray = 1015, kVarchar = 1043, kJsonb = 3802;
+
+// A cast from that type keeps the list's values and their order.
+bool is_list_type(parser::SetConfigCall::List list, std::uint32_t type) {
+  using enum parser::SetConfigCall::List;
+  if (is_one_of(type, 0U, kText, kUnknown, kVarchar)) return true;
+  if (list == Arrays) return is_one_of(type, kTextArray, kVarcharArray);
+  return type == kJson || (type == kJsonb && list != JsonObject);
+}
+
 // The bytes of a bound value are its text only if the parameter has a text type. Without a declared
 // type it gets that of its first use, so it must not also be a call's is_local.
 bool binds_plain_text(const PreparedStatement& statement) {
-  constexpr std::uint32_t kBool = 16, kText = 25, kJson = 114, kUnknown = 705, kVarchar = 1043,
-                          kJsonb = 3802;
   const auto message = wire::parse_parse(as_bytes(statement.parse_message).subspan(5));
   const auto type_of = [&](const parser::SetConfigCall::Argument& argument) -> std::uint32_t {
     const auto number = static_cast<std::size_t>(argument.parameter);
@@ -28,7 +37,9 @@ bool binds_plain_text(const PreparedStatement& statement) {
            (argument.parameter == 0 || std::ranges::none_of(calls, is_also_scope));
   };
   return std::ranges::all_of(calls, [&](const parser::SetConfigCall& call) {
-    if (call.is_list && is_one_of(type_of(call.name), kJson, kJsonb)) return true;
+    if (call.is_list())
+      return is_list_type(call.list, type_of(call.name)) &&
+             is_list_type(call.list, type_of(call.value));
     return is_text(call.name) && is_text(call.value) &&
            is_one_of(type_of(call.is_local), 0U, kBool, kText, kUnknown, kVarchar);
   });
@@ -56,7 +67,7 @@ FactsPtr facts_with_values(Resolver& resolver, const Batch& batch, const BatchIt
                            const BatchItem* bind) {
   if (!item.executes()) return resolver.facts("SELECT");
   const bool may_stop =
-      item.limited && only_statement(item.statement->facts)->bound_sets.front().is_list;
+      item.limited && only_statement(item.statement->facts)->bound_sets.front().is_list();
   return may_stop ? nullptr : bound_facts(resolver, batch, bind);
 }
 
