@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/server_defaults.h"
 #include "common/config/database_route.h"
+#include "common/shmem/views/recent_writes.h"
 #include "watchdog/settings.h"
 
 namespace weir::parent {
@@ -110,7 +111,8 @@ void WarningReporter::look(const config::Config& config, shmem::Mapping& mapping
   WarningFacts facts{StateDisk::of(config), {}, config.delegate_ip, std::move(pending_restart)};
   if (config.use_watchdog) {
     const auto word = std::make_unique<shmem::WatchdogWord>();
-    const std::int64_t written_at_ms = mapping.wal_positions().requests().write();
+    const std::int64_t written_at_ms =
+        shmem::RecentWrites::attach(mapping.recent_writes_region()).last_known_write();
     const bool is_read = mapping.watchdog().watchdog.read(*word);
     if (is_read) facts.cluster = word->findings;
     const bool relies_on_vip = !config.delegate_ip.empty() && config.causal_reads == "global";

@@ -34,6 +34,7 @@ public:
   void note(std::span<const std::uint64_t> written, std::int64_t now) const;
   // In all databases.
   void note_everything(std::int64_t now) const { table_.note_everything(now); }
+  void note_known_write(std::int64_t now) const { table_.note_known_write(now); }
   // When a write last met the read. A write whose outcome has not been read counts from the last
   // time at which a client could have learned of it. Writes before pgweir's start are unknown, so
   // the result is never earlier than that, unless the read has no keys.

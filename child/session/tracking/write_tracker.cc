@@ -220,6 +220,7 @@ void WriteTracker::on_transaction_end() {
 void WriteTracker::publish() {
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   (has_known_write_ ? last_write_ : suspected_write_) = now;
+  if (has_known_write_) client_.services.recent_tables.note_known_write(now);
   if (cluster_wide_) client_.services.recent_tables.note_everything(now);
   // The write may have waited for DDL that gave it more targets, such as CREATE TRIGGER.
   const bool had_known_write = has_known_write_;

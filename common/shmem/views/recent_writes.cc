@@ -39,6 +39,7 @@ struct RecentWrites::Header {
   std::uint64_t entries;
   std::int64_t created_at;
   std::atomic<std::int64_t> everything_at; // 0: never
+  std::atomic<std::int64_t> known_write_at;
 };
 
 std::size_t RecentWrites::bytes_for(std::size_t entries) {
@@ -109,6 +110,14 @@ void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t gap) c
 
 void RecentWrites::note_everything(std::int64_t now) const {
   if (header_ != nullptr) raise_to(header_->everything_at, now);
+}
+
+void RecentWrites::note_known_write(std::int64_t now) const {
+  if (header_ != nullptr) raise_to(header_->known_write_at, now);
+}
+
+std::int64_t RecentWrites::last_known_write() const {
+  return header_ != nullptr ? header_->known_write_at.load() : 0;
 }
 
 RecentWrites::Written RecentWrites::find(std::uint64_t key) const {

@@ -34,6 +34,9 @@ public:
   // A pause of more than `gap` starts a new run of writes.
   void note(std::uint64_t key, std::int64_t now, std::int64_t gap) const;
   void note_everything(std::int64_t now) const;
+  // A statement that is known to write, to any table. The time is 0 before the first.
+  void note_known_write(std::int64_t now) const;
+  std::int64_t last_known_write() const;
   // `last` is never earlier than a note() of the key that has returned.
   Written find(std::uint64_t key) const;
 
