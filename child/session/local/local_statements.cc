@@ -64,7 +64,7 @@ LocalReply LocalStatements::execute(const Batch& batch, std::string& out) {
   if (statement->kind == StatementKind::Set) return set(batch, *statement, out);
   if (!executes(batch) || !may_deallocate(*statement)) return LocalReply::NeedsServer;
   deallocated_ = statement->identifier;
-  answer(batch, "DEALLOCATE", out);
+  answer(batch, statement->all ? "DEALLOCATE ALL" : "DEALLOCATE", out);
   statement->all ? core_.names.forget_all() : core_.names.forget(deallocated_);
   return LocalReply::Done;
 }
