@@ -20,7 +20,7 @@ protected:
   void await_survey() {
     expect_soon("two surveys", [&] {
       const std::string log = cluster_.log(0);
-      const char* survey = "SELECT application_name FROM pg_catalog.pg_stat_replication";
+      const char* survey = "SELECT application_name FROM pg_catalog.pg_stat_get_wal_senders()";
       return log.find(survey) != log.rfind(survey);
     });
   }
