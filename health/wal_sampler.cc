@@ -60,7 +60,7 @@ std::string primary_survey(const shmem::Observation& primary) {
   const auto any_override = [&](std::string_view values) {
     return primary.replication.may_override_commits ? fmt::format(kAnyOverride, values) : "false";
   };
-  const std::string commits = fmt::format(kCommitSurvey, any_override("(off|false|no|0)$"));
+  std::string commits = fmt::format(kCommitSurvey, any_override("(off|false|no|0)$"));
   if (!primary.synchronous) return commits;
   return fmt::format(kPrimarySurvey, any_override("(?!(on|remote_apply)$)")) + " UNION ALL " +
          commits;

@@ -41,6 +41,8 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
 
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
+  // A guard would come after the BEGIN, and rule out SET TRANSACTION.
+  if (core_.transaction.deferred() && !opens_with_batch(batch)) definitions_.forgo_guard();
   SetupQueryPtr query = next_round_trip(backend, batch, plan);
   if (query == nullptr && core_.attempt.node() == backend.node())
     definitions_.add_guard(backend, batch, plan);
@@ -55,8 +57,6 @@ SetupQueryPtr ConnectionSetup::next_round_trip(Backend& backend, const Batch& ba
     core_.transaction.split().clear(); // the batch has its own BEGIN
   }
   if (auto query = anchor_.adjust_idle_timeout(backend, batch)) return query;
-  // A guard would come after the BEGIN, and rule out SET TRANSACTION.
-  if (core_.transaction.deferred() && !opens_with_batch(batch)) definitions_.forgo_guard();
   // A transaction that has its snapshot cannot move, so a check could change nothing.
   if (!core_.transaction.ties().has_snapshot()) {
     if (auto query = definitions_.next_query(backend, batch, plan);
@@ -180,6 +180,11 @@ bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
              [](auto& statement) { return is_one_of(statement.kind, Unknown, CopyOther); });
 }
 
+// A lost transaction is opened only to be rolled back, so any error will do.
+static bool has_failed_as_intended(const Transaction& transaction, const Error& error) {
+  return transaction.lost() || error.sqlstate == sqlstate::kInvalidSavepoint;
+}
+
 SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend, const Batch& batch) {
   // A failed transaction must fail there too, so that ROLLBACK TO and AND CHAIN keep their meaning.
   const bool failed = core_.transaction.status() == 'E';
@@ -197,10 +202,8 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend, const Batch& b
   if (takes_snapshot) std::ranges::for_each(VisibilityWait::snapshot_statements(), add);
   if (count == 0) add("");
   const auto opened = [this, &backend, failed, takes_snapshot](InternalResult& result) {
-    // A lost transaction is opened only to be rolled back, so any error will do.
     const bool is_open = !result.error || (takes_snapshot && result.status == 'T') ||
-                         (failed && (core_.transaction.lost() ||
-                                     result.error->sqlstate == sqlstate::kInvalidSavepoint));
+                         (failed && has_failed_as_intended(core_.transaction, *result.error));
     if (!is_open) {
       if (client_.is_last_resort(backend)) return SetupOutcome::Disconnect;
       client_.write_log(log::Level::Info,
