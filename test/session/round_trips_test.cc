@@ -195,6 +195,25 @@ TEST_F(RoundTrips, deallocate_all_does_not_move_a_transaction) {
   EXPECT_EQ(client_->read_reply(), "E:26000 Z:I");
 }
 
+TEST_F(RoundTrips, clearing_no_cursors_and_no_channels_needs_no_server) {
+  start();
+  const auto with_housekeeping = [&] {
+    queries({"BEGIN"});
+    EXPECT_EQ(client_->query("CLOSE ALL"), "C:CLOSE CURSOR ALL Z:T");
+    EXPECT_EQ(client_->query("UNLISTEN *"), "C:UNLISTEN Z:T");
+    queries({kPlainRead, "COMMIT"});
+  };
+  EXPECT_EQ(trips(with_housekeeping), 2) << trace();
+}
+
+TEST_F(RoundTrips, existing_cursors_and_channels_are_cleared) {
+  start();
+  queries({"DECLARE kept CURSOR WITH HOLD FOR SELECT 1", "BEGIN", "CLOSE ALL", "COMMIT"});
+  EXPECT_EQ(client_->query("FETCH kept"), "E:34000 Z:I");
+  queries({"LISTEN news", "BEGIN", "UNLISTEN *", "COMMIT"});
+  EXPECT_EQ(client_->query("SELECT pg_listening_channels()"), "T C:SELECT 0 Z:I");
+}
+
 TEST_F(RoundTrips, a_commit_that_reports_a_parameter_is_awaited) {
   start();
   queries({"BEGIN", kPlainRead, "SET LOCAL TimeZone = 'Asia/Tokyo'"});

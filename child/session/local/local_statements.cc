@@ -17,6 +17,12 @@ bool is_plain_parameter(std::string_view name) {
          !name.starts_with("transaction_") && !name.starts_with("pgweir.");
 }
 
+bool may_be_local(const parser::Statement& statement) {
+  using enum StatementKind;
+  return is_one_of(statement.kind, Set, Deallocate) ||
+         (is_one_of(statement.kind, CloseCursor, Unlisten) && statement.all);
+}
+
 bool executes(const Batch& batch) {
   return batch.any([](const BatchItem& item) { return item.executes(); });
 }
@@ -28,9 +34,7 @@ bool executes(const Batch& batch) {
 const parser::Statement* LocalStatements::sole_statement(const Batch& batch) const {
   const FactsPtr& facts = batch.items.front().text_facts();
   const parser::Statement* statement = only_statement(facts);
-  if (statement == nullptr ||
-      !is_one_of(statement->kind, StatementKind::Set, StatementKind::Deallocate))
-    return nullptr;
+  if (statement == nullptr || !may_be_local(*statement)) return nullptr;
   if (!batch.complete() || batch.pattern || facts->facts.hint.kind != parser::Hint::Kind::None)
     return nullptr;
   if (!batch.extended()) return statement;
@@ -62,7 +66,14 @@ LocalReply LocalStatements::execute(const Batch& batch, std::string& out) {
   const parser::Statement* statement = batch.items.empty() ? nullptr : sole_statement(batch);
   if (statement == nullptr) return LocalReply::NeedsServer;
   if (statement->kind == StatementKind::Set) return set(batch, *statement, out);
-  if (!executes(batch) || !may_deallocate(*statement)) return LocalReply::NeedsServer;
+  if (!executes(batch)) return LocalReply::NeedsServer;
+  if (statement->kind != StatementKind::Deallocate) {
+    if (!has_nothing_to_clear()) return LocalReply::NeedsServer;
+    answer(batch, statement->kind == StatementKind::Unlisten ? "UNLISTEN" : "CLOSE CURSOR ALL",
+           out);
+    return LocalReply::Done;
+  }
+  if (!may_deallocate(*statement)) return LocalReply::NeedsServer;
   deallocated_ = statement->identifier;
   answer(batch, statement->all ? "DEALLOCATE ALL" : "DEALLOCATE", out);
   statement->all ? core_.names.forget_all() : core_.names.forget(deallocated_);
@@ -88,6 +99,11 @@ bool LocalStatements::has_nothing_to_deallocate() const {
   };
   return !effects_.used_sql_prepare() && !effects_.awaits_catalog() &&
          core_.connections.find(has_named) == nullptr;
+}
+
+// Only at the start of a transaction, where the statement would otherwise choose its server.
+bool LocalStatements::has_nothing_to_clear() const {
+  return core_.transaction.deferred() && effects_.idle() && !effects_.uses_shared_listen();
 }
 
 SetupQueryPtr LocalStatements::next_close() {

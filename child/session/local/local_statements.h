@@ -1,6 +1,7 @@
 // Answers the statements that drivers send around every request, so that a request that only reads
-// needs no primary: DEALLOCATE of protocol-level statements, and a SET that the primary has
-// accepted before. Such a SET reaches the servers by replay (rule 1).
+// needs no primary: DEALLOCATE of protocol-level statements, CLOSE ALL and UNLISTEN * with nothing
+// to clear, and a SET that the primary has accepted before. Such a SET reaches the servers by
+// replay (rule 1).
 #pragma once
 
 #include "child/protocol/local_replies.h"
@@ -37,6 +38,7 @@ private:
   const parser::Statement* sole_statement(const Batch& batch) const;
   bool may_deallocate(const parser::Statement& statement) const;
   bool has_nothing_to_deallocate() const;
+  bool has_nothing_to_clear() const;
   bool may_set(const parser::Statement& statement) const;
   LocalReply set(const Batch& batch, const parser::Statement& statement, std::string& out);
   void answer(const Batch& batch, std::string_view tag, std::string& out);

@@ -49,6 +49,7 @@ public:
   bool may_have_changed_catalog() const { return changes_.may_have_changed_catalog(); }
   bool has_unusual_isolation() const { return isolation_.unusual; }
   bool used_sql_prepare() const { return sql_prepared_; }
+  bool uses_shared_listen() const { return listen_.active(); }
   bool needs_probe() const { return probe_ != ProbeNeed::None || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.
   bool lost_state() const { return loss_.is_lost(); }
