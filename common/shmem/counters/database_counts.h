@@ -100,8 +100,11 @@ class DatabaseTable {
 public:
   static constexpr std::uint32_t kMaxDatabases = 4096;
 
-  // The slot's child only: the row of DATABASE, a new one if need be; null if there is no room,
-  // then it is not counted. A name longer than 63 bytes is cut, as servers do.
+  // The name of the last row, which counts all databases for which there is no room.
+  static constexpr std::string_view kOther = "(other)";
+
+  // The slot's child only: the row of DATABASE, a new one if need be. A name longer than 63 bytes
+  // is cut, as servers do.
   DatabaseCounts* row_of(std::string_view database) {
     const std::uint32_t used = used_.load(std::memory_order_relaxed) % (kMaxDatabases + 1);
     FixedText<64> name;
@@ -110,7 +113,8 @@ public:
     for (std::uint32_t i = 0; i < used; ++i) {
       if (hashes_[i] == hash && rows_[i].database_.view() == name.view()) return &rows_[i];
     }
-    if (used == kMaxDatabases) return nullptr;
+    if (used == kMaxDatabases) return &rows_.back();
+    if (used == kMaxDatabases - 1) name.assign(kOther);
     hashes_[used] = hash;
     rows_[used].database_ = name;
     used_.store(used + 1, std::memory_order_release);

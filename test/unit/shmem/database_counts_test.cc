@@ -23,8 +23,9 @@ TEST(DatabaseTable, is_full_at_some_time) {
   const auto table = std::make_unique<DatabaseTable>();
   for (std::uint32_t i = 0; i < DatabaseTable::kMaxDatabases; ++i)
     ASSERT_NE(table->row_of(std::to_string(i)), nullptr);
-  EXPECT_EQ(table->row_of("one more"), nullptr);
-  EXPECT_NE(table->row_of("7"), nullptr);
+  EXPECT_EQ(table->row_of("one more")->database(), DatabaseTable::kOther);
+  EXPECT_EQ(table->row_of("another"), table->row_of("one more"));
+  EXPECT_EQ(table->row_of("7")->database(), "7");
 }
 
 TEST(DatabaseTable, recent_is_since_the_last_full_period_began) {
