@@ -195,8 +195,11 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
 
 Snapshot SnapshotReader::read_all(const config::Config& config) {
   Snapshot out = read_cluster(config);
-  for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out);
+  DatabaseLabels::Uses uses;
+  for (int slot = 0; slot < mapping_.children(); ++slot) add_child(slot, out, uses);
   pool_names_.release_unused();
+  database_labels_.update(uses);
+  for (int slot = 0; slot < mapping_.children(); ++slot) add_databases(slot, out);
   for (auto& [key, pool] : out.pools) {
     out.waiting_clients += pool.waiting;
     pool.route =
@@ -273,7 +276,19 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
   }
 }
 
-void SnapshotReader::add_child(int slot, Snapshot& snapshot) {
+void SnapshotReader::add_child(int slot, Snapshot& snapshot, DatabaseLabels::Uses& uses) {
+  const shmem::DatabaseTable& table = mapping_.databases(slot);
+  for (std::uint32_t i = 0; i < table.used(); ++i) {
+    shmem::TrafficSums traffic{};
+    table.row(i).add_to(traffic);
+    uses[std::string(table.row(i).database())].logins +=
+        traffic[static_cast<std::size_t>(shmem::Traffic::Logins)];
+  }
+  const auto pool_of = [&](const auto& row) -> PoolState& {
+    if (const auto use = uses.find(row.database.view()); use != uses.end())
+      use->second.connected = true;
+    return snapshot.pools[pool_names_.admit(row.database.view(), row.user.view())];
+  };
   if (mapping_.child_row(slot).pid != 0)
     add_filling_statements(mapping_.usage(slot), snapshot.filling_statements);
   for (const shmem::SessionSlot& source : mapping_.used_session_rows(slot)) {
@@ -282,22 +297,27 @@ void SnapshotReader::add_child(int slot, Snapshot& snapshot) {
     if (!source.read(row) || !row.in_use || row.phase() == shmem::ClientPhase::Startup ||
         admin::is_console(row.database.view()))
       continue;
-    PoolState& pool = snapshot.pools[pool_names_.admit(row.database.view(), row.user.view())];
+    PoolState& pool = pool_of(row);
     ++pool.clients;
     if (row.phase() == shmem::ClientPhase::AwaitBackend) ++pool.waiting;
   }
   for (const shmem::BackendSlot& source : mapping_.used_backend_rows(slot)) {
     shmem::BackendRow row;
     if (!source.read(row) || !row.in_use || row.pid == 0) continue;
-    PoolState& pool = snapshot.pools[pool_names_.admit(row.database.view(), row.user.view())];
+    PoolState& pool = pool_of(row);
     ++(row.client_connected ? pool.active : pool.idle);
     const auto node = std::ranges::find(snapshot.nodes, row.node, &NodeState::id);
     if (node != snapshot.nodes.end()) ++node->connections;
   }
+}
+
+void SnapshotReader::add_databases(int slot, Snapshot& snapshot) {
   const shmem::DatabaseTable& table = mapping_.databases(slot);
   for (std::uint32_t i = 0; i < table.used(); ++i) {
     const shmem::DatabaseCounts& row = table.row(i);
-    DatabaseState& database = snapshot.databases[database_names_.admit(row.database()).first];
+    const std::optional<std::string> label = database_labels_.label_of(row.database());
+    if (!label) continue;
+    DatabaseState& database = snapshot.databases[*label];
     row.add_to(database.traffic);
     row.add_pins_to(database.pins);
     row.query_times().add_to(database.query_times);

@@ -12,6 +12,7 @@
 #include "common/security/certificate_expiry.h"
 #include "common/shmem/cache_row.h"
 #include "common/shmem/mapping.h"
+#include "monitor/database_labels.h"
 #include "monitor/read_split.h"
 #include "monitor/recent_queries.h"
 
@@ -182,14 +183,15 @@ public:
 private:
   void add_nodes(Snapshot& snapshot);
   void add_budget(Snapshot& snapshot);
-  void add_child(int slot, Snapshot& snapshot);
+  void add_child(int slot, Snapshot& snapshot, DatabaseLabels::Uses& uses);
+  void add_databases(int slot, Snapshot& snapshot);
 
   shmem::Mapping& mapping_;
   shmem::NodeView view_;
   shmem::WatchdogWord watchdog_;
   shmem::LoginProblem login_problem_;
   NameLimit pool_names_;
-  NameLimit database_names_;
+  DatabaseLabels database_labels_;
   NameLimit tenant_names_;
 };
 
