@@ -276,7 +276,9 @@ Judgement Judge::relation(const Name& name, bool written) const {
   if (name.schema.starts_with("pg_temp")) return doubt(Reason::TempObjects, Verification::Unknown);
   if (in_system_schema(name.schema)) return system_relation(name.schema, name.name, written);
   if (cannot_ask(name)) return opaque(encoding_or(Reason::UnknownRelation), CodeEffects::probed());
-  const shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Relation, name.name);
+  shmem::CatalogAnswer answer = catalog_.find(input_.database, FactKind::Relation, name.name);
+  if (answer.known == shmem::Known::Unknown && !written)
+    answer = catalog_.find(input_.database, FactKind::PlainTable, name.name);
   if (answer.known == shmem::Known::Unknown) return ask();
   bool found = false;
   Judgement result;

@@ -14,9 +14,10 @@ namespace weir::lb {
 
 // An object together with the way in which it is used. The letters appear in the SQL.
 enum class ObjectKind : char {
-  Read = 'r',    // a relation
-  Written = 'w', // a relation
-  Parent = 'p',  // of a partition or child table
+  Read = 'r',       // a relation
+  Written = 'w',    // a relation
+  Parent = 'p',     // of a partition or child table
+  PlainTable = 'T', // only in the versions of a quick lookup
   Function = 'f',
   Operator = 'o',
   Type = 't',  // with its checks and casts

@@ -42,6 +42,11 @@ constexpr std::string_view kWrittenColumns = R"((SELECT sum(hashtext(v::text)) F
   UNION ALL SELECT xmin FROM pg_attribute WHERE attrelid = x.oid AND attnum > 0 AND (atttypid >= 16384 OR attidentity <> '')
   UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 1247 AND refobjid = x.reltype AND classid = 1255) s (v)))";
 
+// With kReadColumns: the changes for which a full lookup relies on kWrittenColumns.
+constexpr std::string_view kPlainTableColumns = R"(
+  (SELECT count(*) FROM pg_inherits WHERE inhrelid = x.oid),
+  (SELECT count(*) FROM pg_depend WHERE refclassid = 1247 AND refobjid = x.reltype AND classid = 1255))";
+
 constexpr std::string_view kParentColumns =
     "relname, (SELECT sum(hashoid(inhparent)) FROM pg_inherits WHERE inhrelid = x.oid)";
 
@@ -61,6 +66,10 @@ VersionSource source_of(ObjectKind kind) {
   case ObjectKind::Read: return {"pg_class", "relname", kPermanent, kReadColumns};
   case ObjectKind::Written: return {"pg_class", "relname", kPermanent, kWrittenColumns};
   case ObjectKind::Parent: return {"pg_class", "relname", kPermanent, kParentColumns};
+  case ObjectKind::PlainTable: {
+    static const std::string columns = fmt::format("{},{}", kReadColumns, kPlainTableColumns);
+    return {"pg_class", "relname", kPermanent, columns};
+  }
   case ObjectKind::Function:
     return {"pg_proc", "proname",
             "x.oid >= 16384 AND pronamespace::regnamespace::text NOT LIKE 'pg_temp_%'",
@@ -105,12 +114,12 @@ std::string branch_query(ObjectKind kind, bool by_name, const VersionBranch& bra
       source.name_column.empty()
           ? ""
           : fmt::format("x.{} = k AND ", by_name ? source.name_column : std::string_view("oid"));
-  return fmt::format(
-      "SELECT i, (SELECT sum(hashtext(concat_ws(':', x.oid, {}))) FROM {} x WHERE {}{}) "
-      "FROM unnest('{{{}}}'::int[], {}) pgweir_versions (i, k)",
-      source.columns, source.catalog, match, source.filter, fmt::join(branch.indexes, ","),
-      by_name ? name_array(branch.keys)
-              : fmt::format("'{{{}}}'::oid[]", fmt::join(branch.keys, ",")));
+  return fmt::format("SELECT i, (SELECT sum({}) FROM {} x WHERE {}{}) "
+                     "FROM unnest('{{{}}}'::int[], {}) pgweir_versions (i, k)",
+                     row_version(kind), source.catalog, match, source.filter,
+                     fmt::join(branch.indexes, ","),
+                     by_name ? name_array(branch.keys)
+                             : fmt::format("'{{{}}}'::oid[]", fmt::join(branch.keys, ",")));
 }
 
 // Precedes the name of each encoded entry.
@@ -124,6 +133,10 @@ struct VersionHeader {
 };
 
 } // namespace
+
+std::string row_version(ObjectKind kind) {
+  return fmt::format("hashtext(concat_ws(':', x.oid, {}))", source_of(kind).columns);
+}
 
 std::string version_query(std::span<const CatalogRequest> requests) {
   std::map<std::pair<ObjectKind, bool>, VersionBranch> branches;

@@ -26,6 +26,8 @@ struct ObjectVersion {
   bool operator==(const ObjectVersion&) const = default;
 };
 
+// An expression on the catalog row `x`. A request's version is the sum over its rows.
+std::string row_version(ObjectKind kind);
 // One statement. It needs the settings of a lookup, or those of version_settings().
 std::string version_query(std::span<const CatalogRequest> requests);
 // The same as a statement that fails, with SQLSTATE 22P02, unless they have these versions.

@@ -17,7 +17,7 @@ struct MappingPlan {
   int children = 1;
   int sessions_per_child = 1000;
   int backends_per_child = 1024;
-  std::size_t catalog_bytes = 8U << 20U;
+  std::size_t catalog_bytes = 32U << 20U;
   std::size_t ledger_bytes = 0;     // Ledger::bytes(), which this folder cannot see
   std::size_t recent_writes = 2048; // entries
   std::size_t statements = 16;      // in each child's StatementTable

@@ -7,6 +7,7 @@
 
 #include "analysis/catalog/catalog_graph.h"
 #include "analysis/catalog/object_version.h"
+#include "analysis/catalog/quick_lookup.h"
 #include "common/base/check.h"
 
 namespace {
@@ -48,6 +49,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       }
     }
     rows.push_back(std::move(row));
+  }
+  if (const auto facts = lb::parse_quick_rows(rows)) {
+    for (const lb::CatalogFact& fact : *facts) WEIR_CHECK(!fact.schemas.empty());
   }
   // Every round gets the same rows, so the lookup must end by itself.
   const auto objects = lb::parse_catalog_rows(rows, lb::ObjectLists());

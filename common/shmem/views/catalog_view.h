@@ -8,7 +8,13 @@
 
 namespace weir::shmem {
 
-enum class FactKind : std::uint8_t { Relation, Function, Operator, Type };
+enum class FactKind : std::uint8_t {
+  Relation,
+  Function,
+  Operator,
+  Type,
+  PlainTable, // says as much as Relation about reading, and nothing about writing
+};
 
 // What using an object may run, through any number of views, functions, triggers and cascades.
 // Lists have one name on each line.
