@@ -33,12 +33,6 @@ constexpr std::size_t kExpensiveSteps = 200;
 constexpr int kLookupShare = 25;
 constexpr std::chrono::seconds kMigrationOver{10};
 
-// Has a fact while the tables that a quick lookup has loaded are valid. No table has this name.
-const lb::Missing& loaded_tables() {
-  static const lb::Missing name{shmem::FactKind::PlainTable, ""};
-  return name;
-}
-
 // Somebody waits for the answer: reads that could leave the primary (for nodes that are there, or
 // come back), or connections that are given back only once it is known what was done on them.
 bool is_awaited(const BackendServices& services) {
@@ -238,65 +232,31 @@ void CatalogLookup::drop_graph(Database& database) {
   database.graph.reset();
 }
 
-// Each child loads them once at most, so that a full table of facts causes no repetition.
-bool CatalogLookup::lacks_tables(Database& database) const {
-  const std::uint64_t epoch = facts_.base_epoch(database.name);
-  if (is_known(database, loaded_tables())) database.tables_epoch = epoch;
-  return database.tables_epoch != epoch;
-}
-
 // With more databases than service connections, most lookups run on a new connection, where
 // planning the full query takes many times as long as running it.
 bool CatalogLookup::ask_quickly(Database& database) {
   const bool connections_rotate =
       std::cmp_greater(databases_.size(), services_.runtime.config().max_service_connections);
-  const bool continues = std::exchange(database.needs_full_lookup, false) ||
-                         database.graph != nullptr || database.one_by_one > 0;
+  const bool continues = database.graph != nullptr || database.one_by_one > 0;
   if (!connections_rotate || continues) return false;
-  const auto tables = lacks_tables(database) ? lb::QuickTables::Load : lb::QuickTables::Skip;
-  const auto may_answer = [&](const lb::Missing& name) {
-    return lb::may_be_builtin(name) ||
-           (name.kind == shmem::FactKind::Relation && tables == lb::QuickTables::Load);
+  std::optional<std::string> query = database.quick.begin(
+      database.wanted, facts_.base_epoch(database.name), is_known(database, QuickStage::marker()));
+  if (!query) return false;
+  auto done = [this, &database, epoch = facts_.epoch()](const Result<QueryRows>& rows) {
+    if (!rows && rows.error().severity == Severity::Fatal)
+      return give_up(database, rows.error().one_line());
+    database.has_answered = true;
+    if (rows) database.failing = false;
+    const QuickStage::Outcome outcome = database.quick.finish(rows.value_or(QueryRows()));
+    publish(database.name, epoch, outcome.facts);
+    for (const lb::Missing& name : outcome.answered) {
+      if (std::erase(database.wanted, name) == 0) continue;
+      database.known.erase(id_of(name));
+      database.doubted.erase(id_of(name));
+    }
   };
-  if (!std::ranges::all_of(database.wanted, may_answer)) return false;
-  send(database, lb::quick_query(database.wanted, tables), {},
-       [this, &database, names = database.wanted, epoch = facts_.epoch(),
-        tables](const Result<QueryRows>& rows) {
-         answered_quickly(database, names, epoch, tables, rows);
-       });
+  send(database, std::move(*query), {}, done);
   return true;
-}
-
-void CatalogLookup::answered_quickly(Database& database, std::span<const lb::Missing> names,
-                                     std::uint64_t epoch, lb::QuickTables tables,
-                                     const Result<QueryRows>& rows) {
-  if (!rows && rows.error().severity == Severity::Fatal)
-    return give_up(database, rows.error().one_line());
-  auto facts = rows ? lb::parse_quick_rows(*rows) : std::nullopt;
-  if (tables == lb::QuickTables::Load) database.tables_epoch = facts_.base_epoch(database.name);
-  if (!facts) {
-    database.needs_full_lookup = true; // which isolates and reports the cause
-    return;
-  }
-  database.has_answered = true;
-  database.failing = false;
-  if (tables == lb::QuickTables::Load) {
-    lb::CatalogFact& marker = facts->emplace_back();
-    marker.name = loaded_tables();
-    marker.schemas.emplace_back();
-    marker.dependencies = {marker.name.name};
-  }
-  publish(database.name, epoch, *facts);
-  // A session that writes one of these tables asks for it again.
-  for (const lb::CatalogFact& fact : *facts) {
-    lb::Missing name = fact.name;
-    if (name.kind == shmem::FactKind::PlainTable) name.kind = shmem::FactKind::Relation;
-    if (std::erase(database.wanted, name) == 0) continue;
-    database.known.erase(id_of(name));
-    database.doubted.erase(id_of(name));
-  }
-  database.needs_full_lookup = std::ranges::any_of(
-      names, [&](const lb::Missing& name) { return database.known.contains(id_of(name)); });
 }
 
 void CatalogLookup::ask(Database& database) {

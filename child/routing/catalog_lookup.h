@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "analysis/catalog/catalog_graph.h"
-#include "analysis/catalog/quick_lookup.h"
 #include "child/backend/service_client.h"
 #include "child/routing/catalog_watch.h"
+#include "child/routing/quick_stage.h"
 #include "child/runtime/wait_queue.h"
 
 namespace weir::child {
@@ -71,8 +71,7 @@ private:
     Monotonic changed_at{}; // when seen_changes was first seen
     // names at the head of `wanted` to be asked each alone: together they failed
     std::size_t one_by_one = 0;
-    std::uint64_t tables_epoch = 0; // the base epoch in which a quick lookup loaded the tables
-    bool needs_full_lookup = false; // a quick lookup has left names in `wanted`
+    QuickStage quick;
     bool busy = false;
     bool failing = false;
     bool has_answered = false;    // the service user has logged in at some time
@@ -105,10 +104,7 @@ private:
   void admit(Database& database);
   void take_facts(Database& database);
   void drop_graph(Database& database);
-  bool lacks_tables(Database& database) const;
   bool ask_quickly(Database& database);
-  void answered_quickly(Database& database, std::span<const lb::Missing> names, std::uint64_t epoch,
-                        lb::QuickTables tables, const Result<QueryRows>& rows);
   void ask(Database& database);
   void compared(Database& database, const Result<QueryRows>& rows);
   void answered(Database& database, const Result<QueryRows>& rows);
