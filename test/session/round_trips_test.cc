@@ -214,6 +214,21 @@ TEST_F(RoundTrips, existing_cursors_and_channels_are_cleared) {
   EXPECT_EQ(client_->query("SELECT pg_listening_channels()"), "T C:SELECT 0 Z:I");
 }
 
+TEST_F(RoundTrips, an_unlisten_that_is_rolled_back_keeps_the_connection) {
+  start();
+  const auto other_hears_nothing = [&] {
+    Client other(*stage_);
+    other.query("BEGIN");
+    EXPECT_EQ(other.query("SELECT pg_listening_channels()"), "T C:SELECT 0 Z:T");
+    other.query("COMMIT");
+  };
+  queries({"LISTEN news", "BEGIN", "UNLISTEN *", "ROLLBACK"});
+  other_hears_nothing();
+  client_->query("UNLISTEN *; SELECT 1 / 0");
+  other_hears_nothing();
+  EXPECT_EQ(client_->query("SELECT pg_listening_channels()"), "T D:news C:SELECT 1 Z:I");
+}
+
 TEST_F(RoundTrips, a_commit_that_reports_a_parameter_is_awaited) {
   start();
   queries({"BEGIN", kPlainRead, "SET LOCAL TimeZone = 'Asia/Tokyo'"});

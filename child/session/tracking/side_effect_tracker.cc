@@ -248,7 +248,7 @@ void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completio
   }
   if (statement.kind == Listen && !listen_.is_shared(statement.identifier)) pins_.add(Pin::Listen);
   if (!statement.all) return;
-  if (statement.kind == Unlisten) pins_.remove(Pin::Listen);
+  // UNLISTEN takes effect only if its transaction commits, so only the probe removes its pin.
   if (statement.kind == CloseCursor && core_.transaction.idle() && done.is_last())
     pins_.remove(Pin::Cursor, Pin::HoldCursor);
   if (statement.kind == Deallocate) {
