@@ -71,11 +71,17 @@ def partitioned_read(session):
 
 
 def housekeeping(session):
-    """As Prisma does in its mode for PgBouncer."""
-    session.call("begin")
-    session.call("query", "DEALLOCATE ALL")
-    look_up(session)
-    session.call("commit")
+    """As Prisma does in its mode for PgBouncer, with a BEGIN of its own."""
+    def run(statement):
+        # The comment keeps a driver from preparing what DEALLOCATE removes.
+        session.call("query", f"{statement} /* {session.turn} */")
+
+    run("BEGIN")
+    run("DEALLOCATE ALL")
+    try:
+        look_up(session)
+    finally:
+        run("COMMIT")
 
 
 def reading_transaction(session, mode=""):
