@@ -72,16 +72,14 @@ def partitioned_read(session):
 
 def housekeeping(session):
     """As Prisma does in its mode for PgBouncer, with a BEGIN of its own."""
-    def run(statement):
-        # The comment keeps a driver from preparing what DEALLOCATE removes.
-        session.call("query", f"{statement} /* {session.turn} */")
-
-    run("BEGIN")
-    run("DEALLOCATE ALL")
+    # It keeps a driver from preparing statements that DEALLOCATE removes.
+    comment = f" /* {session.turn} */"
+    session.call("query", "BEGIN" + comment)
+    session.call("query", "DEALLOCATE ALL" + comment)
     try:
-        look_up(session)
+        session.expect([10], "query", LOOKUP + comment, 1)
     finally:
-        run("COMMIT")
+        session.call("query", "COMMIT" + comment)
 
 
 def reading_transaction(session, mode=""):
