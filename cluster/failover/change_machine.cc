@@ -124,12 +124,11 @@ private:
     }
     if (facts_.all_down) outage_.all_down_at = facts_.now;
     if (outage_.command_ran || facts_.now < outage_.retry_at) return;
-    // After a power cut the servers return one by one, and the first may lack commits.
-    const bool awaits_better = facts_.plan.better_is_down && outage_.all_down_at &&
-                               facts_.now < *outage_.all_down_at + limits_.site_recovery;
-    if (awaits_better)
-      return explain("all servers were down; waiting up to promote_startup_delay for a standby "
-                     "that has more WAL");
+    // After a power cut or a package upgrade, the servers return one by one and in any order.
+    const bool awaits_others =
+        outage_.all_down_at && facts_.now < *outage_.all_down_at + limits_.site_recovery;
+    if (awaits_others && facts_.plan.verdict == FailoverPlan::Verdict::Promote)
+      return explain("all servers were down; waiting up to promote_startup_delay for the primary");
     start_failover(*outage_.down_since + limits_.delay);
   }
 

@@ -62,7 +62,7 @@ enum class TaskState : std::uint8_t { Running, Done, Failed, Uncertain };
 // What lasts over the attempts to replace a lost primary. It is cleared when there is a primary.
 struct Outage {
   std::optional<Monotonic> down_since;
-  std::optional<Monotonic> all_down_at; // the last time that no server was up
+  std::optional<Monotonic> all_down_at; // the last time that every server was down
   Monotonic checked_until{};            // the result of Checking is valid until then
   std::string objection;                // that result: why the primary may be alive
   Monotonic retry_at{};
@@ -125,7 +125,7 @@ struct ChangeLimits {
   Milliseconds promotion{0};
   Milliseconds command{0}; // from the start of the failover command to a writable server
   Milliseconds switchover{0};
-  Milliseconds site_recovery{0}; // for the best standby to return after all servers were down
+  Milliseconds site_recovery{0}; // for the primary to return after all servers were down
 };
 
 struct Transition {

@@ -232,10 +232,7 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
               ? fmt::format(
                     "; node {} has more WAL but cannot be promoted, and will have to be rebuilt",
                     ahead->id)
-              : std::string()),
-      std::ranges::any_of(others, [&](const Standby& other) {
-        return lacks(best, other) && view.at(other.id).status == NodeStatus::Down;
-      })};
+              : std::string())};
 }
 
 // With synchronous_mode. The proof replaces the estimates of find_candidates() and choose().

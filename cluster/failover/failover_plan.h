@@ -63,7 +63,6 @@ struct FailoverPlan {
   Verdict verdict = Verdict::Nothing;
   int candidate = -1;
   std::string reason; // in words for the log; with Promote why this one, and what may be lost
-  bool better_is_down = false; // with Promote: a standby that is down has more WAL
 };
 
 // OBSERVATIONS: one for each node of VIEW.

@@ -164,8 +164,10 @@ ChangeFacts PrimaryChange::facts() const {
   facts.now = monotonic_now();
   facts.primary = NodeId(cluster_.view().primary);
   facts.all_checked = all_checked(cluster_.view());
-  facts.all_down =
-      std::ranges::none_of(seen, [](const auto& one) { return one.belief == shmem::Belief::Up; });
+  // A standby that is only slow must not delay the failover.
+  facts.all_down = std::ranges::all_of(seen, [](const shmem::Observation& one) {
+    return one.port == 0 || one.gone || one.belief == shmem::Belief::Down;
+  });
   facts.primary_lost = is_lost(state_.primary);
   facts.target_lost = is_lost(state_.target);
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
@@ -202,8 +204,7 @@ std::string PrimaryChange::progress() const {
   const Outage& outage = state_.outage;
   if (!outage.down_since) return "A standby is promoted once the loss is confirmed.";
   Monotonic due = *outage.down_since + limits().delay;
-  if (outage.all_down_at && plan().better_is_down)
-    due = std::max(due, *outage.all_down_at + limits().site_recovery);
+  if (outage.all_down_at) due = std::max(due, *outage.all_down_at + limits().site_recovery);
   const auto left = std::chrono::ceil<std::chrono::seconds>(due - monotonic_now());
   return fmt::format("A standby is promoted in {} s, unless the primary returns.",
                      std::max<std::int64_t>(left.count(), 1));

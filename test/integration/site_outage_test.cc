@@ -30,9 +30,27 @@ TEST_F(SiteOutageTest, the_standby_that_had_more_wal_is_awaited) {
   EXPECT_EQ(sql(1, "SELECT pg_is_in_recovery()"), "t");
 
   cluster_.start(2);
+  expect_soon("node 2 is back", [&] { return shown(*weir_, 2, "status") == "up"; });
+  weir_->set("promote_startup_delay", "0");
+  weir_->reload();
   ASSERT_TRUE(expect_soon("a write succeeds", [&] { return insert(); })) << weir_->log();
   EXPECT_EQ(shown(*weir_, 2, "role"), "primary");
   EXPECT_EQ(sql(2, kCount), "2");
+}
+
+TEST_F(SiteOutageTest, a_restart_of_all_servers_causes_no_failover) {
+  start({{"auto_promote", "on"}, {"health_check_period", "1"}});
+  ASSERT_TRUE(insert());
+  cluster_.wait_replayed();
+  for (const int node : {0, 1, 2}) cluster_.freeze(node);
+  for (const int node : {1, 2, 0}) cluster_.kill_hard(node);
+  expect_logged("there is no healthy standby");
+  for (const int node : {1, 2}) cluster_.start(node);
+  expect_logged("all servers were down; waiting");
+  cluster_.start(0);
+  ASSERT_TRUE(expect_soon("a write succeeds", [&] { return insert(); })) << weir_->log();
+  EXPECT_EQ(sql(0, kCount), "2");
+  EXPECT_FALSE(weir_->logged("promoting node"));
 }
 
 } // namespace

@@ -184,14 +184,13 @@ TEST(ChangeMachine, only_the_first_contender_that_returns_is_used) {
   EXPECT_TRUE(run.state.outage.contenders.empty());
 }
 
-TEST(ChangeMachine, after_a_power_cut_the_best_standby_has_time_to_return) {
+TEST(ChangeMachine, after_a_power_cut_the_primary_has_time_to_return) {
   Trial run = failover_at(Idle);
-  run.facts.plan.better_is_down = true;
   EXPECT_EQ(Trial(run).step(after(2s)), "Checking") << "some server was up all the time";
   run.step(set(&ChangeFacts::all_down));
   run.facts.all_down = false;
   EXPECT_EQ(run.step(after(29s)), "Idle");
-  EXPECT_EQ(Trial(run).step(plan(Verdict::Promote, 2)), "Checking");
+  EXPECT_EQ(Trial(run).step(plan(Verdict::Promote, 2)), "Idle");
   EXPECT_EQ(run.step(after(1s)), "Checking");
 }
 

@@ -87,16 +87,6 @@ struct Row {
   std::vector<std::int64_t> priorities = {};
 };
 
-TEST(FailoverPlan, reports_a_better_standby_that_is_down) {
-  const auto better_is_down = [](const char* nodes) {
-    const World made = world(nodes);
-    return plan_failover(made.view, made.observations, {0, 1000, 0, {}}, {}).better_is_down;
-  };
-  EXPECT_TRUE(better_is_down("p1:500 S1:400 s1:500"));
-  EXPECT_FALSE(better_is_down("p1:500 S1:500 s1:500"));
-  EXPECT_FALSE(better_is_down("p1:500 S1:400 S1:500d"));
-}
-
 TEST(FailoverPlan, a_standby_that_had_stopped_streaming_is_left_out) {
   struct Case {
     const char* nodes;
