@@ -176,6 +176,11 @@ bool is_network_error(std::string_view message) {
   return std::ranges::any_of(kSigns, mentions) && std::ranges::none_of(kAnswers, mentions);
 }
 
+bool is_handshake_error(std::string_view message) {
+  return message.find("SSL error: ") != std::string_view::npos &&
+         message.find("FATAL:") == std::string_view::npos;
+}
+
 std::uint64_t mark_timeline(std::string_view slot, std::string_view kind) {
   const std::uint64_t timeline = number_in(slot.substr(slot.rfind('_') + 1));
   return slot == fmt::format("pgweir_{}_{}", kind, timeline) ? timeline : 0;

@@ -38,6 +38,8 @@ std::string passfile_line(const Settings& conninfo);
 // Whether libpq's message means that the server is away. Any other error, such as an unreadable
 // certificate, says nothing about the server.
 bool is_network_error(std::string_view message);
+// The TLS handshake has failed, and no server has refused the login itself.
+bool is_handshake_error(std::string_view message);
 
 // N if `slot` is the mark pgweir_KIND_N (cluster/nodes/primary_mark.h), otherwise 0.
 std::uint64_t mark_timeline(std::string_view slot, std::string_view kind);

@@ -55,6 +55,8 @@ Peer::State state_after_error(const Settings& conninfo, const std::string& error
   const PGPing ping = timed_out ? PQPING_NO_RESPONSE : PQping(format_conninfo(conninfo).c_str());
   const bool was_starting = error.find("the database system is") != std::string::npos;
   if (ping == PQPING_REJECT || was_starting) return Peer::State::Starting;
+  // An expired certificate says no more about the cluster than silence does.
+  if (is_handshake_error(error)) return Peer::State::Unreachable;
   if (!is_network_error(error)) return Peer::State::LoginFailed;
   // The server may have started between the two connections.
   return ping == PQPING_OK ? Peer::State::Starting : Peer::State::Unreachable;

@@ -69,6 +69,16 @@ TEST(RejoinRulesTest, ALocalErrorIsNotAnAbsentServer) {
     EXPECT_FALSE(is_network_error(text)) << text;
 }
 
+TEST(RejoinRulesTest, AFailedHandshakeIsNotARefusedLogin) {
+  for (const char* text : {"failed: SSL error: certificate verify failed",
+                           "failed: SSL error: sslv3 alert certificate expired"})
+    EXPECT_TRUE(is_handshake_error(text)) << text;
+  for (const char* text :
+       {"failed: root certificate file \"x\" does not exist",
+        "failed: SSL error: tlsv1 alert ... failed: FATAL: no pg_hba.conf entry"})
+    EXPECT_FALSE(is_handshake_error(text)) << text;
+}
+
 TEST(RejoinRulesTest, RecoveryTargetsAreNotPassedToTheNextStart) {
   EXPECT_EQ(without_recovery_targets(
                 {"-c", "recovery_target_time=1", "-c", "port=1", "--recovery-target=immediate"}),
