@@ -75,7 +75,7 @@ groups:
         expr: pgweir_node_second_primary == 1
         for: 30s
         labels: {severity: critical}
-        annotations: {summary: "Node {{ $labels.node }} accepts writes, but is not the primary. Stop it, or rebuild it as a standby."}
+        annotations: {summary: "Node {{ $labels.node }} accepts writes, but is not the primary. Stop it, or run pgweir rejoin on its machine."}
       - alert: PgweirLoginFailures
         expr: sum without (cause) (rate(pgweir_login_failures_total[5m])) * 60 > 10
         for: 5m

@@ -115,6 +115,13 @@ int lost_primary(const shmem::NodeView& view, int last) {
   return -1;
 }
 
+bool is_replaced_primary(const shmem::NodeView& view, int id) {
+  if (!view.has(id) || view.primary < 0 || !view.at(view.primary).usable()) return false;
+  const shmem::Node& node = view.at(id);
+  return node.fenced() && node.status != shmem::NodeStatus::Down &&
+         node.role == shmem::NodeRole::Primary;
+}
+
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
                     int pid) {
   const int id = request.node;

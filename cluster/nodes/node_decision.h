@@ -19,6 +19,9 @@ struct NodeDecision {
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
                     int pid);
 
+// The node is a fenced primary that runs beside the working one, so attaching it could not help.
+bool is_replaced_primary(const shmem::NodeView& view, int node);
+
 // The request as a verb phrase for the log, such as "detach node 1".
 std::string request_text(const shmem::NodeRequest& request);
 

@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <utility>
+
 #include "common/base/log.h"
 
 namespace weir::cluster {
@@ -50,10 +52,12 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
   if (decision.hands_over) return change_primary(request, answer);
   switch (request.action) {
   case Drain: return cluster_.drains.begin(request, answer);
-  case Attach: cluster_.drains.end(request.node, by); [[fallthrough]];
+  case Attach:
+    if (!is_replaced_primary(cluster_.view(), request.node)) return attach(request, answer);
+    attaching_.push_back({request, monotonic_now(), answer});
+    return cluster_.check_all();
   case Detach:
-    cluster_.nodes.set_admin(request.node,
-                             request.action == Attach ? NodeAdmin::Ready : NodeAdmin::Detached, by);
+    cluster_.nodes.set_admin(request.node, NodeAdmin::Detached, by);
     return answer({true, {}});
   case DetachGracefully:
     cluster_.nodes.set_admin(request.node, NodeAdmin::Draining, by);
@@ -62,6 +66,35 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
          answer});
   case Recover: return recovery_.begin(request, answer);
   default: return change_primary(request, answer);
+  }
+}
+
+void NodeRequests::attach(const shmem::NodeRequest& request, const Answer& answer) {
+  cluster_.drains.end(request.node, request.asked_by.view());
+  cluster_.nodes.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
+  answer({true, {}});
+}
+
+void NodeRequests::finish_attaching() {
+  constexpr std::chrono::seconds kRecheckPatience{5};
+  for (Attaching& one : std::exchange(attaching_, {})) {
+    const int node = one.request.node;
+    if (!cluster_.view().has(node)) {
+      refuse_request(one.request, one.answer, "a reload has removed the node");
+      continue;
+    }
+    const shmem::Observation seen = cluster_.nodes.observations().at(NodeId(node).index());
+    const bool is_checked = seen.asked_at_ms > monotonic_milliseconds(one.since);
+    if (!is_checked && monotonic_now() < one.since + kRecheckPatience) {
+      attaching_.push_back(std::move(one));
+    } else if (is_checked && seen.in_recovery == 0 && is_replaced_primary(cluster_.view(), node)) {
+      refuse_request(one.request, one.answer,
+                     fmt::format("node {} is not a standby, and node {} is the primary: run "
+                                 "\"pgweir rejoin\" on its machine, which also attaches it",
+                                 node, cluster_.view().primary));
+    } else {
+      attach(one.request, one.answer);
+    }
   }
 }
 
@@ -108,6 +141,7 @@ void NodeRequests::choose_primary(const shmem::NodeRequest& request, const Answe
 }
 
 void NodeRequests::update() {
+  finish_attaching();
   std::erase_if(draining_, [this](const Draining& one) {
     const NodeAdmin admin =
         cluster_.view().has(one.node) ? cluster_.view().at(one.node).admin : NodeAdmin::Ready;

@@ -18,9 +18,9 @@ public:
 
   // `answer` is called once, at once or when the request has been carried out.
   void run(const shmem::NodeRequest& request, const Answer& answer);
-  // Detaches the draining nodes that are idle. Call it often while waiting().
+  // Continues the requests that wait. Call it often while waiting().
   void update();
-  bool waiting() const { return !draining_.empty(); }
+  bool waiting() const { return !draining_.empty() || !attaching_.empty(); }
 
 private:
   struct Draining {
@@ -28,6 +28,14 @@ private:
     Monotonic until;
     Answer answer;
   };
+  // A script may have just made that server a standby, so only a later check can refuse it.
+  struct Attaching {
+    shmem::NodeRequest request;
+    Monotonic since;
+    Answer answer;
+  };
+  void attach(const shmem::NodeRequest& request, const Answer& answer);
+  void finish_attaching();
   NodeDecision judge(const shmem::NodeRequest& request) const;
   void change_primary(const shmem::NodeRequest& request, const Answer& answer);
   void detach_primary(shmem::NodeRequest request, const Answer& answer);
@@ -38,6 +46,7 @@ private:
   Followers& followers_;
   Recovery& recovery_;
   std::vector<Draining> draining_;
+  std::vector<Attaching> attaching_;
 };
 
 } // namespace weir::cluster

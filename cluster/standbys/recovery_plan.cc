@@ -49,7 +49,8 @@ std::string recovery_obstacle(const config::Config& config, const shmem::NodeVie
     return fmt::format("node {} is in use: detach it first", id);
   if (view.primary < 0) return "there is no primary to copy the data from";
   if (config.recovery_1st_stage_command.empty())
-    return "recovery_1st_stage_command is not set; set it to the script that copies the data";
+    return "recovery_1st_stage_command is not set; set it to the script that copies the data, "
+           "or run \"pgweir rejoin\" on the node's machine";
   for (const int each : {id, view.primary}) {
     const std::string& folder = config.backends.at(static_cast<std::size_t>(each)).data_directory;
     if (folder.empty()) return fmt::format("backend_data_directory{} is not set", each);

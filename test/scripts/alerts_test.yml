@@ -46,7 +46,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, node: "0"}
-            exp_annotations: {summary: "Node 0 accepts writes, but is not the primary. Stop it, or rebuild it as a standby."}
+            exp_annotations: {summary: "Node 0 accepts writes, but is not the primary. Stop it, or run pgweir rejoin on its machine."}
   - name: failed logins of all causes are added up
     interval: 1m
     input_series:
