@@ -272,7 +272,8 @@ CommitProof proof_for(const std::vector<Observation>& observations, const Failov
   const Observation& primary = observations.at(static_cast<std::size_t>(facts.lost));
   const std::uint32_t timeline =
       primary.timeline == 0 && facts.stored ? facts.stored->timeline : primary.timeline;
-  CommitProof proof = prove_commits(set, timeline, observations, facts.fresh_since_ms);
+  CommitProof proof =
+      prove_commits(set, timeline, observations, facts.fresh_since_ms, facts.failed);
   // A listed standby may have been restored from a backup since.
   proof.lsn = std::max({proof.lsn, primary.replication.confirmed_lsn, facts.stored_lsn});
   return proof;

@@ -52,6 +52,8 @@ struct FailoverFacts {
   std::optional<LastPrimary> stored = {};
   // The position that the status file has as confirmed on the timeline of `lost`.
   std::uint64_t stored_lsn = 0;
+  // Those of `told` that this process has told, after it had read their positions.
+  std::vector<int> failed = {};
 };
 
 struct FailoverPlan {

@@ -127,7 +127,7 @@ FailoverPlan PrimaryChange::plan() const {
   const Monotonic fresh_since = chooses ? state_.since : outage.down_since.value_or(Monotonic{});
   return plan_failover(cluster_.view(), cluster_.nodes.observations(),
                        {state_.primary.number(), monotonic_milliseconds(fresh_since), state_.floor,
-                        outage.excluded, told, stored_, stored_lsn()},
+                        outage.excluded, told, stored_, stored_lsn(), outage.contenders},
                        cluster_.failover_policy());
 }
 

@@ -23,8 +23,8 @@ bool lacks_commits(std::uint64_t fork, std::uint64_t received, std::uint64_t con
 }
 
 CommitProof prove_commits(const SynchronousSet& set, std::uint32_t timeline,
-                          const std::vector<shmem::Observation>& seen,
-                          std::int64_t fresh_since_ms) {
+                          const std::vector<shmem::Observation>& seen, std::int64_t fresh_since_ms,
+                          std::span<const int> failed) {
   CommitProof proof{{}, false, set.names_on(timeline), timeline};
   StandbyNames unknown = proof.names;
   for (std::size_t id = 0; id < seen.size(); ++id) {
@@ -33,6 +33,9 @@ CommitProof prove_commits(const SynchronousSet& set, std::uint32_t timeline,
     if (standby.in_recovery != 1 || !proof.names.contains(name)) continue;
     unknown.erase(name);
     proof.lsn = std::max(proof.lsn, standby.lsn);
+    const bool has_final_position =
+        standby.replication.knows_wal_end && std::ranges::count(failed, static_cast<int>(id)) > 0;
+    if (standby.belief == shmem::Belief::Down && has_final_position) continue;
     if (standby.belief != shmem::Belief::Up) {
       proof.gap = fmt::format(
           "node {} is unavailable, and may be the only synchronous standby that has the latest commits",

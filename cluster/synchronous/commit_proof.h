@@ -1,6 +1,7 @@
 // Whether the standbys that answer must have every acknowledged commit of a lost primary. Pure.
 #pragma once
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -34,9 +35,11 @@ struct CommitProof {
   bool covers(const shmem::Observation& standby) const;
 };
 
-// `timeline` is the primary's. Positions from before `fresh_since_ms` do not count.
+// `timeline` is the primary's. Positions from before `fresh_since_ms` do not count, except those of
+// the `failed` candidates that are down: they were read after the primary had been fenced.
 CommitProof prove_commits(const SynchronousSet& set, std::uint32_t timeline,
-                          const std::vector<shmem::Observation>& seen, std::int64_t fresh_since_ms);
+                          const std::vector<shmem::Observation>& seen, std::int64_t fresh_since_ms,
+                          std::span<const int> failed = {});
 
 // For a list that the operator manages. If a commit needs W confirmations, W silent standbys may be
 // the only ones that have it. Returns one of those, or -1.
