@@ -114,7 +114,8 @@ constexpr std::array kQueryTexts{
         "CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE') THEN COALESCE("
         "pg_catalog.btrim(pg_catalog.substring(pg_catalog.current_setting('primary_conninfo', true), "
         "'^(?:.*[ ?&])?application_name *= *(''[^'']+''|[^ ''&]+)'), pg_catalog.chr(39)), "
-        "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END",
+        "NULLIF(pg_catalog.current_setting('cluster_name'), ''), 'walreceiver') END, "
+        "pg_catalog.current_setting('{}')",
         [](ResultRow row, ProbeAnswer& answer) {
           answer.max_connections = row.number<int>(0);
           answer.reserved_connections = row.number<int>(1);
@@ -122,6 +123,8 @@ constexpr std::array kQueryTexts{
           answer.facts.commits_wait = row.is_true(3);
           answer.facts.apply_delay_ms = row.number<std::int64_t>(4);
           answer.facts.name.assign(lower(row.text(5)));
+          for (int column = 6; std::int32_t & value : answer.facts.replay_parameters)
+            value = row.number<std::int32_t>(column++);
         }},
     QueryText{
         CheckQuery::Promotion, "read the settings that affect a promotion",
@@ -221,17 +224,21 @@ constexpr std::array kQueryTexts{
               }},
     QueryText{
         CheckQuery::Commits, "look for commits that wait for a standby",
-        "SELECT pg_catalog.min(backend_xid::text::int8), "
+        "SELECT pg_catalog.min(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep'), "
         "(SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_get_wal_senders() WHERE sync_priority > 0), "
         // A position at the end of a page can be inside a record, which a restart discards.
         "(SELECT pg_catalog.max(CASE WHEN (flush_lsn - '0/0') % 8192 = 0 THEN replay_lsn ELSE flush_lsn END - '0/0') "
-        "FROM pg_catalog.pg_stat_get_wal_senders() WHERE sync_priority > 0 AND state = 'streaming') "
-        "FROM pg_catalog.pg_stat_get_activity(NULL) WHERE wait_event = 'SyncRep' "
+        "FROM pg_catalog.pg_stat_get_wal_senders() WHERE sync_priority > 0 AND state = 'streaming'), "
+        // PostgreSQL 17 has changed the case of these names.
+        "pg_catalog.bool_or(backend_xid IS NOT NULL AND pg_catalog.lower(wait_event) IN ('walwrite', "
+        "'walsync', 'walinitwrite', 'walinitsync', 'datafilewrite', 'datafileextend')) "
+        "FROM pg_catalog.pg_stat_get_activity(NULL) "
         "HAVING pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')",
         [](ResultRow row, ProbeAnswer& answer) {
           answer.facts.oldest_waiting_xid = row.number(0);
           if (*row.text(1) != '\0') answer.facts.confirming = row.number<std::int32_t>(1);
           answer.facts.confirmed_lsn = row.number(2);
+          answer.facts.waits_for_storage = row.is_true(3);
         }},
     QueryText{
         CheckQuery::Logical, "list logical slots and subscriptions",
@@ -304,6 +311,9 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
   if (query == CheckQuery::Defaults)
     return fmt::format(fmt::runtime(sql), fmt::format("{},{}", fmt::join(kResultParameters, ","),
                                                       fmt::join(kSessionTimeouts, ",")));
+  if (query == CheckQuery::Settings)
+    return fmt::format(fmt::runtime(sql),
+                       fmt::join(shmem::kReplayParameters, "'), pg_catalog.current_setting('"));
   if (query == CheckQuery::Sessions)
     return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to);
   // Before PostgreSQL 14, only a superuser may read subsynccommit.

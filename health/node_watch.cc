@@ -1,6 +1,7 @@
 #include "health/node_watch.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
+#include "health/replay_obstacle.h"
 
 #include <fmt/format.h>
 
@@ -201,6 +202,7 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   note_address(answer);
   if (good) {
     store_role_and_position(answer);
+    store_replay_obstacle();
     store_lazy_commits(answer);
     store_receiver(answer);
     count_servers(answer);
@@ -256,6 +258,17 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
     seen_.replication = answer.facts;
     seen_.replication.confirmed_lsn = std::max(confirmed_before, answer.facts.confirmed_lsn);
   }
+}
+
+void NodeWatch::store_replay_obstacle() {
+  if (seen_.in_recovery != 1) return;
+  std::vector<shmem::Observation> others;
+  shmem::Observation other;
+  for (int id = 0; id < static_cast<int>(shmem::kMaxNodes); ++id) {
+    if (id != node_ && observations_.read(id, other) && other.in_recovery == 0)
+      others.push_back(other);
+  }
+  seen_.replication.replay_obstacle.assign(replay_obstacle(seen_, others));
 }
 
 void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {

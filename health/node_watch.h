@@ -70,6 +70,7 @@ private:
   void check();
   void kept_answered(const ProbeAnswer& answer);
   void store_role_and_position(const ProbeAnswer& answer);
+  void store_replay_obstacle();
   void store_lazy_commits(const ProbeAnswer& answer);
   void store_receiver(const ProbeAnswer& answer);
   void count_servers(const ProbeAnswer& answer);

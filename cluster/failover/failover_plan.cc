@@ -44,7 +44,8 @@ bool lacks(const Standby& a, const Standby& b) {
   return std::tuple(a.timeline, a.lsn) < std::tuple(b.timeline, b.lsn);
 }
 
-// A promotion would end the purpose of a delayed standby, and would stop at a recovery target.
+// A promotion would end the purpose of a delayed standby, would stop at a recovery target, and
+// would shut down a standby that cannot replay.
 Standby standby_of(int id, const Observation& seen, const FailoverPolicy& policy) {
   const auto index = static_cast<std::size_t>(id);
   const std::int64_t priority = index < policy.priorities.size() ? policy.priorities[index] : 1;
@@ -177,7 +178,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
   if (healthy.empty() && barred)
     return nothing(
         "every healthy standby has backend_promote_priorityN = 0, is delayed, has a recovery target, "
-        "or was discovered while backend_discovery_promote is off. "
+        "cannot replay, or was discovered while backend_discovery_promote is off. "
         "Run PROMOTE NODE, or start the old primary");
   if (healthy.empty())
     return nothing(facts.excluded.empty() ? "there is no healthy standby"

@@ -50,14 +50,17 @@ void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
   const NodeId primary(cluster_.view().primary);
   if (!primary.known() || cluster_.nodes.awaits_checks()) {
     commits_ = {};
+    storage_ = {};
     return;
   }
   const ReplicationLayout layout = cluster_.layout();
   const std::string_view list = layout.primary.synchronous_list.view();
   cluster_.host.mapping.status().has_managed_list = !list.empty() && is_managed_list(list);
-  if (commits_.is_blocked(layout.primary,
-                          cluster_.nodes.observations().at(primary.index()).asked_at_ms))
+  const shmem::Observation seen = cluster_.nodes.observations().at(primary.index());
+  if (commits_.is_blocked(layout.primary, seen.asked_at_ms))
     status.blocked_commits.assign(blocked_commits_text(layout));
+  if (storage_.is_stalled(layout.primary, seen.lsn, seen.asked_at_ms))
+    status.blocked_commits.assign(StorageWatch::kText);
   // Patroni chooses the standby and sets the lists by its own rules.
   if (!cluster_.managed_by_patroni()) {
     status.loss_cause.assign(data_loss_cause(layout, cluster_.proven_standbys()));

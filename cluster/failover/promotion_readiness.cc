@@ -30,6 +30,8 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   if (node.drain.active()) return "is drained";
   if (node.status != shmem::NodeStatus::Up) return "is not up";
   if (node.role != shmem::NodeRole::Standby) return "is not known to be a standby";
+  if (!standby.replication.can_replay())
+    return std::string(standby.replication.replay_obstacle.view());
   if (standby.replication.is_delayed()) return "is delayed by recovery_min_apply_delay";
   if (standby.replication.has_recovery_target) return "has a recovery target";
   if (policy.is_strict && !standby.replication.allows_alter_system)

@@ -34,12 +34,14 @@ std::set<std::string> logical_slots_of(const shmem::ReplicationFacts& server) {
   return {std::istream_iterator<std::string>(words), {}};
 }
 
-// Why synchronous_mode cannot list or promote this standby, if the operator must change that.
+// Why pgweir cannot list or promote this standby, if the operator must change that.
 std::string standby_fault(const ReplicationLayout& layout, const Replica& standby) {
   if (standby.facts.has_recovery_target)
     return fmt::format(
         "node {} has a recovery target, at which a promotion would end. Remove its recovery_target settings, and restart it",
         standby.node);
+  if (!standby.facts.can_replay())
+    return fmt::format("node {} {}", standby.node, standby.facts.replay_obstacle.view());
   if (layout.mode == SynchronousMode::Off || !standby.candidate) return {};
   const bool needs_name = !is_plain_standby_name(standby.name()) || standby.facts.has_other_name ||
                           std::ranges::count(layout.replicas, standby.name(), &Replica::name) > 1;
@@ -78,7 +80,9 @@ std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
         "a change of primary loses these logical replication slots with their unread changes: {}",
         fmt::join(slots, ", ")));
   for (const Replica& standby : layout.replicas) {
-    if (standby.facts.replay_paused && !standby.facts.has_recovery_target)
+    // pg_wal_replay_resume() would stop a standby that has paused for one of these causes.
+    const bool has_own_cause = standby.facts.has_recovery_target || !standby.facts.can_replay();
+    if (standby.facts.replay_paused && !has_own_cause)
       losses.push_back(fmt::format(
           "replay is paused on node {}, so it cannot catch up or follow a new primary until pg_wal_replay_resume()",
           standby.node));
@@ -99,7 +103,8 @@ std::string switchover_objection(const ReplicationLayout& layout, const Replica&
         "the old primary would keep consuming the rows of these subscriptions: {}. Run ALTER SUBSCRIPTION ... "
         "DISABLE first, and ENABLE afterwards",
         names);
-  if (target.facts.has_recovery_target) return standby_fault(layout, target);
+  if (target.facts.has_recovery_target || !target.facts.can_replay())
+    return standby_fault(layout, target);
   if (target.facts.is_delayed())
     return fmt::format(
         "writes would wait for the recovery_min_apply_delay of node {}. Reset it there first",
@@ -192,6 +197,17 @@ bool CommitWatch::is_blocked(const shmem::ReplicationFacts& primary, std::int64_
   }
   if (since_ms_ == 0) since_ms_ = checked_at_ms;
   return checked_at_ms - since_ms_ >= kBlockedAfterMs;
+}
+
+bool StorageWatch::is_stalled(const shmem::ReplicationFacts& primary, std::uint64_t lsn,
+                              std::int64_t checked_at_ms) {
+  const bool has_moved = std::exchange(lsn_, lsn) != lsn;
+  if (!primary.waits_for_storage) {
+    since_ms_ = 0;
+    return false;
+  }
+  if (has_moved || since_ms_ == 0) since_ms_ = checked_at_ms;
+  return checked_at_ms - since_ms_ >= kStalledAfterMs;
 }
 
 } // namespace weir::cluster

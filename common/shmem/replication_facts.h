@@ -2,11 +2,19 @@
 // initial value if its query fails.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <string_view>
 
 #include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
+
+// A standby stops replaying if one of these is lower than on its primary, and shuts down if it is
+// promoted then.
+inline constexpr std::array<std::string_view, 5> kReplayParameters{
+    "max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions",
+    "max_locks_per_transaction"};
 
 struct ReplicationFacts {
   FixedText<512> synchronous_list; // synchronous_standby_names
@@ -22,6 +30,7 @@ struct ReplicationFacts {
   FixedText<512> defaults;           // see server_defaults.h
   bool has_patroni = false;          // a superuser's session has Patroni's name
   std::int64_t patroni_idle_ms = -1; // since its last statement; -1: unknown
+  std::array<std::int32_t, kReplayParameters.size()> replay_parameters{};
 
   // Of a standby:
   FixedText<64> name;               // its application_name, in lower case; empty: unknown
@@ -31,6 +40,7 @@ struct ReplicationFacts {
   bool has_recovery_target = false; // a promotion would end there
   std::int64_t apply_delay_ms = 0;
   bool replay_paused = false;
+  FixedText<200> replay_obstacle; // see health/replay_obstacle.h
   std::uint64_t replayed = 0;
   // After a restart, its position is too low until it has replayed the WAL on its disk.
   bool knows_wal_end = false;
@@ -38,6 +48,7 @@ struct ReplicationFacts {
   // Of a primary:
   std::int32_t confirming = -1; // connected standbys that the list matches; -1: unknown
   std::uint64_t oldest_waiting_xid = 0;
+  bool waits_for_storage = false; // a transaction that has written waits for a write to disk
   // The end of the last WAL record that any of those was seen to confirm, on this timeline.
   std::uint64_t confirmed_lsn = 0;
   FixedText<128> subscriptions;      // the enabled ones
@@ -49,7 +60,8 @@ struct ReplicationFacts {
     return is_read_only && !primary.is_read_only;
   }
   bool all_commits_wait() const { return commits_wait && lazy_commits.view().empty(); }
-  bool may_be_promoted() const { return !is_delayed() && !has_recovery_target; }
+  bool can_replay() const { return replay_obstacle.view().empty(); }
+  bool may_be_promoted() const { return can_replay() && !is_delayed() && !has_recovery_target; }
   // A standby that is kept behind on purpose. A shorter delay is treated as lag.
   bool is_delayed() const { return apply_delay_ms >= 5000; }
   // A standby connects to a new primary only when it has replayed the WAL that it has.

@@ -207,6 +207,32 @@ TEST(ReplicationRisks, a_cascading_standby_does_not_vouch_for_a_foreign_sender) 
   EXPECT_NE(data_loss_cause(layout, {}), "");
 }
 
+TEST(CommitProof, the_position_of_a_failed_candidate_still_counts) {
+  const SynchronousSet set{1, 2, {"n1", "n2"}};
+  const std::vector<int> first{1};
+  const std::vector<int> second{2};
+  std::vector<shmem::Observation> seen = after_loss("", 0, {1});
+  EXPECT_TRUE(prove_commits(set, 2, seen, 0, first).covers(seen[2]));
+  EXPECT_NE(prove_commits(set, 2, seen, 0, second).gap, "");
+  seen[1].replication.knows_wal_end = false;
+  EXPECT_NE(prove_commits(set, 2, seen, 0, first).gap, "") << "it has restarted meanwhile";
+  seen = after_loss("", 0, {2});
+  EXPECT_FALSE(prove_commits(set, 2, seen, 0, second).covers(seen[1])) << "it has less WAL";
+}
+
+TEST(StorageWatch, slow_or_idle_storage_is_not_stalled) {
+  StorageWatch watch;
+  shmem::ReplicationFacts primary;
+  for (const std::int64_t second : {1, 20})
+    EXPECT_FALSE(watch.is_stalled(primary, 5, second * 1000));
+  primary.waits_for_storage = true;
+  EXPECT_FALSE(watch.is_stalled(primary, 5, 21'000));
+  EXPECT_FALSE(watch.is_stalled(primary, 6, 40'000));
+  EXPECT_FALSE(watch.is_stalled(primary, 6, 47'000));
+  EXPECT_TRUE(watch.is_stalled(primary, 6, 48'000));
+  EXPECT_FALSE(watch.is_stalled(primary, 7, 49'000));
+}
+
 TEST(CommitWatch, a_busy_primary_is_not_blocked) {
   CommitWatch watch;
   shmem::ReplicationFacts primary = replica(0, "n1").facts;

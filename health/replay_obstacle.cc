@@ -1,0 +1,32 @@
+#include "health/replay_obstacle.h"
+
+#include <fmt/format.h>
+
+namespace weir::health {
+
+std::string replay_obstacle(const shmem::Observation& standby,
+                            std::span<const shmem::Observation> others) {
+  const shmem::ReplicationFacts& own = standby.replication;
+  if (standby.in_recovery != 1 || own.replay_parameters.front() == 0) return {};
+  // A replaced primary is on an earlier timeline than the current one.
+  const shmem::Observation* primary = nullptr;
+  for (const shmem::Observation& other : others) {
+    const bool is_primary = other.in_recovery == 0 && other.system == standby.system &&
+                            other.replication.replay_parameters.front() != 0;
+    if (is_primary && (primary == nullptr || other.timeline > primary->timeline)) primary = &other;
+  }
+  if (primary == nullptr || primary->timeline < standby.timeline)
+    return own.replay_paused
+               ? "has paused its replay, possibly for a parameter that is too low. See its log"
+               : "";
+  for (std::size_t i = 0; i < shmem::kReplayParameters.size(); ++i) {
+    const std::int32_t needed = primary->replication.replay_parameters.at(i);
+    if (own.replay_parameters.at(i) < needed)
+      return fmt::format("cannot replay, because its {} is {} and the primary's is {}. Raise it, "
+                         "and restart that standby",
+                         shmem::kReplayParameters.at(i), own.replay_parameters.at(i), needed);
+  }
+  return {};
+}
+
+} // namespace weir::health

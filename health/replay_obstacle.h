@@ -1,0 +1,19 @@
+// Whether a standby could replay all of its WAL, which a promotion requires (rule 59). Pure.
+#pragma once
+
+#include <span>
+#include <string>
+
+#include "common/shmem/observations.h"
+
+namespace weir::health {
+
+// Completes "node 1 ...", with the remedy. Empty if nothing is wrong. `others` are the last
+// observations of the other nodes, also of those that are down.
+//
+// A pause by pg_wal_replay_pause() is no obstacle, because a promotion ends it. But it looks the
+// same as one that a parameter has caused, so it counts while the primary's values are unknown.
+std::string replay_obstacle(const shmem::Observation& standby,
+                            std::span<const shmem::Observation> others);
+
+} // namespace weir::health
