@@ -12,7 +12,6 @@ import argparse
 import asyncio
 import contextlib
 import copy
-import os
 import re
 import shutil
 import signal
@@ -158,7 +157,7 @@ class SplitCosts:
         rounds = [{name: self.measure(proxy, figure)
                    for name, proxy in proxies.items()}
                   for _ in range(self.options.rounds)]
-        print("| request |", " | ".join(proxies), "|\n|---" + "|---:" * 3 + "|")
+        print("| request |", " | ".join(proxies), "|\n|---|---:|---:|---:|")
         for request in rounds[0]["PgBouncer"]:
             medians = [statistics.median(
                 one[name][request] / (round_trip or one["PgBouncer"][request])
