@@ -332,7 +332,11 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
   if (failure.is_refusal()) group.secret_known = false;
   if (can_share_instead(job, failure)) return share_instead(std::move(job), failure);
   const std::string_view reason = log_server_failure(services_.runtime, *job.backend, failure);
-  close(std::move(job.backend), CloseCause::LoginFailed, reason);
+  // A login check without a password has succeeded if it learns the server's method.
+  const bool has_learned_method =
+      job.waiting.request.evictions && failure.kind == LoginFailure::Kind::NeedPassword;
+  close(std::move(job.backend), has_learned_method ? CloseCause::Service : CloseCause::LoginFailed,
+        reason);
   note_refusal(group, job.waiting.secret, job.waiting.key.is_default(), failure);
   if (failure.kind == LoginFailure::Kind::Saturated) divert_reads(group);
   if (job.waiting.waiter == nullptr) {

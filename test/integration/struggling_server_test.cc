@@ -102,6 +102,17 @@ TEST_F(StrugglingServerTest, a_cold_pool_fills_although_every_client_gives_up) {
   EXPECT_EQ(login(as_ann()), kAdmitted);
 }
 
+// The first login asks the server for its method, and a slow answer also starts a pooled login.
+TEST_F(StrugglingServerTest, a_slow_question_for_the_method_is_no_failed_login) {
+  start({{"num_init_children", "1"}, {"connect_timeout", "60000"}});
+  admin.must("ALTER SYSTEM SET pre_auth_delay = 1");
+  server_method("scram-sha-256");
+  EXPECT_EQ(login(as_ann()), kAdmitted);
+  weir->stop();
+  EXPECT_TRUE(weir->logged("closed.service="));
+  EXPECT_FALSE(weir->logged("closed.login_failed"));
+}
+
 TEST_F(StrugglingServerTest, a_statement_takes_a_free_connection_instead_of_its_slow_login) {
   start_warm({{"login_cache_ttl", "1h"}});
   std::list<Connection> holders;
