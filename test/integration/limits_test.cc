@@ -205,12 +205,14 @@ TEST_F(LimitsTest, sizes_of_sections) {
 }
 
 // Three users with the same work at one limit: each gets its share, also while the machine is busy
-// with something else; of the standbys too, where reads do not wait.
+// with something else. The limit applies to each node, so each user must load every standby. With a
+// node for each session, chance can put all sessions of a user on the same one.
 TEST_F(LimitsTest, equal_load_gets_equal_shares_of_one_limit) {
   Connection(cluster_.conninfo(0, "postgres", "app")).must("CREATE ROLE third LOGIN");
   cluster_.wait_replayed();
   for (const int children : {1, 2}) {
     Pgweir weir(cluster_, with({{"max_db_connections", "3"},
+                                {"statement_level_load_balance", "on"},
                                 {"num_init_children", std::to_string(children)}}));
     Sampler sampler(cluster_);
     Load load;
