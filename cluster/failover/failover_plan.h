@@ -52,7 +52,7 @@ struct FailoverFacts {
   std::optional<LastPrimary> stored = {};
   // The position that the status file has as confirmed on the timeline of `lost`.
   std::uint64_t stored_lsn = 0;
-  // Those of `told` that this process has told, after it had read their positions.
+  // Those of `told` that were told in this attempt, after their positions had been read.
   std::vector<int> failed = {};
 };
 

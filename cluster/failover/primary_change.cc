@@ -125,9 +125,12 @@ FailoverPlan PrimaryChange::plan() const {
   // The choice needs positions from after the fence. Before it, any since the loss will do.
   const bool chooses = state_.step == ChangeStep::Choosing || state_.step == ChangeStep::Rechecking;
   const Monotonic fresh_since = chooses ? state_.since : outage.down_since.value_or(Monotonic{});
+  // Between two attempts the old primary is not fenced, and may have committed.
+  std::vector<int> failed = outage.contenders;
+  std::erase_if(failed, [&](int node) { return std::ranges::count(outage.excluded, node) == 0; });
   return plan_failover(cluster_.view(), cluster_.nodes.observations(),
                        {state_.primary.number(), monotonic_milliseconds(fresh_since), state_.floor,
-                        outage.excluded, told, stored_, stored_lsn(), outage.contenders},
+                        outage.excluded, told, stored_, stored_lsn(), failed},
                        cluster_.failover_policy());
 }
 
