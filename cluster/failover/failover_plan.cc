@@ -179,7 +179,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
     return nothing(
         "every healthy standby has backend_promote_priorityN = 0, is delayed, has a recovery target, "
         "cannot replay, or was discovered while backend_discovery_promote is off. "
-        "Run PROMOTE NODE, or start the old primary");
+        "See SHOW POOL_FAILOVER, or start the old primary");
   if (healthy.empty())
     return nothing(facts.excluded.empty() ? "there is no healthy standby"
                                           : "no other standby can be promoted");

@@ -66,6 +66,10 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
                        "{} FORCE",
                        request.node);
   if (!members.alone() && !members.leads()) return "etcd has no quorum";
+  const shmem::Observation target = cluster_.nodes.observations().at(NodeId(request.node).index());
+  if (request.action == NodeAction::PromoteStandby && !target.replication.can_replay())
+    return fmt::format("node {} {}. A promotion could shut it down; FORCE overrides this check",
+                       request.node, target.replication.replay_obstacle.view());
   const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||
                                lost_primary(cluster_.view(), state_.primary.number()) >= 0;
   return has_predecessor ? "" : "no primary is down: see SHOW POOL_NODES";
