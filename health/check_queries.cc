@@ -254,6 +254,22 @@ constexpr std::array kQueryTexts{
           answer.facts.subscriptions.assign(row.text(1));
           answer.facts.lazy_subscriptions.assign(row.text(2));
         }},
+    // The columns and the setting differ between versions of PostgreSQL.
+    QueryText{
+        CheckQuery::SlotFaults, "check the logical slots",
+        "WITH slots AS (SELECT slot_name, slot_type, active, pg_catalog.to_jsonb(s) AS fields "
+        "FROM pg_catalog.pg_replication_slots s) "
+        "SELECT (SELECT pg_catalog.string_agg(slot_name, ', ' ORDER BY slot_name) FROM slots "
+        "WHERE slot_type = 'logical' AND (fields ->> 'wal_status' = 'lost' "
+        "OR fields ->> 'invalidation_reason' IS NOT NULL)), "
+        "pg_catalog.string_agg(awaited, ', ') FROM pg_catalog.regexp_split_to_table(pg_catalog.lower("
+        "pg_catalog.current_setting('synchronized_standby_slots', true)), '[ ,\"]+') awaited "
+        "WHERE awaited <> '' AND NOT EXISTS (SELECT FROM slots WHERE slot_name = awaited AND active) "
+        "AND EXISTS (SELECT FROM slots WHERE fields ->> 'failover' = 'true')",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.lost_slots.assign(row.text(0));
+          answer.facts.awaited_slots.assign(row.text(1));
+        }},
     // Any client can choose that name, so only a superuser's session counts.
     QueryText{CheckQuery::Patroni, "look for Patroni's sessions",
               "SELECT pg_catalog.count(*) > 0, EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
@@ -354,7 +370,7 @@ shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
   using enum CheckQuery;
   ProbeAnswer answer;
   for (const CheckQuery query :
-       {Settings, Promotion, Sessions, ReplayTime, Commits, Logical, Patroni}) {
+       {Settings, Promotion, Sessions, ReplayTime, Commits, Logical, SlotFaults, Patroni}) {
     const LibpqResult result(
         PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()));
     read_check_result(query, result.get(), answer);
@@ -378,6 +394,7 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
     queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
   } else {
     queries.insert(queries.end(), {WritePosition, NextTransaction, Commits});
+    if (target.has_logical_slots) queries.push_back(SlotFaults);
     // After a promotion this is where its timeline forked, but only until the server restarts.
     if (was_in_recovery_) queries.push_back(ReplayPosition);
   }

@@ -40,6 +40,7 @@ enum class CheckQuery : std::uint8_t {
   Clients,
   Commits,
   Logical,
+  SlotFaults,
   Patroni,
   Terminate,
   SettingsVersion,

@@ -244,6 +244,7 @@ private:
     policy.times.period = std::chrono::seconds(backend.health_check_period);
     policy.times.retry_delay = std::chrono::seconds(backend.health_check_retry_delay);
     policy.is_primary = id == nodes_seen_.primary;
+    policy.stall_timeout_ms = 1000 * config_->promote_stall_timeout;
     return policy;
   }
 

@@ -32,7 +32,8 @@ bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
          a.reported_in_recovery != b.reported_in_recovery ||
          a.reported_started_at != b.reported_started_at || a.system != b.system ||
          a.port != b.port || a.hostname.view() != b.hostname.view() ||
-         a.address.view() != b.address.view() || a.text.view() != b.text.view();
+         a.address.view() != b.address.view() || a.text.view() != b.text.view() ||
+         a.storage_stalled() != b.storage_stalled();
 }
 
 } // namespace
@@ -78,6 +79,7 @@ NodeWatch::Targets NodeWatch::current_targets() {
   targets.kept.address = targets.fresh.address = seen_.address.view();
   targets.kept.other_addresses = targets.fresh.other_addresses = others;
   targets.kept.lazy_logins = lazy_commits_.period();
+  targets.kept.has_logical_slots = !seen_.replication.logical_slots.view().empty();
   return targets;
 }
 
@@ -132,6 +134,7 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   health_ = {};
   servers_ = {};
   lazy_commits_ = {};
+  storage_ = {};
   reports_since_ms_ = now_ms();
   seen_ = {};
   const bool first = published_.port == 0 && !moved;
@@ -202,6 +205,8 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
   note_address(answer);
   if (good) {
     store_role_and_position(answer);
+    seen_.storage_wait_ms =
+        storage_.checked(answer.facts.waits_for_storage, seen_.lsn, seen_.asked_at_ms);
     store_replay_obstacle();
     store_lazy_commits(answer);
     store_receiver(answer);
@@ -391,6 +396,12 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
     } else {
       seen_.text.assign(warning());
     }
+  }
+  if (seen_.gone) seen_.storage_wait_ms = 0;
+  if (policy.stall_timeout_ms > 0 && seen_.storage_stalled() &&
+      seen_.storage_wait_ms >= policy.stall_timeout_ms) {
+    seen_.belief = shmem::Belief::Down;
+    seen_.text.assign("its storage has stalled for longer than promote_stall_timeout");
   }
   publish();
 

@@ -19,6 +19,7 @@
 #include "health/node_addresses.h"
 #include "health/probe.h"
 #include "health/server_tracker.h"
+#include "health/storage_watch.h"
 
 namespace weir::health {
 
@@ -34,7 +35,8 @@ public:
   struct Policy {
     Rules rules;
     CheckTimes times;
-    bool is_primary = false; // in the node table
+    bool is_primary = false;           // in the node table
+    std::int64_t stall_timeout_ms = 0; // promote_stall_timeout; 0: none
   };
   struct Owner {
     // As the configuration has it now.
@@ -102,6 +104,7 @@ private:
   CheckTally tally_;
   ServerTracker servers_;
   LazyCommits lazy_commits_;
+  StorageWatch storage_;
   std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated
   shmem::Observation seen_;
   shmem::Observation published_;

@@ -29,6 +29,7 @@ struct ProbeTarget : security::ServiceLogin {
   bool identifies = false;        // with login_only: first read `started_at`, if that is possible
   bool replication = false;       // ask for pg_stat_replication too
   bool slots = false;             // ask for the inactive replication slots too
+  bool has_logical_slots = false; // ask whether they are invalid or held up
   std::vector<std::int32_t> pids; // which of these server processes live
   // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
   // is another with that number.

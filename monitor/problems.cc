@@ -70,6 +70,7 @@ void check_commits(const shmem::FailoverStatus& now, Problems& out) {
   if (!now.blocked_commits.view().empty()) add<CommitsBlocked>(out, now.blocked_commits.view());
   if (!now.synchronous_problem.view().empty())
     add<SynchronousModeFails>(out, now.synchronous_problem.view());
+  if (!now.slot_problem.view().empty()) add<LogicalSlot>(out, now.slot_problem.view());
   if (!now.hang_risk.view().empty()) add<FailoverRisk>(out, now.hang_risk.view());
 }
 

@@ -292,7 +292,8 @@ private:
     state_.failed_step = state_.step;
     state_.target_in_doubt = state_.step >= Promoting && facts_.task != TaskState::Failed;
     if (is(ChangeKind::Promotion)) {
-      const bool unchanged = state_.step == Promoting && facts_.task == TaskState::Failed;
+      const bool unchanged =
+          state_.step == Fencing || (state_.step == Promoting && facts_.task == TaskState::Failed);
       if (unchanged) out_.release.push_back(state_.primary);
       return enter(Idle);
     }

@@ -306,8 +306,9 @@ bool was_disconnected(const Observation& standby, const Observation& primary) {
 
 bool had_stopped(const Observation& standby, const Observation& primary) {
   constexpr std::int64_t kStalledMs = 2000;
+  const bool could_send = primary.storage_wait_ms == 0; // it sends only what it has flushed
   return was_disconnected(standby, primary) ||
-         (standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
+         (could_send && standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
           standby.lsn_moved_at_ms + kStalledMs < primary.asked_at_ms);
 }
 

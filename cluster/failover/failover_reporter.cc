@@ -50,7 +50,6 @@ void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
   const NodeId primary(cluster_.view().primary);
   if (!primary.known() || cluster_.nodes.awaits_checks()) {
     commits_ = {};
-    storage_ = {};
     return;
   }
   const ReplicationLayout layout = cluster_.layout();
@@ -59,8 +58,8 @@ void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
   const shmem::Observation seen = cluster_.nodes.observations().at(primary.index());
   if (commits_.is_blocked(layout.primary, seen.asked_at_ms))
     status.blocked_commits.assign(blocked_commits_text(layout));
-  if (storage_.is_stalled(layout.primary, seen.lsn, seen.asked_at_ms))
-    status.blocked_commits.assign(StorageWatch::kText);
+  if (seen.storage_stalled()) status.blocked_commits.assign(kStalledStorageText);
+  status.slot_problem.assign(logical_slot_problem(layout.primary));
   // Patroni chooses the standby and sets the lists by its own rules.
   if (!cluster_.managed_by_patroni()) {
     status.loss_cause.assign(data_loss_cause(layout, cluster_.proven_standbys()));
@@ -85,6 +84,7 @@ void FailoverReporter::log_risks(const shmem::FailoverStatus& status) {
   warn_if_new(&shmem::FailoverStatus::lost_commits);
   warn_if_new(&shmem::FailoverStatus::blocked_commits);
   warn_if_new(&shmem::FailoverStatus::synchronous_problem);
+  warn_if_new(&shmem::FailoverStatus::slot_problem);
   warn_if_new(&shmem::FailoverStatus::hang_risk);
   warn_if_new(&shmem::FailoverStatus::losses);
   if (status.blocked_commits.view().empty() && !logged_risks_.blocked_commits.view().empty())

@@ -34,7 +34,6 @@ private:
   const Monotonic created_at_ = monotonic_now();
   std::pair<std::string, bool> logged_; // the text, and whether as a warning
   CommitWatch commits_;
-  StorageWatch storage_;
   shmem::FailoverStatus logged_risks_;
 };
 

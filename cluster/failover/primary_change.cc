@@ -58,7 +58,7 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
            "standbys are being pointed to the new primary";
   if (!state_.is_free()) return "another change of the primary is in progress";
   if (!config::knows_roles(cluster_.config())) return "sr_check_user is not set";
-  if (members.alone() && cluster_.view().primary >= 0)
+  if (members.alone() && cluster_.view().primary >= 0 && !has_stalled_primary(cluster_.view()))
     return "the other member of the pair is absent";
   if (members.alone() && request.action != NodeAction::ForcePromoteStandby)
     return fmt::format("the other member of the pair is absent and may still use the old primary. "
@@ -84,7 +84,8 @@ void PrimaryChange::update() {
   fork_.update();
   if (cluster_.view().primary >= 0 && state_.step == ChangeStep::Idle) fork_.cancel();
   if (state_.step == ChangeStep::Repointing) confirm();
-  if (state_.step == ChangeStep::Probing && state_.kind == ChangeKind::Promotion) require_proof();
+  const bool needs_proof = state_.step == ChangeStep::Probing || state_.step == ChangeStep::Fencing;
+  if (needs_proof && state_.kind == ChangeKind::Promotion) require_proof();
   ChangeStep before = ChangeStep::Idle;
   do {
     before = state_.step;
@@ -288,7 +289,7 @@ void PrimaryChange::start_task() {
     return;
   case Abandoning: cluster_.nodes.abandon_anchors(); return cluster_.publish();
   case Fencing:
-    return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : done({});
+    return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : require_proof();
   case Following: return servers_->follow(done);
   case Cascading:
     // ALTER SYSTEM would override the file that such a script writes.
@@ -337,12 +338,18 @@ void PrimaryChange::check() {
     const bool heeded = command_.request.action == NodeAction::PromoteStandby;
     return heeded && !objection.empty() ? objection + ". FORCE overrides this check" : "";
   };
+  // The standbys still hear from a stalled primary.
+  const int lost = state_.primary.number();
+  const bool replaces_stalled =
+      cluster_.view().has(lost) && cluster_.view().at(lost).storage_stalled &&
+      (state_.kind == ChangeKind::Promotion || cluster_.config().promote_stall_timeout > 0);
   guard_.check(
-      planned ? -1 : state_.primary.number(),
+      planned || replaces_stalled ? -1 : lost,
       [judge, done = task_verdict()](const std::string& objection) { done(judge(objection)); });
 }
 
-// With synchronous_mode, PROMOTE NODE needs the same proof as a failover.
+// With synchronous_mode, PROMOTE NODE needs the same proof as a failover. It is repeated after the
+// fence, because the primary may have recovered and committed meanwhile.
 void PrimaryChange::require_proof() {
   const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous;
   if (!set || command_.request.action != NodeAction::PromoteStandby)
@@ -388,7 +395,8 @@ void PrimaryChange::agree() {
   const bool forced = !failover && command_.request.action == NodeAction::ForcePromoteStandby;
   if (forced && members.alone()) return agreed({});
   const bool planned = state_.kind == ChangeKind::Switchover;
-  members.agree({planned ? shmem::NodeWish::Switch : shmem::NodeWish::Promote,
+  const bool replaces_live_primary = planned || has_stalled_primary(cluster_.view());
+  members.agree({replaces_live_primary ? shmem::NodeWish::Switch : shmem::NodeWish::Promote,
                  state_.target.number(), state_.primary.number()},
                 planned ? limits().switchover : kAgreementLimit, agreed);
 }

@@ -21,8 +21,8 @@ public:
 
   explicit PromotionGuard(ClusterContext& cluster);
 
-  // `lost` is the primary that is down, or -1 before a switchover. Joins a check that is running.
-  // `done` is called from the loop, within some seconds.
+  // `lost` is the primary that is down, or -1 if it is known to be alive. Joins a check that is
+  // running. `done` is called from the loop, within some seconds.
   void check(int lost, Done done);
 
 private:

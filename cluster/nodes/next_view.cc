@@ -79,10 +79,13 @@ struct ViewBuilder {
     node.changed_at = before.changed_at;
 
     node.address = seen(id).address;
-    node.status = status_of(seen(id).belief);
+    node.storage_stalled = seen(id).storage_stalled();
+    // Its transactions cannot finish, so a change of the primary must not wait for them.
+    const bool is_given_up = node.storage_stalled && node.fenced();
+    node.status = is_given_up ? NodeStatus::Down : status_of(seen(id).belief);
     node.saturated = seen(id).saturated;
     const bool down = node.status == NodeStatus::Down;
-    node.frozen = down && seen(id).answer == shmem::Answer::Silent;
+    node.frozen = down && (seen(id).answer == shmem::Answer::Silent || node.storage_stalled);
     node.was_away = node.detached() && (before.was_away || down);
     node.reason.assign(reason_of(node, seen(id)));
 

@@ -95,7 +95,7 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
 NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool streaming) {
   if (!streaming)
     return refuse("promotion requires backend_clustering_mode = streaming_replication");
-  if (view.primary >= 0)
+  if (view.primary >= 0 && !has_stalled_primary(view))
     return refuse(
         fmt::format("node {} is the primary: use SWITCHOVER to change that", view.primary));
   const shmem::Node& node = view.at(id);
@@ -106,7 +106,12 @@ NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool strea
 
 } // namespace
 
+bool has_stalled_primary(const shmem::NodeView& view) {
+  return view.primary >= 0 && view.at(view.primary).storage_stalled;
+}
+
 int lost_primary(const shmem::NodeView& view, int last) {
+  if (has_stalled_primary(view)) return view.primary;
   const auto is_down = [&](int id) { return view.at(id).status == shmem::NodeStatus::Down; };
   if (view.has(last)) return is_down(last) ? last : -1;
   for (int id = 0; id < view.count; ++id) {

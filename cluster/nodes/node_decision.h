@@ -25,8 +25,11 @@ bool is_replaced_primary(const shmem::NodeView& view, int node);
 // The request as a verb phrase for the log, such as "detach node 1".
 std::string request_text(const shmem::NodeRequest& request);
 
-// The node that an operator's promotion replaces: LAST, the last primary, if it is down. If none is
-// known, the first node that is down and was no standby. -1: there is none.
+// It answers but cannot commit, so an operator may replace it as if it were down.
+bool has_stalled_primary(const shmem::NodeView& view);
+
+// The node that an operator's promotion replaces: a stalled primary, or LAST, the last primary, if
+// it is down. If none is known, the first node that is down and was no standby. -1: there is none.
 int lost_primary(const shmem::NodeView& view, int last);
 
 // A detached standby that was away, works again and streams: auto_failback. STREAMS: as health sees

@@ -94,8 +94,9 @@ void StandbyProgress::compare(Standby& standby, const Observation& seen,
   if (standby.state == State::Following) {
     if (has_diverged(seen, primary) || (other_timeline && is_first_comparison))
       return enter(standby, State::OtherTimeline, seen);
-    const bool lacks_wal =
-        seen.lsn != 0 && seen.lsn < primary.lsn && !has_whole_archive(seen, primary);
+    const bool awaits_flush = seen.streams && primary.storage_wait_ms > 0; // only that WAL is sent
+    const bool lacks_wal = seen.lsn != 0 && seen.lsn < primary.lsn && !awaits_flush &&
+                           !has_whole_archive(seen, primary);
     const bool stuck = other_timeline || (lacks_wal && seen.lsn == standby.lsn);
     if (!stuck) return enter(standby, State::Following, seen);
     if (waited) enter(standby, other_timeline ? State::OtherTimeline : State::Stalled, seen);

@@ -188,6 +188,20 @@ std::string blocked_commits_text(const ReplicationLayout& layout) {
       alternative);
 }
 
+std::string logical_slot_problem(const shmem::ReplicationFacts& primary) {
+  std::vector<std::string> parts;
+  if (!primary.lost_slots.view().empty())
+    parts.push_back(fmt::format("these logical replication slots are invalidated: {}. Drop and "
+                                "create them again, and resynchronize their consumers",
+                                primary.lost_slots.view()));
+  if (!primary.awaited_slots.view().empty())
+    parts.push_back(fmt::format(
+        "logical replication waits, because synchronized_standby_slots names missing or inactive "
+        "slots: {}. Start their standbys, or remove the names",
+        primary.awaited_slots.view()));
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
 bool CommitWatch::is_blocked(const shmem::ReplicationFacts& primary, std::int64_t checked_at_ms) {
   const bool has_moved =
       std::exchange(oldest_xid_, primary.oldest_waiting_xid) != primary.oldest_waiting_xid;
@@ -197,17 +211,6 @@ bool CommitWatch::is_blocked(const shmem::ReplicationFacts& primary, std::int64_
   }
   if (since_ms_ == 0) since_ms_ = checked_at_ms;
   return checked_at_ms - since_ms_ >= kBlockedAfterMs;
-}
-
-bool StorageWatch::is_stalled(const shmem::ReplicationFacts& primary, std::uint64_t lsn,
-                              std::int64_t checked_at_ms) {
-  const bool has_moved = std::exchange(lsn_, lsn) != lsn;
-  if (!primary.waits_for_storage) {
-    since_ms_ = 0;
-    return false;
-  }
-  if (has_moved || since_ms_ == 0) since_ms_ = checked_at_ms;
-  return checked_at_ms - since_ms_ >= kStalledAfterMs;
 }
 
 } // namespace weir::cluster

@@ -41,6 +41,12 @@ std::string hang_without(ReplicationLayout layout, int node);
 bool lacks_confirmers(const shmem::ReplicationFacts& primary);
 // With the remedy.
 std::string blocked_commits_text(const ReplicationLayout& layout);
+inline constexpr const char* kStalledStorageText =
+    "commits are blocked: they wait for the disk, and no WAL is being written. Repair the "
+    "storage, or replace the primary with PROMOTE NODE n";
+
+// Why logical replication from the primary has stopped, with the remedy.
+std::string logical_slot_problem(const shmem::ReplicationFacts& primary);
 
 // Tells a blocked commit from the usual short waits.
 class CommitWatch {
@@ -52,22 +58,6 @@ public:
 private:
   std::uint64_t oldest_xid_ = 0;
   std::int64_t since_ms_ = 0; // 0: no commit has to wait
-};
-
-// Tells stalled storage from slow storage, on which the WAL still advances (rule 59).
-class StorageWatch {
-public:
-  static constexpr std::int64_t kStalledAfterMs = 8000;
-  static constexpr const char* kText =
-      "commits are blocked: they wait for the disk, and no WAL is being written. Repair the "
-      "storage, or power off that machine so that a standby can replace it";
-  // Call with each health check of the primary, which has written WAL up to `lsn`.
-  bool is_stalled(const shmem::ReplicationFacts& primary, std::uint64_t lsn,
-                  std::int64_t checked_at_ms);
-
-private:
-  std::uint64_t lsn_ = 0;
-  std::int64_t since_ms_ = 0; // 0: no transaction waits
 };
 
 } // namespace weir::cluster

@@ -59,6 +59,7 @@ struct FailoverStatus {
   FixedText<400> lost_commits; // by an earlier promotion
   FixedText<800> blocked_commits;
   FixedText<400> synchronous_problem;
+  FixedText<800> slot_problem;
   FixedText<800> hang_risk; // after a promotion
   FixedText<1200> losses;   // other things that would not survive it
   FixedText<160> progress;  // of a failover that has no obstacle

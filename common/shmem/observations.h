@@ -100,7 +100,10 @@ struct Observation {
   std::int64_t reported_started_at = 0;
   std::int64_t certificate_expires_at = 0; // of the server's TLS chain, in epoch seconds; 0: none
   bool several_servers = false;            // its address leads to more than one server
+  std::int64_t storage_wait_ms = 0;        // see health/storage_watch.h
   ReplicationFacts replication;
+
+  bool storage_stalled() const { return storage_wait_ms >= 8000; }
 };
 
 // The inactive replication slots of one node that retain the most WAL. Writer: health.

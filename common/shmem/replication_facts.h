@@ -51,6 +51,8 @@ struct ReplicationFacts {
   bool waits_for_storage = false; // a transaction that has written waits for a write to disk
   // The end of the last WAL record that any of those was seen to confirm, on this timeline.
   std::uint64_t confirmed_lsn = 0;
+  FixedText<256> lost_slots;         // invalidated logical slots
+  FixedText<256> awaited_slots;      // missing or inactive ones that hold up the failover slots
   FixedText<128> subscriptions;      // the enabled ones
   FixedText<128> lazy_subscriptions; // those whose commits do not wait for a standby
   bool is_read_only = false;         // default_transaction_read_only, for the role of the checks

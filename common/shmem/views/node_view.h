@@ -80,10 +80,11 @@ struct Node {
   bool holds_place = false;
   // it serves who is connected, and has no place for another: Up, or Suspect if nobody knows why
   bool saturated = false;
-  bool was_away = false;       // it was down while it was detached: somebody has worked on it
-  bool frozen = false;         // Down since it is silent: connections to it never end by themselves
-  bool seen_connected = false; // a client was served there: Pgpool's "up" as opposed to "waiting"
-  std::int64_t changed_at = 0; // epoch seconds of the last change of status or role
+  bool was_away = false; // it was down while it was detached: somebody has worked on it
+  bool frozen = false;   // Down and silent or stalled: connections to it never end by themselves
+  bool storage_stalled = false; // it answers, but cannot commit
+  bool seen_connected = false;  // a client was served there: Pgpool's "up" as opposed to "waiting"
+  std::int64_t changed_at = 0;  // epoch seconds of the last change of status or role
   // of the primary: the next transaction's number before anybody could write there; 0: not known
   std::uint64_t first_xid = 0;
   bool in_transition = false; // a change of the primary explains why it is out of service

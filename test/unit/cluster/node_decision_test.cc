@@ -46,6 +46,14 @@ TEST(NodeDecision, Attach) {
     EXPECT_EQ(told(six(), NodeAction::Attach, node), "there is no node " + std::to_string(node));
 }
 
+TEST(NodeDecision, AStalledPrimaryMayBeReplaced) {
+  NodeView view = six();
+  EXPECT_NE(told(view, NodeAction::PromoteStandby, 1), "yes");
+  view.nodes[0].storage_stalled = true;
+  EXPECT_EQ(told(view, NodeAction::PromoteStandby, 1), "yes");
+  EXPECT_EQ(lost_primary(view, 0), 0);
+}
+
 TEST(NodeDecision, Detach) {
   for (const NodeAction action : {NodeAction::Detach, NodeAction::DetachGracefully}) {
     EXPECT_EQ(told(six(), action, 1), "yes");

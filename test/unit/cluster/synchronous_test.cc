@@ -220,17 +220,12 @@ TEST(CommitProof, the_position_of_a_failed_candidate_still_counts) {
   EXPECT_FALSE(prove_commits(set, 2, seen, 0, second).covers(seen[1])) << "it has less WAL";
 }
 
-TEST(StorageWatch, slow_or_idle_storage_is_not_stalled) {
-  StorageWatch watch;
-  shmem::ReplicationFacts primary;
-  for (const std::int64_t second : {1, 20})
-    EXPECT_FALSE(watch.is_stalled(primary, 5, second * 1000));
-  primary.waits_for_storage = true;
-  EXPECT_FALSE(watch.is_stalled(primary, 5, 21'000));
-  EXPECT_FALSE(watch.is_stalled(primary, 6, 40'000));
-  EXPECT_FALSE(watch.is_stalled(primary, 6, 47'000));
-  EXPECT_TRUE(watch.is_stalled(primary, 6, 48'000));
-  EXPECT_FALSE(watch.is_stalled(primary, 7, 49'000));
+TEST(SynchronizedSlots, a_listed_standby_without_a_sender_keeps_the_setting) {
+  PrimaryReport primary;
+  primary.senders = {{.name = "n1", .pid = 11}, {.name = "n2", .pid = 12}};
+  EXPECT_EQ(senders_of({"n2"}, primary), SenderPids{12});
+  EXPECT_EQ(senders_of({}, primary), SenderPids{});
+  EXPECT_EQ(senders_of({kNoStandby}, primary), std::nullopt);
 }
 
 TEST(CommitWatch, a_busy_primary_is_not_blocked) {
