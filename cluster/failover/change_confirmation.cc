@@ -55,7 +55,9 @@ void ChangeConfirmation::prune_slots() {
   server_.ask(kAwaitedSlots, kStatementLimit, [this](const Result<SqlRows>& rows) {
     if (!rows) return faults_.push_back("a commit could not be tested: " + rows.error().one_line());
     const std::string missing = first_row_text(rows, 1);
-    if (missing.empty() || cluster_.managed_by_patroni()) return test_commit();
+    const bool follows_list = cluster_.config().manage_synchronized_standby_slots &&
+                              cluster_.synchronous_mode() != SynchronousMode::Off;
+    if (missing.empty() || follows_list || cluster_.managed_by_patroni()) return test_commit();
     alter_setting(
         server_, "synchronized_standby_slots", first_row_text(rows),
         [this, missing](const Status& altered) {

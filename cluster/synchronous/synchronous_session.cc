@@ -114,6 +114,7 @@ void SynchronousSession::act(PrimaryReport report) {
     if (!action.set_list && !wanted.empty()) return release_waiters();
   }
   if (!action.set_list) {
+    if (change_.step() == nullptr && follow_with_slots(wanted, report)) return;
     const bool is_prompt =
         change_.step() != nullptr && report.at - change_.step_began() < kSenderPeriod;
     return next_.arm(is_prompt ? kStepPeriod : hurries ? 2 * kStepPeriod : kSenderPeriod);
@@ -150,10 +151,24 @@ void SynchronousSession::release_waiters() {
       });
 }
 
+bool SynchronousSession::follow_with_slots(const StandbyNames& listed,
+                                           const PrimaryReport& report) {
+  if (!cluster_.config().manage_synchronized_standby_slots) {
+    slots_ = {};
+    return false;
+  }
+  const std::optional<SenderPids> senders = senders_of(listed, report);
+  if (!senders || !slots_.is_due(*senders, report.at)) return false;
+  slots_.follow(server_, *senders, [this](const Status& connected) {
+    connected ? next_.arm(kStepPeriod) : end(connected.error());
+  });
+  return true;
+}
+
 void SynchronousSession::judge_progress(Monotonic now) {
   const ListStep* step = change_.step();
   if (step == nullptr || step->kind == ListStep::Kind::Barrier) {
-    problem_ = "";
+    problem_ = slots_.problem();
   } else if (now - change_.step_began() > kStepPatience) {
     problem_ =
         step->kind == ListStep::Kind::Store

@@ -9,6 +9,7 @@
 
 #include "cluster/cluster_context.h"
 #include "cluster/synchronous/sender_check.h"
+#include "cluster/synchronous/synchronized_slots.h"
 
 namespace weir::cluster {
 
@@ -33,6 +34,8 @@ private:
   void act(PrimaryReport report);
   void prepare_standbys(const Replicas& replicas, const PrimaryReport& report, bool hurries);
   void release_waiters();
+  // False if there is nothing to do now.
+  bool follow_with_slots(const StandbyNames& listed, const PrimaryReport& report);
   void judge_progress(Monotonic now);
   void wake(const Replica& replica, const PrimaryReport& report);
   void rename(const Replica& replica);
@@ -47,6 +50,7 @@ private:
   SenderCheck senders_;
   SynchronousChoice choice_;
   ListChange change_;
+  SynchronizedSlots slots_;
   std::map<int, Renaming> renamings_;
   std::map<int, ServerQuery> woken_;
   std::optional<Monotonic> retry_at_;

@@ -143,6 +143,29 @@ TEST_F(ReplicationSettingsTest, failover_slots_keep_delivering) {
       "2");
 }
 
+TEST_F(ReplicationSettingsTest, failover_slots_wait_only_for_the_synchronous_standbys) {
+  if (std::stoi(sql(0, "SHOW server_version_num")) < 170000) GTEST_SKIP() << "needs PostgreSQL 17";
+  const std::string show = "SHOW synchronized_standby_slots";
+  use_slots();
+  sql(0, "SELECT pg_create_logical_replication_slot('cdc', 'test_decoding', failover => true)");
+  configure_all("synchronized_standby_slots", "s1,s2");
+  start({{"synchronous_mode", "on"}, {"auto_promote", "on"}});
+  cluster_.stop(2);
+  expect_status("warnings", "missing or inactive slots: s2");
+
+  weir_->set("manage_synchronized_standby_slots", "on");
+  weir_->reload();
+  expect_value(0, show, "s1");
+  ASSERT_TRUE(insert());
+  EXPECT_EQ(sql(0, "SET statement_timeout = '20s'; SELECT count(*) FROM "
+                   "pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data LIKE '%counted%'"),
+            "1");
+  cluster_.start(2);
+  expect_value(0, show, "s1,s2");
+  notice_of("SWITCHOVER TO 1");
+  expect_value(1, show, "s2");
+}
+
 TEST_F(ReplicationSettingsTest, a_list_that_would_hang_is_refused_or_reported) {
   configure_all("synchronous_standby_names", "n1");
   start({{"auto_promote", "on"}});

@@ -4,6 +4,7 @@
 #include "cluster/synchronous/commit_proof.h"
 #include "cluster/synchronous/replication_risks.h"
 #include "cluster/synchronous/sender_check.h"
+#include "cluster/synchronous/synchronized_slots.h"
 #include "cluster/synchronous/synchronous_plan.h"
 
 namespace weir::cluster {
