@@ -78,7 +78,10 @@ void SynchronousSession::lock() {
     const SynchronousSet own = cluster_.synchronous.state().set;
     if (!cluster_.coordinator->has_members() && own.timeline != 0)
       cluster_.synchronous.offer({own.version + 1, 0, {}});
-    if (monotonic_now() - opened_at_ > kStepPatience)
+    // While the members of a pair cannot reach each other, the holder is the other member.
+    if (cluster_.coordinator->alone())
+      problem_ = "";
+    else if (monotonic_now() - opened_at_ > kStepPatience)
       problem_ =
           "another pgweir manages the synchronous standbys. Use the watchdog, or set synchronous_mode = off in all proxies but one";
   });
