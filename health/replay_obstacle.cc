@@ -19,12 +19,17 @@ std::string replay_obstacle(const shmem::Observation& standby,
     return own.replay_paused
                ? "has paused its replay, possibly for a parameter that is too low. See its log"
                : "";
+  return parameter_obstacle(own, primary->replication);
+}
+
+std::string parameter_obstacle(const shmem::ReplicationFacts& standby,
+                               const shmem::ReplicationFacts& primary) {
   for (std::size_t i = 0; i < shmem::kReplayParameters.size(); ++i) {
-    const std::int32_t needed = primary->replication.replay_parameters.at(i);
-    if (own.replay_parameters.at(i) < needed)
+    const std::int32_t needed = primary.replay_parameters.at(i);
+    if (standby.replay_parameters.at(i) < needed)
       return fmt::format("cannot replay, because its {} is {} and the primary's is {}. Raise it, "
                          "and restart that standby",
-                         shmem::kReplayParameters.at(i), own.replay_parameters.at(i), needed);
+                         shmem::kReplayParameters.at(i), standby.replay_parameters.at(i), needed);
   }
   return {};
 }

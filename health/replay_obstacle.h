@@ -16,4 +16,8 @@ namespace weir::health {
 std::string replay_obstacle(const shmem::Observation& standby,
                             std::span<const shmem::Observation> others);
 
+// The same for a standby and its primary, whose parameters are both known.
+std::string parameter_obstacle(const shmem::ReplicationFacts& standby,
+                               const shmem::ReplicationFacts& primary);
+
 } // namespace weir::health

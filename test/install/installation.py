@@ -17,6 +17,7 @@ PSQL = "runuser -u postgres -- psql -XqAt -v ON_ERROR_STOP=1"
 SETTINGS = """listen_addresses = '*'
 synchronous_standby_names = 'ANY 1 (db0, db1, db2)'
 shared_buffers = 32MB
+max_slot_wal_keep_size = 2GB
 """
 HBA = """host postgres postgres,pgweir,pgweir_auth 10.0.0.2/32 scram-sha-256
 host app app,pgweir 10.0.0.2/32 scram-sha-256

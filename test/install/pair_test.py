@@ -24,6 +24,7 @@ host replication replicator samenet scram-sha-256
 """
 TLS = """listen_addresses = '*'
 shared_buffers = 32MB
+max_slot_wal_keep_size = 2GB
 ssl = on
 ssl_cert_file = '/etc/postgresql/server.crt'
 ssl_key_file = '/etc/postgresql/server.key'

@@ -1,9 +1,12 @@
 // Servers that answer every check, but cannot replay or cannot write (rule 59).
 #include <csignal>
+#include <optional>
 #include <string>
 
 #include "test/support/pending.h"
+#include "test/support/provoked_events.h"
 #include "test/support/replication_fixture.h"
+#include "test/support/stalled_storage.h"
 
 namespace weir::test {
 namespace {
@@ -45,8 +48,13 @@ TEST_F(ServerProgressTest, failover_is_blocked_until_a_standby_has_the_primarys_
   restart_with_more_locks(0);
   expect_status("detail", kCause);
   expect_status("automatic_promotion", "blocked");
+  EXPECT_TRUE(has_text(doctor(), std::string("node 1 cannot replay, because ") + kCause));
   restart_with_more_locks(1);
   expect_status("automatic_promotion", "armed");
+  notice_of("PAUSE FAILOVER");
+  cluster_.kill_hard(0);
+  expect_soon("the refusal",
+              [&] { return bool(has_text(console("PROMOTE NODE 2").message, kCause)); });
 }
 
 TEST_F(ServerProgressTest, a_candidate_that_fails_does_not_block_the_next) {
@@ -67,37 +75,67 @@ TEST_F(ServerProgressTest, a_candidate_that_fails_does_not_block_the_next) {
 }
 
 TEST_F(ServerProgressTest, commits_that_wait_for_stalled_storage_are_reported) {
-  configure(0, "fsync", "on");
-  start();
+  start({{"auto_promote", "on"}});
   expect_metric("commits_blocked 0");
-  // A process holds the lock for writing WAL during its commit_delay. Stopped there, it is like one
-  // whose disk does not answer.
-  Connection holder(cluster_.conninfo(0, "postgres"));
-  holder.must("SET commit_delay = 100000; SET commit_siblings = 0");
-  const int pid = PQbackendPID(holder.raw());
-  const Pending commits(holder, "DO $$BEGIN LOOP INSERT INTO written(v) VALUES ('x'); COMMIT; "
-                                "END LOOP; END$$");
+  EXPECT_TRUE(has_text(console("PROMOTE NODE 1 FORCE").message, "use SWITCHOVER"));
   Connection client(weir_->conninfo());
-  const Pending writes(client, "DO $$BEGIN WHILE NOT EXISTS (SELECT FROM written WHERE v = 'end') "
-                               "LOOP INSERT INTO written(v) VALUES ('y'); COMMIT; END LOOP; END$$");
-  const std::string holds = "SELECT bool_and(CASE WHEN pid = " + std::to_string(pid) +
-                            " THEN coalesce(wait_event, 'CommitDelay') = 'CommitDelay' ELSE "
-                            "coalesce(lower(wait_event) = 'walwrite', false) END) AND count(*) = 2 "
-                            "FROM pg_stat_activity WHERE query LIKE 'DO %'";
-  expect_soon("the holder is stopped in its delay", [&] {
-    if (sql(0, holds) != "t") return false;
-    ::kill(pid, SIGSTOP);
-    if (sql(0, holds) == "t") return true;
-    ::kill(pid, SIGCONT);
-    return false;
-  });
+  std::optional<StalledStorage> stall(std::in_place, cluster_.conninfo(0, "postgres"));
+  const Pending write(client, "INSERT INTO written(v) VALUES ('counted')");
   expect_metric("commits_blocked 1");
-  expect_logged("they wait for the disk");
-  ::kill(pid, SIGCONT);
+  expect_logged("replace the primary with PROMOTE NODE");
+  stall.reset();
   expect_metric("commits_blocked 0");
-  sql(0, "SELECT pg_cancel_backend(" + std::to_string(pid) + ")");
-  sql(0, "INSERT INTO written(v) VALUES ('end')");
-  EXPECT_TRUE(writes.answer().ok());
+  EXPECT_TRUE(write.answer().ok());
+  EXPECT_FALSE(weir_->logged("promoting node"));
+}
+
+TEST_F(ServerProgressTest, an_operator_replaces_a_stalled_primary) {
+  start_synchronous();
+  ASSERT_TRUE(insert());
+  cluster_.wait_replayed();
+  Connection client(weir_->conninfo());
+  const StalledStorage stall(cluster_.conninfo(0, "postgres"));
+  const Pending write(client, "INSERT INTO written(v) VALUES ('in doubt')");
+  expect_metric("commits_blocked 1");
+  provoke("@outage");
+  notice_of("PROMOTE NODE 2");
+  EXPECT_FALSE(write.answer().ok());
+  ASSERT_TRUE(insert());
+  EXPECT_EQ(sql(2, kCount), "2");
+  expect_stored("n1");
+}
+
+TEST_F(ServerProgressTest, promote_stall_timeout_replaces_a_stalled_primary) {
+  start({{"auto_promote", "on"}, {"promote_stall_timeout", "1"}});
+  ASSERT_TRUE(insert());
+  cluster_.wait_replayed();
+  provoke("@outage");
+  const StalledStorage stall(cluster_.conninfo(0, "postgres"));
+  expect_logged("its storage has stalled");
+  expect_logged("has replaced node 0");
+  ASSERT_TRUE(insert());
+  EXPECT_EQ(count(), "2");
+}
+
+TEST_F(ServerProgressTest, an_invalidated_logical_slot_is_reported) {
+  start({{"auto_promote", "on"}});
+  EXPECT_TRUE(has_text(doctor(), "node 0: has no limit on the WAL"));
+  sql(0, "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')");
+  configure(0, "wal_keep_size", "0");
+  configure(0, "max_slot_wal_keep_size", "0");
+  expect_soon("the slot is lost", [&] {
+    sql(0, "SELECT pg_logical_emit_message(true, '', ''), pg_switch_wal()");
+    cluster_.wait_replayed();
+    sql(0, "CHECKPOINT");
+    return sql(0, "SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'cdc'") == "lost";
+  });
+  expect_status("warnings", "slots are invalidated: cdc");
+  const std::string report = doctor();
+  EXPECT_TRUE(has_text(report, "slots are invalidated: cdc"));
+  EXPECT_FALSE(has_text(report, "node 0: has no limit on the WAL"));
+  sql(0, "SELECT pg_drop_replication_slot('cdc')");
+  expect_soon("the warning ends",
+              [&] { return !has_text(failover_status(*weir_, "warnings"), "invalidated"); });
 }
 
 TEST_F(ServerProgressTest, a_replaced_primary_is_attached_only_as_a_standby) {

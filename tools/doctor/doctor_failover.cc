@@ -9,6 +9,7 @@
 #include "common/base/sql_literal.h"
 #include "common/config/topology.h"
 #include "health/check_queries.h"
+#include "health/replay_obstacle.h"
 
 namespace weir::cli {
 
@@ -30,6 +31,17 @@ void check_switchover_grants(const SetupConnection& primary, const std::string& 
   }
 }
 
+// pgweir creates a slot for each standby, and never drops one.
+void check_wal_bound(int id, const SetupConnection& server) {
+  if (server.text("SELECT current_setting('max_slot_wal_keep_size', true)") != "-1") return;
+  DoctorReport::warn(
+      fmt::format("node {}: has no limit on the WAL that replication slots retain, so an absent "
+                  "standby can fill the primary's disk",
+                  id),
+      "set max_slot_wal_keep_size on all servers, for example to half of the free space in "
+      "pg_wal. A slot that falls further behind is invalidated, even a logical one");
+}
+
 } // namespace
 
 DoctorFailover::DoctorFailover(const config::Config& config, DoctorReport& report)
@@ -44,6 +56,8 @@ void DoctorFailover::add_node(int id, const SetupConnection& server, bool standb
     report_.problem(fmt::format("node {}: synchronous_mode needs ALTER SYSTEM", id),
                     "set allow_alter_system = on");
   if (promotes() && !facts.has_patroni) check_mark(id, server, admin);
+  if (promotes() && !facts.has_patroni && config::configured_nodes(config_) > 1)
+    check_wal_bound(id, server);
   const std::string_view list = facts.synchronous_list.view();
   const bool has_unmanaged_list = layout_.mode == cluster::SynchronousMode::Off && !list.empty() &&
                                   cluster::is_managed_list(list);
@@ -130,6 +144,14 @@ void DoctorFailover::conclude() {
   if (cluster::lacks_confirmers(layout_.primary))
     report_.problem("the primary lacks a synchronous standby",
                     cluster::blocked_commits_text(layout_));
+  if (const std::string slots = cluster::logical_slot_problem(layout_.primary); !slots.empty())
+    DoctorReport::warn(slots);
+  for (cluster::Replica& standby : layout_.replicas) {
+    if (standby.facts.replay_parameters.front() == 0) continue; // the query has failed
+    standby.facts.replay_obstacle.assign(
+        health::parameter_obstacle(standby.facts, layout_.primary));
+    standby.candidate = standby.candidate && standby.facts.can_replay();
+  }
   if (layout_.primary.has_patroni) {
     if (is_managed)
       report_.problem("synchronous_mode is refused, because Patroni manages the servers",
