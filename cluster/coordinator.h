@@ -38,6 +38,8 @@ public:
   }
   // Stops the other member of a pair with wd_fence_command, in place of its agreement.
   virtual void fence_peer(const config::Config& /*config*/, const Done& done) { done({}); }
+  // An operator has attached a fenced node here, which the other members must do too.
+  virtual void lift_fence(int /*node*/) {}
   // The change that this pgweir proposed is over.
   virtual void end_change() {}
   // A change that was agreed and is not over, possibly of an earlier leader.

@@ -197,6 +197,14 @@ void EtcdCoordinator::propose() {
     refused_wish_ = own_.wish_number;
     propose_at_ = monotonic_now() + kAfterRefusal;
   }
+  // A change of the primary that has begun since may need the fence.
+  std::erase_if(lifted_fences_, [this](int node) {
+    return !nodes_.view().has(node) || nodes_.view().at(node).fenced() || word_.candidate >= 0;
+  });
+  if (!lifted_fences_.empty()) {
+    send({NodeWish::Attach, lifted_fences_.back(), -1});
+    return lifted_fences_.pop_back();
+  }
   if (switching_ >= 0 || agreement_ || monotonic_now() < propose_at_) return;
   if (const auto next = proposal(nodes_.view(), word_.nodes, word_.candidate, leads())) send(*next);
 }

@@ -27,6 +27,7 @@ public:
   bool has_quorum() const override;
   void agree(const NodeProposal& change, Milliseconds limit, const Done& done) override;
   void fence_peer(const config::Config& config, const Done& done) override;
+  void lift_fence(int node) override { lifted_fences_.push_back(node); }
   void end_change() override { switching_ = -1; }
   NodeProposal open_change() const override;
   void forward(const shmem::NodeRequest& request, const Answer& answer) override;
@@ -74,6 +75,7 @@ private:
   std::optional<Agreement> agreement_;
   bool led_ = false;
   int switching_ = -1; // the old primary of a local switchover, which fences it when it is ready
+  std::vector<int> lifted_fences_; // not proposed yet
   std::uint64_t refused_wish_ = 0;
   Monotonic propose_at_{}; // the pause after a refusal
   std::vector<std::pair<shmem::NodeRequestDesk::Ticket, Answer>> forwarded_;

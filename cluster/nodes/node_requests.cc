@@ -70,6 +70,8 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
 }
 
 void NodeRequests::attach(const shmem::NodeRequest& request, const Answer& answer) {
+  if (cluster_.view().at(request.node).fenced() && cluster_.view().primary >= 0)
+    cluster_.coordinator->lift_fence(request.node);
   cluster_.drains.end(request.node, request.asked_by.view());
   cluster_.nodes.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
   answer({true, {}});
