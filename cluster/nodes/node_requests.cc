@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "cluster/nodes/primary_mark.h"
 #include "common/base/log.h"
 
 namespace weir::cluster {
@@ -126,8 +127,15 @@ void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answ
     return refuse_request(request, answer,
                           "it is the primary, and there is no healthy standby to replace it");
   request.action = NodeAction::PromoteAndSwitchover;
-  request.node = target;
-  run(request, answer);
+  const int old = std::exchange(request.node, target);
+  run(request, [this, old, answer](const shmem::NodeOutcome& outcome) {
+    if (cluster_.view().has(old) && cluster_.view().at(old).fenced()) {
+      detach_mark_ = cluster_.new_query(old);
+      mark_detached(*detach_mark_, old,
+                    cluster_.nodes.observations().at(NodeId(old).index()).timeline);
+    }
+    answer(outcome);
+  });
 }
 
 // The operator names the right one of several writable servers. No server changes its role.

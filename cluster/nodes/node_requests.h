@@ -47,6 +47,7 @@ private:
   Recovery& recovery_;
   std::vector<Draining> draining_;
   std::vector<Attaching> attaching_;
+  std::unique_ptr<ServerQuery> detach_mark_;
 };
 
 } // namespace weir::cluster

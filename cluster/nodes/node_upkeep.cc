@@ -41,6 +41,10 @@ void NodeUpkeep::update(const ChangeState& change) {
   }
   cluster_.publish();
   marker_.update(decides, seen);
+  const bool is_in_charge = (cluster_.coordinator->leads() || cluster_.coordinator->alone()) &&
+                            !cluster_.managed_by_patroni();
+  const bool is_paused = cluster_.failover_mode() == shmem::FailoverMode::Paused;
+  rejoins_.update(is_in_charge && !is_paused && change.step == ChangeStep::Idle, seen);
 }
 
 // No fence may keep Patroni's leader out, because pcp_promote_node is refused.

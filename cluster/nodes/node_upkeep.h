@@ -9,6 +9,7 @@
 #include "cluster/cluster_context.h"
 #include "cluster/failover/change_machine.h"
 #include "cluster/nodes/primary_mark.h"
+#include "cluster/nodes/rejoin_requests.h"
 #include "cluster/nodes/rival_arbiter.h"
 
 namespace weir::cluster {
@@ -31,6 +32,7 @@ private:
   ClusterContext& cluster_;
   RivalArbiter rivals_;
   PrimaryMarker marker_{cluster_};
+  RejoinRequests rejoins_{cluster_};
   std::optional<Monotonic> abandoned_since_;
   std::array<std::optional<Monotonic>, shmem::kMaxNodes> failed_back_at_{};
 };

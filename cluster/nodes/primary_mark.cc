@@ -77,6 +77,19 @@ std::vector<PrimaryMark> wanted_marks(const shmem::NodeView& view,
   return marks;
 }
 
+void mark_detached(ServerQuery& server, int node, std::uint32_t timeline) {
+  server.ask(
+      fmt::format("SELECT pg_catalog.pg_create_physical_replication_slot('pgweir_detached_{}')",
+                  timeline),
+      kMarkTimeout, [&server, node](const Result<SqlRows>& rows) {
+        server.close();
+        if (!rows)
+          log::warning("could not mark node {} as detached, so its rejoin timer, if it has "
+                       "one, will make it a standby unless you stop it: {}",
+                       node, rows.error().one_line());
+      });
+}
+
 void PrimaryMarker::update(bool decides, const std::vector<shmem::Observation>& seen) {
   const shmem::NodeView& view = cluster_.view();
   std::vector<PrimaryMark> marks;

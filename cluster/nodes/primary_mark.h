@@ -5,8 +5,10 @@
 //
 //   pgweir_primary_N    this server was chosen over all others up to timeline N
 //   pgweir_rejected_N   this server began timeline N, but pgweir kept another primary
+//   pgweir_detached_N   an operator has detached this primary of timeline N: no automatic rejoin
 //
-// While the slot cannot be created, a connection with that application_name takes its place.
+// While one of the first two cannot be created, a connection with that application_name takes its
+// place.
 #pragma once
 
 #include <cstdint>
@@ -36,6 +38,9 @@ std::vector<PrimaryMark> wanted_marks(const shmem::NodeView& view,
 // A query for why `role`, an SQL expression, could not create a mark there; NULL if it could. A
 // mark never takes a slot that one of the `standbys` may need.
 std::string mark_obstacle_sql(const std::string& role, int standbys);
+
+// Logs a failure.
+void mark_detached(ServerQuery& server, int node, std::uint32_t timeline);
 
 class PrimaryMarker {
 public:

@@ -15,7 +15,7 @@ set(install_tests ${PROJECT_SOURCE_DIR}/test/install)
 add_test(NAME container.machine_root COMMAND ${install_tests}/build_root.sh ${machine_root} ${PROJECT_SOURCE_DIR}/build/release)
 set_tests_properties(container.machine_root PROPERTIES
   FIXTURES_SETUP container.machines RUN_SERIAL ON TIMEOUT 1800 LABELS container SKIP_RETURN_CODE 77)
-foreach(name ten_changes_of_primary the_drop_in routine_work)
+foreach(name ten_changes_of_primary the_drop_in the_timer routine_work)
   add_test(NAME container.${name}
     COMMAND /usr/bin/python3 -B ${install_tests}/cluster_test.py ${machine_root} InstalledTest.test_${name})
   set_tests_properties(container.${name} PROPERTIES

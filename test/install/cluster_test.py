@@ -140,6 +140,31 @@ class InstalledTest(unittest.TestCase):
             restart.result()
         self.assertEqual(self.site.proxy.must(login), "1")
 
+    def test_the_timer(self):
+        files = self.site.proxy.must("pgweir export --server")
+        for server in self.site.servers:
+            server.must("pgweir prepare --auto-rejoin", files)
+        for kind in "link loss", "power cut":
+            old = self.primary
+            old.plug(False) if kind == "link loss" else old.power_off()
+            self.wait_for_failover()
+            began = time.monotonic()
+            old.plug(True) if kind == "link loss" else old.power_on()
+            self.expect_complete()
+            self.report(f"{kind}: complete {time.monotonic() - began:.1f} s "
+                        "after the old primary's return")
+            print(old.must("journalctl -u 'pgweir-rejoin@*'"))
+        old.systemctl("stop")
+        old.must("systemctl start pgweir-rejoin@$(systemd-escape --path "
+                 f"{old.data}).service")
+        self.assertIsNone(old.sql("SELECT 1"))
+        old.systemctl("start")
+        self.expect_complete()
+        timers = "systemctl list-units --no-legend 'pgweir-rejoin@*.timer'"
+        self.assertIn("active", old.must(timers))
+        old.must("pgweir uninstall --server --apply")
+        self.assertEqual(old.must(timers), "")
+
     def test_the_drop_in(self):
         servers = self.site.servers
         for server in servers:

@@ -16,6 +16,7 @@ tests=(
   'NewerSyntaxTest.*' 'WaitForLsnTest.*' 'StartupTest.protocol_*' '*.features_of_postgresql_17/*' '*.psql_bind*'
   'OutageReadsTest.a_synchronous_standby_serves_*' 'AuthenticationTest.auth_query_*' 'SetupTest.*' 'RejoinTest.*'
   'SynchronousTest.a_failover_takes_*' 'ReplicationSettingsTest.failover_slots*'
+  'AutoRejoinTest.*' 'ServerProgressTest.*stalled*' 'ServerProgressTest.an_invalidated_*'
 )
 export PGWEIR_TEST_PG_BIN=$folder/server/bin PGWEIR_TEST_DIR=$folder/clusters
 export PGWEIR_TEST_CLUSTER=$folder/template-path # the tests beside this one keep their own template

@@ -51,6 +51,9 @@ void declare_command(std::string_view command, CLI::App& app, Options& options) 
     declare_server(app, options.server);
     app.add_flag("--rejoin-at-start", options.rejoin_at_start,
                  "install the systemd drop-in that makes a replaced primary start as a standby");
+    app.add_flag(
+        "--auto-rejoin", options.auto_rejoin,
+        "enable the systemd timer that repairs a running server that does not follow the primary");
     app.add_flag("--restart", options.restart,
                  "restart the server afterwards, unless it is a primary that does not need that");
   } else if (command == "uninstall") {

@@ -21,6 +21,7 @@ struct Options {
   rejoin::Options server; // of prepare: which one, and where rejoin.conf goes
   bool restart = false;
   bool rejoin_at_start = false;
+  bool auto_rejoin = false;
   bool dry_run = false;
   bool overwrite = false;
   bool force = false;

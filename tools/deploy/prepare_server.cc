@@ -9,6 +9,7 @@
 #include "tools/deploy/commands.h"
 #include "tools/deploy/drop_in.h"
 #include "tools/deploy/hosts.h"
+#include "tools/deploy/rejoin_timer.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/local_server.h"
 #include "tools/rejoin/report.h"
@@ -133,8 +134,19 @@ Status activate(LocalServer& server, const Options& options, bool has_new_hints)
   return {};
 }
 
+Result<std::optional<RejoinTimer>> plan_timer(const Options& options, const LocalServer& server) {
+  if (!options.auto_rejoin) return std::nullopt;
+  if (options.server.servers_file != rejoin::kDefaultServersFile)
+    return rejoin::refusal("--auto-rejoin does not work with --servers-file");
+  auto timer = RejoinTimer::for_server(server.unit(), server.directory());
+  if (!timer) return fail(timer.error());
+  say("{:<8}{}", "enable", timer->unit);
+  return *std::move(timer);
+}
+
 Result<std::optional<DropIn>> plan_drop_in(const Options& options, LocalServer& server) {
-  if (options.restart || options.rejoin_at_start) WEIR_TRY(server.find_unit(options.server));
+  if (options.restart || options.rejoin_at_start || options.auto_rejoin)
+    WEIR_TRY(server.find_unit(options.server));
   if (!options.rejoin_at_start) return std::nullopt;
   if (options.server.servers_file != rejoin::kDefaultServersFile)
     return rejoin::refusal("--rejoin-at-start does not work with --servers-file");
@@ -144,10 +156,13 @@ Result<std::optional<DropIn>> plan_drop_in(const Options& options, LocalServer& 
   return *std::move(drop_in);
 }
 
-Status install_drop_in(const std::optional<DropIn>& drop_in) {
-  if (!drop_in) return {};
-  WEIR_TRY(as_real_user([&] { drop_in->install(); }));
-  return reload_units();
+Status install_units(const std::optional<DropIn>& drop_in,
+                     const std::optional<RejoinTimer>& timer) {
+  if (drop_in) {
+    WEIR_TRY(as_real_user([&] { drop_in->install(); }));
+    WEIR_TRY(reload_units());
+  }
+  return timer ? timer->enable() : Status{};
 }
 
 } // namespace
@@ -171,6 +186,8 @@ Status prepare_server(const Options& options, const Bundle& bundle) {
   WEIR_TRY(server->find_programs(server->version()));
   const auto drop_in = plan_drop_in(options, *server);
   if (!drop_in) return fail(drop_in.error());
+  const auto timer = plan_timer(options, *server);
+  if (!timer) return fail(timer.error());
   const fs::path hba = server->setting("hba_file");
   if (hba.empty()) return rejoin::failure("could not read the server's configuration");
 
@@ -195,7 +212,7 @@ Status prepare_server(const Options& options, const Bundle& bundle) {
     rejoin::write_text(auto_conf, rejoin::with_settings(rejoin::read_text(auto_conf), settings));
   WEIR_TRY(activate(*server, options, settings.contains("wal_log_hints")));
   // After the restart, because the other servers may not admit its login yet.
-  WEIR_TRY(install_drop_in(*drop_in));
+  WEIR_TRY(install_units(*drop_in, *timer));
   say("Done.{}", bundle.members.empty() ? " Make sure that pg_hba.conf admits the proxy." : "");
   return {};
 }

@@ -31,7 +31,7 @@ constexpr const char* kListInOwnFile =
     "AND sourcefile !~ 'postgresql[.]auto[.]conf$' ORDER BY seqno DESC";
 constexpr const char* kMarkSlots =
     "SELECT slot_name FROM pg_replication_slots WHERE restart_lsn IS NULL "
-    "AND slot_name ~ '^pgweir_(primary|rejected)_[0-9]+$'";
+    "AND slot_name ~ '^pgweir_(primary|rejected|detached)_[0-9]+$'";
 constexpr const char* kAbsentStandbys =
     "SELECT slot_name FROM pg_replication_slots WHERE NOT active "
     "AND slot_type = 'physical' AND restart_lsn IS NOT NULL";

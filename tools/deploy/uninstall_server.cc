@@ -10,6 +10,7 @@
 #include "common/base/text_lines.h"
 #include "tools/deploy/commands.h"
 #include "tools/deploy/drop_in.h"
+#include "tools/deploy/rejoin_timer.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/local_server.h"
 #include "tools/rejoin/report.h"
@@ -103,6 +104,20 @@ void remove_files(const std::vector<fs::path>& files) {
   for (const fs::path& file : files) fs::remove(file);
 }
 
+// Like the drop-ins, they all read the default rejoin.conf.
+Result<std::vector<RejoinTimer>> timers_to_disable(const Options& options) {
+  if (options.server.servers_file != rejoin::kDefaultServersFile) return {};
+  std::vector<RejoinTimer> timers = RejoinTimer::enabled();
+  if (!timers.empty() && ::getuid() != 0) return rejoin::refusal("disabling the timer needs root");
+  for (const RejoinTimer& timer : timers) rejoin::say("disable {}", timer.unit);
+  return timers;
+}
+
+Status disable_timers(const std::vector<RejoinTimer>& timers) {
+  for (const RejoinTimer& timer : timers) WEIR_TRY(timer.disable());
+  return {};
+}
+
 } // namespace
 
 Status uninstall_from_server(const Options& options) {
@@ -132,6 +147,8 @@ Status uninstall_from_server(const Options& options) {
   const bool is_only_server = which.cluster.empty() && which.directory.empty();
   const auto server_files =
       role_is_dropped ? unused_login_files(*server, is_only_server) : std::vector<fs::path>();
+  const auto timers = timers_to_disable(options);
+  if (!timers) return fail(timers.error());
   for (const fs::path& file : machine_files) rejoin::say("remove  {}", file.string());
   for (const fs::path& file : server_files) rejoin::say("remove  {}", file.string());
   if (!role_is_dropped)
@@ -139,13 +156,15 @@ Status uninstall_from_server(const Options& options) {
                 cli::kRejoinRole);
 
   if (options.apply) {
+    WEIR_TRY(disable_timers(*timers));
     WEIR_TRY(as_real_user([&] { remove_files(machine_files); }));
     if (has_drop_in) WEIR_TRY(reload_units());
     remove_files(server_files);
     hba.apply();
     if (const pid_t postmaster = server->pid(); postmaster != 0) ::kill(postmaster, SIGHUP);
   }
-  say_uninstall_result(options, machine_files.empty() && server_files.empty() && !hba.replaces());
+  say_uninstall_result(options, timers->empty() && machine_files.empty() && server_files.empty() &&
+                                    !hba.replaces());
   return {};
 }
 

@@ -36,6 +36,9 @@ struct Peer {
   std::uint64_t chosen_up_to = 0;
   bool is_rejected = false;
   bool lacks_commits = false; // see cluster/failover/fork_check.h
+  bool is_detached = false;
+  // The timeline that pgweir asks this server to follow (cluster/nodes/rejoin_requests.h), or 0.
+  std::uint64_t asked_to_follow = 0;
 
   bool is_marked() const { return chosen_up_to >= history.back().id && !is_rejected; }
 };

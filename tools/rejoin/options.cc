@@ -35,14 +35,15 @@ void declare_rejoin(CLI::App& app, Options& options, RejoinWords& words) {
   text("--servers-file", options.servers_file, "FILE",
        "file with CONNINFO; default: /etc/pgweir/rejoin.conf");
   app.add_flag("-n,--dry-run", options.dry_run, "print the plan and change nothing");
-  text("--primary", options.primary, "HOST[:PORT]",
-       "follow this server, even if other servers are writable or on a later timeline");
+  auto* primary =
+      text("--primary", options.primary, "HOST[:PORT]",
+           "follow this server, even if other servers are writable or on a later timeline");
   text(
       "--keep", words.keep, "WHEN",
       "keep the old data: auto (if it has commits that the primary lacks), wal (then only its diverged WAL), always or never")
       ->check(CLI::IsMember({"auto", "wal", "always", "never"}).description(""));
   text("--keep-in", options.keep_in, "DIR", "where to keep it; default: beside the data directory");
-  app.add_flag("--full-copy", options.full_copy, "always use pg_basebackup");
+  auto* full_copy = app.add_flag("--full-copy", options.full_copy, "always use pg_basebackup");
   auto* before =
       app.add_flag("--before-start", words.before_start,
                    "for ExecStartPre: change only a replaced primary, and start nothing");
@@ -51,9 +52,15 @@ void declare_rejoin(CLI::App& app, Options& options, RejoinWords& words) {
   number("--timeout", options.timeout_seconds, "SECONDS", 1, kDay,
          "time without progress to wait for streaming or the archive; default: 60");
   auto* no_start = app.add_flag("--no-start", words.no_start, "leave the standby stopped");
-  app.add_flag("--start-only", words.start_only, "only start the server")
-      ->excludes(no_start->excludes(before))
-      ->excludes(before);
+  auto* start_only = app.add_flag("--start-only", words.start_only, "only start the server")
+                         ->excludes(no_start->excludes(before))
+                         ->excludes(before);
+  auto* automatic =
+      app.add_flag("--auto", options.automatic,
+                   "for a timer: change only a running server for which pgweir requests that")
+          ->excludes(before, start_only, primary, full_copy);
+  app.add_flag("--quiet", options.quiet, "with --auto: print nothing if there is nothing to do")
+      ->needs(automatic);
   text("--unit", options.unit, "NAME", "systemd unit of the server, or none; default: detected");
   app.add_flag("--unit-optional", options.unit_optional,
                "work without the unit if this user may not control it");

@@ -37,6 +37,8 @@ struct Options {
   int port = 0;
   int wait_seconds = 15;
   int timeout_seconds = 60;
+  bool automatic = false; // for the timer, with Whole or NoStart
+  bool quiet = false;
   bool dry_run = false;
   bool full_copy = false;
   bool unit_optional = false;

@@ -62,15 +62,18 @@ Peer::State state_after_error(const Settings& conninfo, const std::string& error
   return ping == PQPING_OK ? Peer::State::Starting : Peer::State::Unreachable;
 }
 
-Status read_marks(const SetupConnection& server, Peer& peer) {
+Status read_marks(const SetupConnection& server, bool is_standby, Peer& peer) {
   // Any role could choose such an application_name, so only one like pgweir's counts.
   const auto slots = server.rows(
       "SELECT name FROM (SELECT slot_name::text FROM pg_replication_slots UNION ALL "
       "SELECT application_name FROM pg_stat_activity WHERE pg_has_role(usesysid, 'pg_monitor', 'USAGE')"
-      ") AS marks (name) WHERE NOT pg_is_in_recovery()");
+      ") AS marks (name)");
   if (!slots) return fail(slots.error());
   for (const SqlRow& row : *slots) {
     const std::string slot = row.at(0).value_or("");
+    peer.asked_to_follow = std::max(peer.asked_to_follow, mark_timeline(slot, "follow"));
+    if (is_standby) continue;
+    if (mark_timeline(slot, "detached") == peer.history.back().id) peer.is_detached = true;
     peer.chosen_up_to = std::max(peer.chosen_up_to, mark_timeline(slot, "primary"));
     if (mark_timeline(slot, "rejected") == peer.history.back().id) peer.is_rejected = true;
     peer.lacks_commits |= mark_timeline(slot, "lost") != 0;
@@ -106,7 +109,7 @@ Probe probe(const Settings& login, const Address& address, const LocalServer& lo
     return found;
   }
   Status known = rows ? identify(conninfo, peer) : fail(rows.error());
-  if (known) known = read_marks(server, peer);
+  if (known) known = read_marks(server, cell(1) == "t", peer);
   if (!known) {
     peer.state = Peer::State::LoginFailed;
     peer.error = known.error().message;

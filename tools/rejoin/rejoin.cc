@@ -13,6 +13,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/unique_fd.h"
+#include "tools/rejoin/auto_rejoin.h"
 #include "tools/rejoin/kept_files.h"
 #include "tools/rejoin/passfile.h"
 #include "tools/rejoin/report.h"
@@ -47,6 +48,11 @@ private:
   bool is_standby() const { return fs::exists(server_.directory() / "standby.signal"); }
   Status start_only();
   Status before_start();
+  Status on_timer();
+  Status leave_alone(std::string_view reason) const;
+  Status in_order(std::string_view reason) const;
+  Status resume_attempt();
+  Status attempt(const Peer& primary);
   void refresh_password_before_start();
   void maintain_standby() const;
   Status prepare();
@@ -57,11 +63,13 @@ private:
   Verdict survey_until_settled();
   void print_peers() const;
   bool already_streams(const Peer& primary) const;
+  bool has_steady_receiver() const;
   Status join(const Peer& peer);
 
   const Options& options_;
   LocalServer server_;
   Workspace workspace_;
+  AttemptLog attempts_{server_.directory()};
   Result<std::string> conninfo_;
   TlsCopies tls_;
   UniqueFd lock_;
@@ -74,6 +82,7 @@ private:
 Status Rejoin::run() {
   if (options_.mode == Mode::StartOnly) return start_only();
   if (options_.mode == Mode::BeforeStart) return before_start();
+  if (options_.automatic) return on_timer();
   WEIR_TRY(prepare());
   if (listed_.empty() && options_.primary.empty()) {
     return refusal("no list of the cluster's servers was given",
@@ -170,6 +179,74 @@ Status Rejoin::before_start() {
   return unchanged(verdict.why.message);
 }
 
+// It takes the lock only to change the server, because the lock would fail a start of the unit.
+Status Rejoin::on_timer() {
+  const pid_t postmaster = server_.pid();
+  if (postmaster == 0 && workspace_.exists() && attempts_.exists()) return resume_attempt();
+  if (postmaster == 0 || !server_.has_started()) return leave_alone("this server is not running");
+  if (is_standby() && has_steady_receiver()) return in_order("this standby streams");
+  WEIR_TRY(inspect());
+  WEIR_TRY(read_servers());
+  const Verdict verdict = survey();
+  if (verdict.kind == Verdict::Kind::IsPrimary) return in_order(verdict.why.message);
+  const auto self = std::ranges::find_if(peers_, &Peer::is_local);
+  if (self == peers_.end()) {
+    if (server_.pid() != postmaster || !server_.has_started())
+      return leave_alone("this server is stopping");
+    print_peers();
+    return refusal("could not query this server", "Check rejoin.conf and pg_hba.conf.");
+  }
+  const auto upstream = addresses_in(primary_conninfo_in(server_.setting("primary_conninfo")));
+  const std::string reason =
+      reason_to_leave(*self, upstream.value_or(std::vector<Address>{}), peers_, verdict);
+  if (!reason.empty()) return leave_alone(reason);
+  WEIR_TRY(attempts_.check_due());
+  print_peers();
+  if (verdict.kind != Verdict::Kind::Follow) return fail(verdict.why);
+  if (already_streams(peers_[verdict.primary])) return in_order("this standby streams");
+  if (!options_.dry_run) WEIR_TRY(lock());
+  if (server_.pid() != postmaster || !server_.has_started())
+    return leave_alone("this server was stopped meanwhile");
+  return attempt(peers_[verdict.primary]);
+}
+
+Status Rejoin::leave_alone(std::string_view reason) const {
+  if (!options_.quiet) say("{}; nothing is changed", reason);
+  return {};
+}
+
+Status Rejoin::in_order(std::string_view reason) const {
+  if (!options_.dry_run) attempts_.clear();
+  return leave_alone(reason);
+}
+
+// An earlier attempt has stopped the server, so pgweir cannot renew its request.
+Status Rejoin::resume_attempt() {
+  WEIR_TRY(attempts_.check_due());
+  WEIR_TRY(prepare());
+  const Verdict verdict = survey();
+  print_peers();
+  if (verdict.kind != Verdict::Kind::Follow) return fail(verdict.why);
+  const Peer& primary = peers_[verdict.primary];
+  if (primary.history.back().id > 1 && !primary.is_marked())
+    return refusal(fmt::format("{} lacks pgweir's mark as the primary", primary.address.text()));
+  return attempt(primary);
+}
+
+Status Rejoin::attempt(const Peer& primary) {
+  WEIR_TRY(server_.find_unit(options_));
+  if (options_.dry_run) return join(primary);
+  attempts_.begin();
+  Status outcome;
+  try {
+    outcome = join(primary);
+  } catch (const fs::filesystem_error& error) {
+    outcome = failure(error.what());
+  }
+  attempts_.end(outcome);
+  return outcome;
+}
+
 Status Rejoin::prepare() {
   if (!options_.dry_run && fs::exists(server_.directory())) WEIR_TRY(lock());
   if (workspace_.exists()) {
@@ -227,7 +304,7 @@ Status Rejoin::inspect() {
             data.system_id(),
             data.history(),
             data.chosen_up_to(),
-            options_.mode == Mode::BeforeStart,
+            options_.mode == Mode::BeforeStart || options_.automatic,
             data.checkpoint()};
   return {};
 }
@@ -289,9 +366,14 @@ void Rejoin::print_peers() const {
   for (const Peer& peer : peers_) say("  {}", describe(peer));
 }
 
-// A WAL receiver that cannot stream is replaced within moments, or stays on an older timeline.
+// A standby that cannot follow may still stream on an older timeline.
 bool Rejoin::already_streams(const Peer& primary) const {
-  if (facts_.role != LocalFacts::Role::Standby || facts_.history != primary.history) return false;
+  return facts_.role == LocalFacts::Role::Standby && facts_.history == primary.history &&
+         has_steady_receiver();
+}
+
+// A WAL receiver that cannot stream is replaced within moments.
+bool Rejoin::has_steady_receiver() const {
   // With update_process_title = off, only the server itself can tell.
   const bool reported =
       std::ranges::any_of(peers_, [](const Peer& peer) { return peer.is_local && peer.receives; });

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "tools/rejoin/auto_rejoin.h"
 #include "tools/rejoin/decision.h"
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/standby_names.h"
@@ -50,6 +51,27 @@ Peer closed(const Peer& peer) {
 Peer foreign(Peer peer) {
   peer.system_id = "43";
   return peer;
+}
+
+TEST(RejoinDecisionTest, TheTimerNeedsARequestForThePrimarysTimeline) {
+  std::vector<Peer> peers{writable(kSecond), in(State::Unreachable)};
+  peers[1].address = {"upstream", "5432"};
+  const auto leaves = [&](Peer own, std::uint64_t asked, const std::vector<Address>& source = {}) {
+    own.asked_to_follow = asked;
+    return !reason_to_leave(own, source, peers, {Kind::Follow, 0, {}}).empty();
+  };
+  EXPECT_FALSE(leaves(writable(kFirst), 2));
+  EXPECT_TRUE(leaves(writable(kFirst), 0));
+  EXPECT_TRUE(leaves(writable(kFirst), 3));
+  EXPECT_TRUE(leaves(with(&Peer::is_detached, writable(kFirst)), 2));
+  EXPECT_TRUE(leaves(standby(kSecond), 2, {peers[1].address})) << "it cascades";
+  EXPECT_FALSE(leaves(standby(kFirst), 2, {peers[1].address})) << "it was not re-pointed";
+}
+
+TEST(RejoinDecisionTest, TheTimersPausesDoubleUpToAnHour) {
+  for (const auto& [attempts, minutes] :
+       {std::pair(0U, 1), {1, 1}, {2, 2}, {6, 32}, {7, 60}, {99, 60}})
+    EXPECT_EQ(pause_after(attempts), std::chrono::minutes(minutes)) << attempts;
 }
 
 TEST(RejoinDecisionTest, ChoosesThePrimary) {
