@@ -57,8 +57,8 @@ BUSY_FILES = {
 
 # These start machines in network namespaces, and wait for their elections.
 MACHINE_FILES = {
-    "pair_setup_test", "random_faults_test", "upgrade_test",
-    "vip_clients_test", "vip_holder_test",
+    "pair_progress_test", "pair_setup_test", "random_faults_test",
+    "upgrade_test", "vip_clients_test", "vip_holder_test",
 }
 
 # These tests have a deadline of about a second, or need servers that answer

@@ -101,6 +101,7 @@ MemberSettings member_settings(const config::Config& config, int self) {
                     : config.resolve_path(config.work_dir) + "/" + config.wd_etcd_directory;
   made.authkey = config.wd_authkey;
   made.listen_address = config.wd_listen_address;
+  made.grace = lease_times(config).grace;
   return made;
 }
 

@@ -34,6 +34,16 @@ TEST(deadtime, members_with_different_values_never_overlap) {
   }
 }
 
+TEST(deadtime, members_with_stretched_rights_never_overlap) {
+  for (std::uint64_t seed = seed_offset() + 1; seed <= seed_offset() + kDeadtimeSeeds; ++seed) {
+    WorldPlan plan = plan_with_members(2 + static_cast<int>(seed % 2));
+    plan.times.grace = Milliseconds(7000);
+    if (seed % 3 == 0) plan.graces[0] = Milliseconds(14000);
+    plan.calm += 4 * plan.times.grace;
+    ASSERT_EQ(World(seed, plan).run(), "") << "seed " << seed;
+  }
+}
+
 TEST(deadtime, a_silent_holder_is_replaced_after_it_and_a_stopped_one_at_once) {
   for (const int members : {2, 3}) {
     SCOPED_TRACE(members);

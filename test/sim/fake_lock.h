@@ -8,10 +8,10 @@ namespace weir::sim {
 class FakeLock {
 public:
   // Whether `session` holds the lock afterwards.
-  bool heartbeat(int session, Monotonic now) {
-    if (now - heard_ > watchdog::kLockIdleTimeout) owner_ = 0;
+  bool heartbeat(int session, Monotonic now, Milliseconds idle_timeout) {
+    if (now > expires_at_) owner_ = 0;
     if (owner_ == 0) owner_ = session;
-    if (owner_ == session) heard_ = now;
+    if (owner_ == session) expires_at_ = now + idle_timeout;
     return owner_ == session;
   }
   void close(int session) {
@@ -21,7 +21,7 @@ public:
 
 private:
   int owner_ = 0;
-  Monotonic heard_{};
+  Monotonic expires_at_{};
 };
 
 } // namespace weir::sim

@@ -215,25 +215,26 @@ void World::heartbeat(Machine& machine) {
   };
   const int node = machine.arbiter->lock_node();
   if (node < 0) return again();
-  time_.in(delay(),
-           [=, this, &machine, life = machine.life, back = delay(), sent = machine.now(time_)] {
-             if (machine.life != life) return;
-             Server& server = servers_[static_cast<std::size_t>(node)];
-             LockHeartbeat answer{node, 0, false, sent};
-             if (server.up && machine.reaches[static_cast<std::size_t>(node)]) {
-               if (std::exchange(machine.session_on, node) != node ||
-                   time_.now() - machine.heartbeat_arrived > kLockIdleTimeout)
-                 machine.session = ++sessions_;
-               machine.heartbeat_arrived = time_.now();
-               answer.session = machine.session;
-               answer.held = server.writable && server.lock.heartbeat(machine.session, time_.now());
-             }
-             run_on(machine, life, time_.now() + back, [this, &machine, answer, again] {
-               machine.arbiter->on_heartbeat(answer, machine.now(time_));
-               use_address(machine);
-               again();
-             });
-           });
+  const Milliseconds timeout = machine.arbiter->lock_timeout();
+  time_.in(delay(), [=, this, &machine, life = machine.life, back = delay(),
+                     sent = machine.now(time_)] {
+    if (machine.life != life) return;
+    Server& server = servers_[static_cast<std::size_t>(node)];
+    LockHeartbeat answer{node, 0, false, sent};
+    if (server.up && machine.reaches[static_cast<std::size_t>(node)]) {
+      if (std::exchange(machine.session_on, node) != node ||
+          time_.now() - machine.heartbeat_arrived > timeout)
+        machine.session = ++sessions_;
+      machine.heartbeat_arrived = time_.now();
+      answer.session = machine.session;
+      answer.held = server.writable && server.lock.heartbeat(machine.session, time_.now(), timeout);
+    }
+    run_on(machine, life, time_.now() + back, [this, &machine, answer, again] {
+      machine.arbiter->on_heartbeat(answer, machine.now(time_));
+      use_address(machine);
+      again();
+    });
+  });
 }
 
 // The store of a pair runs on its two machines.

@@ -4,6 +4,7 @@
 // the key to nobody before. Pure.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -16,6 +17,8 @@ namespace weir::watchdog {
 
 using shmem::WatchdogState;
 
+inline constexpr Milliseconds kLongestStretch{3'600'000};
+
 struct LeaseTimes {
   Milliseconds ttl{3000}; // the shortest lease, from which all rights are derived
   Milliseconds keep{500}; // between two requests to prolong it
@@ -27,16 +30,20 @@ struct LeaseTimes {
   // after its last renewal the kernel has taken the address away by then
   Milliseconds address_life{2500};
   Milliseconds turn{700}; // who stands behind another in the line for the key gives it that time
-  // What wd_heartbeat_deadtime adds to ttl. It lengthens only waits, never a right to lead, write
-  // or renew the VIP, so members with different values cannot overlap.
-  Milliseconds grace{0};
+  Milliseconds grace{0};  // what wd_heartbeat_deadtime adds to ttl
 
   // A silent member counts as lost after this time. It is the lease that the store is asked for.
   Milliseconds deadtime() const { return ttl + grace; }
+  // A member waits this much longer for another's rights to end. Its own rights to lead, write and
+  // renew the VIP grow only by the least stretch of all members, so different values cannot
+  // overlap. It is half of the grace, because a takeover in a pair takes two stretches.
+  Milliseconds stretch() const { return std::min(grace / 2, kLongestStretch); }
+  // For each answer of etcd. A second request fits into a stretched right.
+  Milliseconds patience() const { return Milliseconds(1000) + stretch() / 2; }
 };
 
 // Until when a lease may be acted on that was SENT for then and acknowledged, with the TTL that the
-// store gave.
+// store gave. The caller adds the members' common stretch.
 Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times);
 
 // How long a new leader waits for its predecessor's VIP to expire. CLEAN: the predecessor had

@@ -10,7 +10,6 @@
 namespace weir::watchdog {
 namespace {
 
-constexpr Milliseconds kWithin{1000}; // for each answer of the store
 constexpr Milliseconds kLookEvery{1000};
 constexpr Milliseconds kReadAgain{250};   // after one in vain
 constexpr Milliseconds kLongestTurn{200}; // more than that does not pass between two ticks
@@ -28,15 +27,17 @@ Transaction put_if_unchanged(const Put& put, Revision modified) {
 
 Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
     : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)),
-      lease_(kv, {settings_.times.deadtime(), settings_.times.keep, kWithin}),
+      lease_(kv, {settings_.times.deadtime(), settings_.times.keep, settings_.times.patience()}),
       own_(settings_.record) {
   own_.format = kHandoverFormat;
   own_.pair = settings_.agreement.pair;
+  own_.stretch_ms = settings_.times.stretch().count();
 }
 
 void Participant::tick() {
   if (left_) return;
   const Monotonic now = owner_.now();
+  if (started_at_ == Monotonic{}) started_at_ = now;
   keep_lease(now);
   look(now);
   settle_wishes(now);
@@ -52,7 +53,8 @@ void Participant::keep_lease(Monotonic now) {
   lease_.renew(now, [this, sent = now, is_grant = lease_.id() == 0](const LeaseAnswer& answer) {
     if (answer.ok()) {
       acknowledged_ = std::max(acknowledged_, sent);
-      lease_until_ = std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times));
+      lease_until_ =
+          std::max(lease_until_, lease_end(sent, answer.ttl, settings_.times) + stretch());
       lease_refusal_.clear();
       if (!is_grant && owner_.refreshed) owner_.refreshed();
     } else if (!is_grant && answer.status == KvStatus::LeaseGone) {
@@ -73,11 +75,12 @@ void Participant::look(Monotonic now) {
   if (reading_ || (now < read_at_ && !(stale_ && answered_))) return;
   reading_ = true;
   stale_ = false;
-  kv_.get(settings_.keys.state(), kWithin, [this, sent = now](const RangeAnswer& answer) {
-    reading_ = false;
-    take_picture(answer, sent);
-    tick();
-  });
+  kv_.get(settings_.keys.state(), settings_.times.patience(),
+          [this, sent = now](const RangeAnswer& answer) {
+            reading_ = false;
+            take_picture(answer, sent);
+            tick();
+          });
 }
 
 void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
@@ -98,6 +101,8 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   say(cluster_.damaged.empty()
           ? std::string()
           : "watchdog: etcd contains an unreadable value: " + cluster_.damaged.front());
+  for (const auto& [id, member] : cluster_.members)
+    stretches_[id] = Milliseconds(member.record.stretch_ms);
   if (cluster_.leader)
     free_since_.reset();
   else if (!free_since_)
@@ -108,6 +113,10 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
     term_ = cluster_.leader->term;
     const bool legacy = legacy_seen_ != Monotonic{} && now - legacy_seen_ < 2 * settings_.times.ttl;
     address_wait_ = address_wait(cluster_.leader->clean, legacy, settings_.times);
+    // The store may have lost its data before this start, and with it the lease of a holder.
+    if (!cluster_.leader->clean && settings_.times.stretch() > Milliseconds::zero())
+      address_wait_ = std::max(
+          address_wait_, std::chrono::ceil<Milliseconds>(started_at_ + longest_right() - now));
     waited_ = now;
     roster_.forget();
   }
@@ -131,7 +140,7 @@ void Participant::outlive_store(Monotonic now) {
   lease_until_ = {};
   term_ = given_up_ = 0;
   watch_.reset();
-  if (now - *went_back_ >= settings_.times.ttl) cluster_ = {};
+  if (now - *went_back_ >= longest_right()) cluster_ = {};
 }
 
 void Participant::note_dissent(Monotonic now) {
@@ -158,7 +167,7 @@ bool Participant::was_outvoted(const Decision& decision, Monotonic now) const {
 // News are only a reason to look: what is lost on the way is found by the next look all the same.
 void Participant::watch() {
   if (watch_ != nullptr) return;
-  watch_ = kv_.watch(settings_.keys.state(), cluster_.revision + 1, kWithin,
+  watch_ = kv_.watch(settings_.keys.state(), cluster_.revision + 1, settings_.times.patience(),
                      [this](const WatchNews& news) {
                        stale_ = true;
                        if (!news.ok()) watch_.reset();
@@ -230,7 +239,7 @@ void Participant::write(Monotonic now) {
   const std::optional<Transaction> next = next_write(now);
   if (!next) return;
   writing_ = true;
-  kv_.commit(*next, kWithin, [this](const KvAnswer& answer) {
+  kv_.commit(*next, settings_.times.patience(), [this](const KvAnswer& answer) {
     writing_ = false;
     stale_ = true;
     if (answer.status == KvStatus::Refused &&
@@ -275,7 +284,8 @@ std::optional<Transaction> Participant::farewell(Monotonic now) {
     if (settings_.membership.remove_shutdown && now - *said_farewell_ < kFarewellIsRead)
       return std::nullopt;
     left_ = true;
-    if (lease_.id() != 0) kv_.revoke(lease_.id(), kWithin, [](const KvAnswer&) {});
+    if (lease_.id() != 0)
+      kv_.revoke(lease_.id(), settings_.times.patience(), [](const KvAnswer&) {});
     return std::nullopt;
   }
   const std::string key = settings_.keys.member(settings_.self);
@@ -360,7 +370,18 @@ bool Participant::may_hold_address() const {
 }
 
 Monotonic Participant::address_until() const {
-  return may_hold_address() ? acknowledged_ + settings_.times.renewal_window : Monotonic{};
+  return may_hold_address() ? acknowledged_ + settings_.times.renewal_window + stretch()
+                            : Monotonic{};
+}
+
+// With a majority, an unseen member may be a witness. It could take over only after the lease.
+Milliseconds Participant::stretch() const {
+  if (settings_.agreement.pair && !stretches_.contains(1 - settings_.self)) return {};
+  Milliseconds least = settings_.times.stretch();
+  for (const auto& [id, published] : stretches_) {
+    if (id != settings_.self) least = std::min(least, published);
+  }
+  return least;
 }
 
 Monotonic Participant::leads_until() const {
@@ -375,7 +396,7 @@ Monotonic Participant::in_touch_until() const {
 }
 
 bool Participant::has_quorum() const {
-  return heard_ != Monotonic{} && owner_.now() - heard_ <= settings_.times.ttl;
+  return heard_ != Monotonic{} && owner_.now() - heard_ <= longest_right();
 }
 
 bool Participant::has_lost_quorum() const {

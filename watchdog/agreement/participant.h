@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -107,6 +108,8 @@ public:
   bool may_hold_address() const;
   // Until when the lease allows renewing the VIP; {}: it does not.
   Monotonic address_until() const;
+  // What is added to this member's rights: the least LeaseTimes::stretch() that it knows of.
+  Milliseconds stretch() const;
   // It is stopping or resigning, and must remove the VIP.
   bool yields() const { return leaving_ || successor_ || step_.resign != Resignation::None; }
   // For the log: why it yields, or why it has lost the lead otherwise.
@@ -138,6 +141,8 @@ private:
     Monotonic until{};
   };
 
+  // Of any member, including the life of its address.
+  Milliseconds longest_right() const { return settings_.times.ttl + settings_.times.stretch(); }
   void outlive_store(Monotonic now);
   void note_dissent(Monotonic now);
   bool was_outvoted(const Decision& decision, Monotonic now) const;
@@ -165,6 +170,9 @@ private:
   Monotonic lease_until_{};
   Monotonic acknowledged_{};  // when the last answered request for the lease was sent
   std::string lease_refusal_; // the reason that was logged last
+
+  Monotonic started_at_{};
+  std::map<int, Milliseconds> stretches_; // as each member last published it, even if it has left
 
   ClusterState cluster_;
   Monotonic heard_{};                  // when the picture was asked for

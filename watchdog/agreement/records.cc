@@ -160,6 +160,7 @@ void write_format_2(const MemberRecord& member, json::object& out) {
     drains.push_back(
         json::object{{"node", drain.node}, {"stamp", drain.stamp}, {"idle", drain.idle}});
   if (!drains.empty()) out["drains"] = std::move(drains);
+  if (member.stretch_ms > 0) out["stretch"] = member.stretch_ms;
   if (member.overdue) out["overdue"] = true;
   if (member.synchronous_version >= 0) out["synchronous"] = member.synchronous_version;
   if (member.overrules_synchronous) out["overrules"] = true;
@@ -174,6 +175,7 @@ void read_format_2(RecordFields& fields, MemberRecord& member) {
   fields.number("pong", member.vip.pong, 0, kMost);
   fields.pids("pids", member.backend_pids);
   fields.number("synchronous", member.synchronous_version, 0, kMost);
+  fields.number("stretch", member.stretch_ms, 0, kMost);
   fields.flag("overdue", member.overdue);
   fields.flag("overrules", member.overrules_synchronous);
   fields.each("replies", kMaxMembers, [&](RecordFields& one) {

@@ -186,7 +186,8 @@ struct MemberRecord {
   bool vip_is_set = false; // `vip.held` is only the right to set it
   int successor = -1;      // that an operator has named, during a handover
   shmem::DiskSpace disk = shmem::DiskSpace::Enough;
-  std::string obstacle; // see shmem::ObstacleText
+  std::int64_t stretch_ms = 0; // LeaseTimes::stretch()
+  std::string obstacle;        // see shmem::ObstacleText
   Seen sees(int node) const {
     return node >= 0 && static_cast<std::size_t>(node) < nodes.size()
                ? nodes[static_cast<std::size_t>(node)].seen

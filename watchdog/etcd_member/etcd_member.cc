@@ -20,6 +20,10 @@ constexpr Milliseconds kLookAgain{500};
 constexpr Milliseconds kAlone{3000};   // an election takes no longer
 constexpr Milliseconds kSilent{15000}; // then it is frozen
 
+Milliseconds own_limit(const MemberSettings& settings) {
+  return kQuestion + settings.grace / 4;
+}
+
 std::string why(const HttpAnswer& answer, const EtcdError& error) {
   return answer.end == HttpAnswer::End::Answered ? error.message : answer.problem;
 }
@@ -107,7 +111,9 @@ void EtcdMember::look() {
   for (int machine = 0; machine < static_cast<int>(settings_.machines.size()); ++machine) {
     if (machine == settings_.machine && phase_ != Phase::Running) continue;
     ++answers_due_;
-    ask(peer(machine), "/members", {}, kQuestion,
+    // A longer wait for another machine would delay every start while that one is off.
+    const Milliseconds limit = machine == settings_.machine ? own_limit(settings_) : kQuestion;
+    ask(peer(machine), "/members", {}, limit,
         [this, machine](const HttpAnswer& answer) { see(machine, answer); });
   }
   if (answers_due_ == 0) decide();
@@ -147,7 +153,7 @@ void EtcdMember::decide() {
   const Monotonic now = monotonic_now();
   if (phase_ == Phase::Running) {
     if (own_) silent_since_ = now;
-    if (now - silent_since_ >= kSilent) {
+    if (now - silent_since_ >= kSilent + settings_.grace) {
       if (knows_nobody_) {
         say("the local etcd data lists no members, as after an "
             "interrupted first start; moving it to data.old");
@@ -326,7 +332,7 @@ void EtcdMember::check() {
                     folder_.data_path()));
     return move_aside();
   }
-  ask(client(settings_.machine), "/v3/maintenance/status", "{}", kQuestion,
+  ask(client(settings_.machine), "/v3/maintenance/status", "{}", own_limit(settings_),
       [this](const HttpAnswer& answer) { checked(answer); });
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/clock.h"
 #include "common/base/result.h"
 
 namespace weir::watchdog {
@@ -20,6 +21,7 @@ struct MemberSettings {
   std::string authkey{};        // empty: all machines must be this one
   std::string listen_address{}; // numeric; empty: all addresses, or with no key loopback
   std::string program = "etcd";
+  Milliseconds grace{0}; // LeaseTimes::grace: the local etcd may be this much slower
 };
 
 // Fails, naming the parameter, if the member of this machine can never run with these settings.

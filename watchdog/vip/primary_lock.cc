@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::int32_t kLockClass = 0x77656972; // "weir"
 constexpr std::int32_t kHolderClass = kLockClass + 1;
-constexpr Milliseconds kLockQueryLimit{2000};
+constexpr Milliseconds kLockQueryLimit{2000}; // with the shortest idle timeout
 constexpr int kFailuresWorthAWarning = 4;
 constexpr int kHasIdleSessionTimeout = 140000;
 
@@ -38,14 +38,15 @@ std::string take_lock(PrimaryLock::Role role, std::int32_t key) {
 }
 
 // Before PostgreSQL 14 only a session inside a transaction can time out.
-std::string heartbeat_query(int server_version, PrimaryLock::Role role, std::int32_t key) {
+std::string heartbeat_query(int server_version, PrimaryLock::Role role, std::int32_t key,
+                            Milliseconds idle_timeout) {
   const bool modern = server_version >= kHasIdleSessionTimeout;
   return fmt::format(
       "{}SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('{}', '{}', false), "
       "CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN {} END",
       modern ? "" : "COMMIT; BEGIN ISOLATION LEVEL READ COMMITTED; ",
-      modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout",
-      kLockIdleTimeout.count(), take_lock(role, key));
+      modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout", idle_timeout.count(),
+      take_lock(role, key));
 }
 
 } // namespace
@@ -57,8 +58,9 @@ PrimaryLock::PrimaryLock(EventLoop& loop, std::string_view name, Login login,
   next_.set(loop_, [this] { beat(); });
 }
 
-void PrimaryLock::use(int node, Role role) {
+void PrimaryLock::use(int node, Role role, Milliseconds idle_timeout) {
   role_ = role;
+  idle_timeout_ = idle_timeout;
   if (node == std::exchange(node_, node)) return;
   if (session_ != nullptr) {
     session_->close();
@@ -68,16 +70,20 @@ void PrimaryLock::use(int node, Role role) {
   node < 0 ? next_.disarm() : next_.arm(Milliseconds::zero());
 }
 
+Milliseconds PrimaryLock::query_limit() const {
+  return kLockQueryLimit + idle_timeout_ - kLockIdleTimeout;
+}
+
 void PrimaryLock::beat() {
   const auto on_answer = [this, sent = lease_clock()](const Result<SqlRows>& rows) {
     answered(rows, sent);
   };
   if (session_ != nullptr && session_->server_version() != 0)
-    return session_->ask(heartbeat_query(session_->server_version(), role_, key_), kLockQueryLimit,
-                         on_answer);
+    return session_->ask(heartbeat_query(session_->server_version(), role_, key_, idle_timeout_),
+                         query_limit(), on_answer);
   // A new login picks up a changed address or password.
   session_ = std::make_unique<ServerQuery>(loop_, login_(node_));
-  session_->ask("SELECT", kLockQueryLimit, [this, on_answer](const Result<SqlRows>& rows) {
+  session_->ask("SELECT", query_limit(), [this, on_answer](const Result<SqlRows>& rows) {
     rows ? next_.arm(Milliseconds::zero()) : on_answer(rows);
   });
 }

@@ -23,11 +23,13 @@ public:
   // Members with the same `name` compete. `on_heartbeat` may call use().
   PrimaryLock(EventLoop& loop, std::string_view name, Login login, OnHeartbeat on_heartbeat);
   enum class Role : std::uint8_t { Contender, Holder }; // of the VIP
-  // Competes on `node` from now on; -1 closes the session.
-  void use(int node, Role role);
+  // Competes on `node` from now on; -1 closes the session. The server ends it after
+  // `idle_timeout` of silence.
+  void use(int node, Role role, Milliseconds idle_timeout);
 
 private:
   void beat();
+  Milliseconds query_limit() const;
   void answered(const Result<SqlRows>& rows, Monotonic sent);
 
   EventLoop& loop_;
@@ -36,6 +38,7 @@ private:
   const OnHeartbeat on_heartbeat_;
   int node_ = -1;
   Role role_ = Role::Contender;
+  Milliseconds idle_timeout_ = kLockIdleTimeout;
   int failures_ = 0; // in a row
   std::unique_ptr<ServerQuery> session_;
   Timer next_;

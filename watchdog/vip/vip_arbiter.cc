@@ -27,16 +27,20 @@ VipFacts with_standing(VipFacts facts, const Participant& participant) {
   facts.address_until = participant.address_until();
   facts.heard = participant.heard();
   facts.contact = participant.contact();
+  facts.stretch = participant.stretch();
   return facts;
 }
 
 VipArbiter::VipArbiter(int self, bool pair, const LeaseTimes& times, std::int64_t first_ping)
     : self_(self), pair_(pair), times_(times),
       // The previous run may have granted a ping just before it ended.
-      quiet_until_(kPongValid + times.address_life + kClockSlack), next_ping_(first_ping) {}
+      quiet_until_(kPongValid + (pair ? times.stretch() : Milliseconds::zero()) +
+                   times.address_life + kClockSlack),
+      next_ping_(first_ping) {}
 
 void VipArbiter::update(const ClusterState& cluster, const VipFacts& facts) {
   advance(facts.now);
+  stretch_ = facts.stretch;
   if (facts.primary >= 0 && facts.primary != primary_) {
     // Another member may notice the change later, and go on with the lock on the old primary.
     if (primary_ >= 0) primary_known_at_ = uptime_ + takeover_wait();
@@ -56,7 +60,7 @@ void VipArbiter::advance(Monotonic now) {
 }
 
 void VipArbiter::update_majority(const ClusterState& cluster, const VipFacts& facts) {
-  if (now_ - contact_ > kShortestOutage)
+  if (now_ - contact_ > kShortestOutage + stretch_)
     quiet_until_ = uptime_ + kStoreDownValid + times_.address_life + kClockSlack;
   const Monotonic down_until = facts.store_down + kStoreDownValid;
   const bool outage = facts.store_down != Monotonic{} && now_ < down_until && facts.fit &&
@@ -68,8 +72,6 @@ void VipArbiter::update_majority(const ClusterState& cluster, const VipFacts& fa
 
 void VipArbiter::update_pair(const ClusterState& cluster, const VipFacts& facts) {
   const Member* peer = cluster.member(1 - self_);
-  if (peer != nullptr && facts.heard != heard_) peer_held_ = peer->record.vip.held;
-  if (holds() || cluster.left.contains(1 - self_)) peer_held_ = false;
   if (peer != nullptr)
     follow_peer(peer->record, cluster.leader && cluster.leader->member == 1 - self_, facts);
   const bool wanted = !facts.yields && (facts.leads || facts.fit);
@@ -78,7 +80,7 @@ void VipArbiter::update_pair(const ClusterState& cluster, const VipFacts& facts)
   if (now_ < granted_until_) {
     // The peer has confirmed that it is off the VIP, so there is nothing to wait for.
     quiet_until_ = {};
-    established_ = established_ || (session_ != 0 && now_ < confirmed_ + kLockWindow);
+    established_ = established_ || (session_ != 0 && now_ < confirmed_ + lock_window());
   }
   allow(granted_until_);
   if (uptime_ >= quiet_until_) allow(lock_until());
@@ -97,18 +99,20 @@ void VipArbiter::follow_peer(const MemberRecord& peer, bool peer_leads, const Vi
     granted_until_ = std::max(granted_until_, facts.address_until);
     return;
   }
-  if (claim_.ping != 0 && peer.vip.pong == claim_.ping) granted_until_ = pinged_ + kPongValid;
+  if (claim_.ping != 0 && peer.vip.pong == claim_.ping)
+    granted_until_ = pinged_ + kPongValid + stretch_;
   // The kernel may still have the VIP of this member's previous run.
   const bool off = !holds() && !facts.in_use && uptime_ >= times_.address_life;
   if (!off || !peer_leads || peer.vip.ping == 0 || peer.vip.ping == claim_.pong) return;
   claim_.pong = peer.vip.ping;
-  stay_off(kPongValid);
+  stay_off(kPongValid + times_.stretch());
 }
 
 // An unanswered ping stays in the record for as long as its answer would be of use.
 void VipArbiter::ping() {
-  const bool answered = granted_until_ == pinged_ + kPongValid;
-  if (claim_.ping != 0 && now_ - pinged_ < (answered ? kPingEvery : kPongValid)) return;
+  const Milliseconds valid = kPongValid + stretch_;
+  const bool answered = granted_until_ == pinged_ + valid;
+  if (claim_.ping != 0 && now_ - pinged_ < (answered ? kPingEvery : valid)) return;
   claim_.ping = next_ping_++;
   pinged_ = now_;
 }
@@ -129,20 +133,19 @@ void VipArbiter::on_heartbeat(const LockHeartbeat& heartbeat, Monotonic now) {
     return;
   }
   // The lock was lost and is back before anybody else can have waited long enough.
-  const bool regained = established_ && now - confirmed_ < takeover_wait() - 3 * kClockSlack;
+  const bool regained =
+      established_ && now - confirmed_ < lock_window() + times_.address_life - 3 * kClockSlack;
   if (heartbeat.session != session_ && !regained) {
     ready_at_ = std::max(uptime_, primary_known_at_) + takeover_wait();
     established_ = false;
   }
   session_ = heartbeat.session;
   confirmed_ = heartbeat.sent;
-  // The server frees the lock of a stalled holder at once, so the grace is waited out here.
-  const Milliseconds grace = peer_held_ ? times_.grace : Milliseconds::zero();
-  established_ = established_ || uptime_ - (now - heartbeat.sent) >= ready_at_ + grace;
+  established_ = established_ || uptime_ - (now - heartbeat.sent) >= ready_at_;
 }
 
 Monotonic VipArbiter::lock_until() const {
-  return established_ && session_ != 0 ? confirmed_ + kLockWindow : Monotonic{};
+  return established_ && session_ != 0 ? confirmed_ + lock_window() : Monotonic{};
 }
 
 void VipArbiter::allow(Monotonic until) {

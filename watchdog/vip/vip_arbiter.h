@@ -6,9 +6,10 @@
 //   with a majority  The etcd leader renews after each keep-alive. While etcd is down everywhere,
 //                    the holder of an advisory lock on the primary renews after each heartbeat.
 //   in a pair        The holder of that lock renews, with or without a quorum. An etcd leader
-//   without
-//                    the lock writes a ping to its record. The peer grants it with a pong and stays
-//                    off the VIP for a while. This keeps the VIP up while there is no primary.
+//                    without the lock writes a ping to its record. The peer grants it with a pong
+//                    and stays off the VIP for a while. This keeps the VIP up without a primary.
+//
+// wd_heartbeat_deadtime lengthens the rights and the waits: see LeaseTimes::stretch().
 #pragma once
 
 #include <cstdint>
@@ -43,6 +44,7 @@ struct VipFacts {
   Monotonic address_until{};
   Monotonic heard{};
   Monotonic contact{};
+  Milliseconds stretch{0};
 };
 // Fills in the fields that come from `participant`.
 VipFacts with_standing(VipFacts facts, const Participant& participant);
@@ -58,6 +60,7 @@ public:
 
   // The node on which to take the lock; -1: close the session.
   int lock_node() const { return lock_node_; }
+  Milliseconds lock_timeout() const { return kLockIdleTimeout + stretch_; }
   // False: remove the VIP. True: keep it, but renew it only before renew_until().
   bool holds() const { return renew_until_ != Monotonic{}; }
   Monotonic renew_until() const { return renew_until_; }
@@ -75,7 +78,10 @@ private:
   void contend(int node);
   void allow(Monotonic until);
   void give_up();
-  Milliseconds takeover_wait() const { return kLockWindow + times_.address_life; }
+  Milliseconds lock_window() const { return kLockWindow + stretch_; }
+  Milliseconds takeover_wait() const {
+    return kLockWindow + times_.stretch() + times_.address_life;
+  }
   Monotonic lock_until() const;
 
   const int self_;
@@ -85,6 +91,7 @@ private:
   Uptime uptime_{};
   Monotonic heard_{};
   Monotonic contact_{};
+  Milliseconds stretch_{0}; // of this member's rights
   Monotonic renew_until_{};
   Uptime quiet_until_; // another member may have a right that this one knows nothing of
 
@@ -96,7 +103,6 @@ private:
   Uptime ready_at_{};
   bool established_ = false; // the wait for the previous holder is over
   Uptime contend_at_{};
-  bool peer_held_ = false; // in a pair: the peer was the last known holder
 
   VipClaim claim_;
   std::int64_t next_ping_;

@@ -57,7 +57,8 @@ void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {
   arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
   participant_.claim(arbiter_.claim());
   lock_.use(arbiter_.lock_node(),
-            arbiter_.holds() ? PrimaryLock::Role::Holder : PrimaryLock::Role::Contender);
+            arbiter_.holds() ? PrimaryLock::Role::Holder : PrimaryLock::Role::Contender,
+            arbiter_.lock_timeout());
   if (vip_ == nullptr) {
     escalation_.follow(held());
     return participant_.use_address(held() || escalation_.pending());

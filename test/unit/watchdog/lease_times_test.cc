@@ -5,7 +5,7 @@
 namespace weir::watchdog {
 namespace {
 
-TEST(LeaseTimesTest, TheDeadtimeCountsOnlyIfSetAndGivesNoLongerRights) {
+TEST(LeaseTimesTest, TheDeadtimeCountsOnlyIfSetAndCoversTwoStretches) {
   config::Config config;
   config.wd_heartbeat_deadtime = 30;
   EXPECT_EQ(lease_times(config).deadtime(), Milliseconds(3000));
@@ -16,6 +16,7 @@ TEST(LeaseTimesTest, TheDeadtimeCountsOnlyIfSetAndGivesNoLongerRights) {
     config.wd_heartbeat_deadtime = set;
     const LeaseTimes times = lease_times(config);
     EXPECT_EQ(times.deadtime(), std::chrono::seconds(used));
+    EXPECT_LE(times.ttl + 2 * times.stretch(), times.deadtime());
     EXPECT_EQ(lease_end(sent, times.deadtime(), times), sent + Milliseconds(2250));
     EXPECT_EQ(address_wait(false, true, times), address_wait(false, true, LeaseTimes{}));
   }
