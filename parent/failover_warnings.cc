@@ -4,10 +4,27 @@
 #include <fmt/format.h>
 
 #include "cluster/scripts/node_commands.h"
+#include "common/base/ascii.h"
 #include "common/config/topology.h"
+#include "common/etcd/trust.h"
 #include "parent/state_directory.h"
 
 namespace weir::cli {
+namespace {
+
+// The host of a member that is also a node's host; empty if there is none. Names are not resolved.
+std::string machine_with_server(const config::Config& config) {
+  for (const config::PgweirConfig& member : config.pgweirs) {
+    const auto runs_there = [&member](const config::BackendConfig& node) {
+      return node.port != 0 && lower(node.hostname) == lower(member.hostname);
+    };
+    if (!etcd::is_loopback(member.hostname) && std::ranges::any_of(config.backends, runs_there))
+      return member.hostname;
+  }
+  return {};
+}
+
+} // namespace
 
 std::vector<std::string> failover_warnings(const config::Config& config) {
   std::vector<std::string> warnings;
@@ -33,6 +50,13 @@ std::vector<std::string> failover_warnings(const config::Config& config) {
     warnings.emplace_back(
         "this pair stops serving when either member fails. To avoid that it needs "
         "streaming_replication mode with sr_check_user, or a witness");
+  if (const std::string host = machine_with_server(config);
+      fences && config::is_pair(config) && config.wd_fence_command.empty() && !host.empty())
+    warnings.push_back(fmt::format(
+        "{} runs both a member of this pair and a database server. If it fails while it has the "
+        "primary, the other member promotes no standby and has no virtual IP. Add a third machine "
+        "with wd_role = witness, or set wd_fence_command",
+        host));
   const bool needs_majority = runs_etcd && config.pgweirs.size() > 2;
   if (needs_majority && config.wd_remove_shutdown_nodes)
     warnings.emplace_back(

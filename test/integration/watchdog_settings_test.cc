@@ -34,6 +34,29 @@ TEST(WatchdogSettingsTest, an_empty_key_with_another_machine_is_refused_in_one_l
   }
 }
 
+TEST(WatchdogSettingsTest, a_pair_on_the_database_machines_gets_a_warning) {
+  const ScopedFolder folder("wd_pair");
+  const std::string program = folder.path("pgweir");
+  std::filesystem::copy_file(program_under_test(), program);
+  folder.write("pgpool_node_id", "0\n");
+  const std::string pair = "use_watchdog = on\nwd_authkey = 'a secret'\nsr_check_user = 'pgweir'\n"
+                           "hostname0 = 'a.invalid'\nhostname1 = 'b.invalid'\n"
+                           "backend_hostname0 = 'c.invalid'\nbackend_hostname1 = 'b.invalid'\n"
+                           "backend_port0 = 5432\nbackend_port1 = 5432\n";
+  const auto warns = [&](const std::string& more) {
+    folder.write("pgweir.conf", pair + more);
+    const Output output = run(folder.command({program, "--check-config", "pgweir.conf"}));
+    EXPECT_EQ(output.code, 0) << output.out;
+    return output.out.find("b.invalid runs both a member") != std::string::npos;
+  };
+  EXPECT_TRUE(warns(""));
+  for (const char* remedy : {"wd_fence_command = 'off %h'", "hostname2 = 'c.invalid'",
+                             "backend_hostname1 = 'd.invalid'", "auto_promote = off"})
+    EXPECT_FALSE(warns(remedy)) << remedy;
+  const Output shown = run(folder.command({program, "--show-config", "pgweir.conf"}));
+  EXPECT_NE(shown.out.find("wd_heartbeat_deadtime = '3s'"), std::string::npos);
+}
+
 TEST(WatchdogSettingsTest, a_witness_that_cannot_open_its_log_stops) {
   const ScopedFolder folder("wd_witness");
   const std::string program = folder.path("pgweir");

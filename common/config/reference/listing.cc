@@ -8,8 +8,13 @@ namespace weir::config {
 
 std::string config_listing(const Config& config) {
   std::string out;
-  for (const Description& row : describe(config, ""))
-    out += fmt::format("{} = '{}'  # {}\n", row.name, row.value, row.source);
+  for (const Description& row : describe(config, "")) {
+    // SHOW reports Pgpool-II's default, which pgweir does not use.
+    const bool is_unset_deadtime =
+        row.name == "wd_heartbeat_deadtime" && !config.sources.contains("wd_heartbeat_deadtime");
+    out += fmt::format("{} = '{}'  # {}\n", row.name, is_unset_deadtime ? "3s" : row.value,
+                       row.source);
+  }
   for (std::size_t id = 0; id < config.pgweirs.size(); ++id) {
     const PgweirConfig& member = config.pgweirs[id];
     if (member.hostname.empty()) continue;
