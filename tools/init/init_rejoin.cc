@@ -125,7 +125,8 @@ std::string rejoin_steps(const InitPlan& plan, const std::string& path,
   return fmt::format(
       R"(After a failover, "sudo pgweir rejoin" makes the old primary a standby. Install pgweir on every
 database machine, and prepare it. This edits pg_hba.conf, and --restart restarts that server:
-    pgweir export --server{} | ssh root@SERVER pgweir prepare --restart
+    pgweir export --server{} | ssh root@SERVER pgweir prepare --restart --rejoin-at-start
+With --rejoin-at-start, a replaced primary boots as a standby. Add --auto-rejoin to repair running servers too.
 )",
       config_option);
 }
