@@ -110,14 +110,18 @@ void check_lag(const Snapshot& now, const NodeState& node, Problems& out) {
   add<ReplicationLag>(out, node.id, lag, loses_reads ? " and gets no reads" : "");
 }
 
-void check_queries(const NodeState& node, Problems& out) {
+void check_queries(const Snapshot& now, const NodeState& node, Problems& out) {
   // With less than a query a second, one typo or one report would exceed the two limits.
   constexpr std::uint64_t kMinQueries = kWindowSeconds;
   const RecentQueries& recent = node.recent;
   if (recent.count() < kMinQueries) return;
   if (recent.error_ratio() > kMaxErrorRatio)
     add<NodeErrors>(out, node.id, 100 * recent.error_ratio());
-  if (recent.p99_seconds() > kMaxP99Seconds) add<NodeSlow>(out, node.id, kMaxP99Seconds);
+  // Queries that have waited for a failover or a restart were not slow by themselves.
+  const bool has_just_changed =
+      node.changed_at != 0 && now.time - node.changed_at < 2 * std::int64_t{kWindowSeconds};
+  if (recent.p99_seconds() > kMaxP99Seconds && !has_just_changed)
+    add<NodeSlow>(out, node.id, kMaxP99Seconds);
 }
 
 void check_node(const Snapshot& now, const NodeState& node, Problems& out) {
@@ -125,7 +129,7 @@ void check_node(const Snapshot& now, const NodeState& node, Problems& out) {
   check_node_state(now, node, out);
   check_lag(now, node, out);
   check_read_share(now, node, out);
-  check_queries(node, out);
+  check_queries(now, node, out);
   for (const auto& [name, bytes] : node.inactive_slots) {
     if (const auto slot = findings::test_inactive_slot(name, bytes, now.slot_warning_bytes))
       out.push_back(problem_of(slot->kind, fmt::format("Node {}: {}", node.id, slot->message())));

@@ -261,6 +261,7 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
         !state.primary && !node.usable() && node.role == shmem::NodeRole::Primary;
     state.unreachable = node.status == shmem::NodeStatus::Down;
     state.saturated = node.saturated;
+    state.changed_at = node.changed_at;
     if (shmem::Observation seen; mapping_.observations().read(id, seen)) {
       state.failed_queries = seen.failed_queries;
       if (seen.certificate_expires_at != 0)

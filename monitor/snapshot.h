@@ -40,6 +40,7 @@ struct NodeState {
   bool unreachable = false;
   bool in_transition = false;
   bool saturated = false;
+  std::int64_t changed_at = 0; // its status or role, in seconds since the epoch
   shmem::Drain drain;
   std::uint64_t connections = 0;
   std::map<std::string, std::int64_t> inactive_slots; // bytes of retained WAL, by name

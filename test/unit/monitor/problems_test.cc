@@ -78,6 +78,12 @@ TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
       {"warning node_errors;", [](Snapshot& s) { ++s.nodes[0].recent.errors; }},
       {"warning node_slow;", [](Snapshot& s) { s.nodes[0].recent.times.back() = 2; }},
       {"", [](Snapshot& s) { s.nodes[1].recent.errors = s.nodes[1].recent.times.back() = 59; }},
+      {"",
+       [](Snapshot& s) {
+         s.nodes[0].recent.times.back() = 2;
+         s.time = s.nodes[0].changed_at = 1000;
+       }},
+      {"warning logical_slot;", [](Snapshot& s) { s.failover.slot_problem.assign("a slot"); }},
       {"warning inactive_slot;", [](Snapshot& s) { s.slot_warning_bytes = 999; }},
       {"", [](Snapshot& s) { s.slot_warning_bytes = 0; }},
       {"warning client_limit;", [](Snapshot& s) { ++s.clients; }},
