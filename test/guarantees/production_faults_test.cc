@@ -6,6 +6,7 @@
 
 #include "test/support/loss_judge.h"
 #include "test/support/production_cluster.h"
+#include "test/support/stalled_storage.h"
 
 namespace weir::test {
 namespace {
@@ -154,6 +155,67 @@ public:
     rejoin(primary_, "--before-start");
     repair_standbys();
   }
+  // Only the primary gets the higher value, and then one standby.
+  void crash_after_a_raised_parameter() {
+    const std::string name = "max_locks_per_transaction";
+    const std::string value = std::to_string(std::stoi(sql(primary_, "SHOW " + name)) + 1);
+    const int forgotten = standby_;
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    for (int node = 0; node < kNodes; ++node) configure(node, name, value);
+    restart(primary_);
+    expect_status("detail", "cannot replay");
+    restart(other());
+    crash_when_armed();
+    ASSERT_TRUE(is_standby(forgotten));
+    expect_status("warnings", "cannot replay, because its " + name);
+    restart(forgotten);
+    return_writable();
+  }
+  void stalled_storage() {
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    {
+      const StalledStorage stall(cluster_.conninfo(primary_, "postgres"));
+      expect_status("warnings", "they wait for the disk");
+      const Answer promotion = console("PROMOTE NODE " + std::to_string(standby_));
+      ASSERT_TRUE(promotion.ok()) << promotion.text();
+      writers_->expect_progress("the promotion");
+    }
+    primary_ = standby_;
+    heal_by_timer();
+  }
+  void link_loss() {
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    const int old = primary_;
+    cluster_.freeze(old);
+    await_new_primary();
+    cluster_.thaw(old);
+    heal_by_timer();
+  }
+  // If the primary needs more than promote_startup_delay, it returns as a second one.
+  void restart_of_all_servers() {
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    delayed_.stop();
+    for (const int node : {standby_, other(), primary_}) cluster_.stop(node);
+    await_log(":" + std::to_string(cluster_.port(primary_)) + ") is down");
+    for (const int node : {standby_, other(), primary_}) cluster_.start(node);
+    start_delayed();
+    writers_->expect_progress("the restart");
+    for (const int node : {standby_, other()}) {
+      if (!is_standby(node)) primary_ = node;
+    }
+    heal_by_timer();
+  }
+  void crash_after_a_lost_slot() {
+    const std::string slot = sql(standby_, "SHOW primary_slot_name");
+    cluster_.stop(standby_);
+    expect_stored("n" + std::to_string(other()));
+    sql(primary_, "SELECT pg_drop_replication_slot('" + slot + "')");
+    cluster_.start(standby_);
+    heal_by_timer();
+    sql(primary_, "ALTER SUBSCRIPTION feed DISABLE");
+    crash_when_armed();
+    return_writable();
+  }
   void standby_restart() { restart(standby_); }
   void primary_restart() { restart(primary_); }
 
@@ -234,11 +296,46 @@ private:
     rejoin(node, "--before-start");
     notice_of("ATTACH NODE " + std::to_string(node));
   }
-  void await_failover() {
+  void await_new_primary() {
     await_log("has replaced node");
     ASSERT_NE(is_standby(standby_), is_standby(other())) << "exactly one is promoted";
-    const int old = std::exchange(primary_, is_standby(standby_) ? other() : standby_);
+    primary_ = is_standby(standby_) ? other() : standby_;
     writers_->expect_progress("the failover");
+  }
+  // Judges the status: from the first moment of `armed`, the primary's loss must end in a commit.
+  void crash_when_armed() {
+    expect_status("automatic_promotion", "armed");
+    skip_log();
+    crashed_ = primary_;
+    cluster_.kill_hard(crashed_);
+    await_new_primary();
+  }
+  // As without the drop-in.
+  void return_writable() {
+    cluster_.start(crashed_);
+    heal_by_timer();
+  }
+  // The test starts the servers itself, so that they stay its child processes. The timer leaves a
+  // delayed standby alone.
+  void heal_by_timer() {
+    const auto began = std::chrono::steady_clock::now();
+    for (int node = 0; node < kNodes; ++node) {
+      const auto is_healed = [&] {
+        if (follows(node)) return true;
+        run_rejoin(cluster_.socket_folder() + "/n" + std::to_string(node), "--no-start", "--auto");
+        if (!cluster_.answers(node)) cluster_.start(node);
+        return wait_until([&] { return follows(node); }, 2s);
+      };
+      if (node != primary_) expect_soon("the timer has repaired it", is_healed, 90s);
+    }
+    const std::chrono::duration<double> taken = std::chrono::steady_clock::now() - began;
+    std::printf("healed in %.1f s\n", taken.count());
+    sql(primary_, "ALTER SUBSCRIPTION feed ENABLE");
+    repair_delayed();
+  }
+  void await_failover() {
+    const int old = primary_;
+    ASSERT_NO_FATAL_FAILURE(await_new_primary());
     cluster_.kill_hard(old);
     rejoin(old, "--before-start");
     repair_delayed();
@@ -257,15 +354,18 @@ private:
     run_rejoin(cluster_.socket_folder() + "/n" + std::to_string(node), option);
     cluster_.start(node);
   }
-  void run_rejoin(const std::string& data, const std::string& option) const {
+  void run_rejoin(const std::string& data, const std::string& option,
+                  const std::string& mode = "") const {
     const ScopedFolder kept("kept");
     SpawnOptions how = kept.command({weir_->binary(), "rejoin", "-D", data, "--bindir",
                                      postgres_bin(), "--keep-in", kept.path(), "--servers-file",
                                      weir_->folder() + "/rejoin.conf", option});
+    if (!mode.empty()) how.argv.push_back(mode);
     const Output output = run(how);
     EXPECT_EQ(output.code, 0) << output.out;
   }
 
+  int crashed_ = -1;
   std::size_t log_before_ = 0;
   std::size_t peer_log_before_ = 0;
 };
@@ -287,6 +387,11 @@ auto all_faults() {
       {"crash with a recovery target", &Self::crash_with_a_recovery_target},
       {"crash with a foreign receiver", &Self::crash_with_a_foreign_receiver},
       {"crash with a restored standby", &Self::crash_with_a_restored_standby},
+      {"crash after a raised parameter", &Self::crash_after_a_raised_parameter},
+      {"stalled storage", &Self::stalled_storage},
+      {"link loss", &Self::link_loss},
+      {"restart of all servers", &Self::restart_of_all_servers},
+      {"crash after a lost slot", &Self::crash_after_a_lost_slot},
       {"drain of a standby", &Self::standby_restart},
       {"drain of the primary", &Self::primary_restart}};
 }

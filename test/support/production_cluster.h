@@ -18,6 +18,9 @@ class ProductionCluster : public ReplicationFixture {
 protected:
   static constexpr const char* kRows = "CREATE TABLE feed (id text); CREATE TABLE rows (id text); ";
 
+  // A fault raises this on the other servers.
+  static constexpr const char* kManyLocks = "max_locks_per_transaction=200";
+
   void SetUp() override {
     configure_servers();
     copy_into(backup_);
@@ -47,7 +50,8 @@ protected:
 
   void start_delayed() {
     delayed_.stop();
-    delayed_.start({"cluster_name=n3", "recovery_min_apply_delay=5s", "hot_standby_feedback=off"});
+    delayed_.start(
+        {"cluster_name=n3", "recovery_min_apply_delay=5s", "hot_standby_feedback=off", kManyLocks});
   }
   // Leaves dead rows for autovacuum, and a logical slot on the present primary.
   void make_background_work(int primary) const {
@@ -66,7 +70,7 @@ protected:
     expect_soon("the last segment is archived",
                 [&] { return !read_file(archive_.path(last)).empty(); });
     write_file(backup_.data() + "/recovery.signal", "");
-    backup_.start({"archive_mode=off", "max_logical_replication_workers=0",
+    backup_.start({"archive_mode=off", "max_logical_replication_workers=0", kManyLocks,
                    "restore_command=gzip -dc < " + archive_.path("%f") + " > %p"});
     EXPECT_TRUE(wait_until(
         [&] {
