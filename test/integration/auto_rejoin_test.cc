@@ -39,6 +39,17 @@ protected:
     fs::last_write_time(attempts_file(node),
                         fs::file_time_type::clock::now() - std::chrono::minutes(1));
   }
+  // A --bindir in which a shell script runs before one of the programs.
+  static void link_programs(const ScopedFolder& folder, const std::string& name,
+                            const std::string& script) {
+    for (const auto& program : fs::directory_iterator(postgres_bin())) {
+      if (program.path().filename() != name)
+        fs::create_symlink(program.path(), folder.path(program.path().filename()));
+    }
+    folder.write(name,
+                 "#!/bin/sh\n" + script + "\nexec " + postgres_bin() + "/" + name + " \"$@\"\n");
+    fs::permissions(folder.path(name), fs::perms{0755});
+  }
   void expect_in_use(int node) const {
     expect_soon("the node is up", [&] { return shown(*weir_, node, "reason").empty(); });
     EXPECT_FALSE(fs::exists(attempts_file(node)));
@@ -100,18 +111,29 @@ TEST_F(AutoRejoinTest, a_standby_with_a_lost_slot_is_rebuilt_after_a_failed_atte
   console("ATTACH NODE 1");
   expect_requests(1, "1");
 
+  // As a rewind leaves it after a promotion by mistake.
+  write_file(data(1) + "/pg_wal/000000020000000000000009", "");
   const ScopedFolder broken("programs");
-  for (const auto& program : fs::directory_iterator(postgres_bin())) {
-    const bool fails = program.path().filename() == "pg_basebackup";
-    fs::create_symlink(fails ? "/bin/false" : program.path(),
-                       broken.path(program.path().filename()));
-  }
+  link_programs(broken, "pg_basebackup", "exit 1");
   EXPECT_TRUE(ends(timer(1, {"--bindir", broken.path()}), 1, "pg_basebackup failed"));
   EXPECT_TRUE(ends(timer(1), 1, "attempt 1 has failed: pg_basebackup failed"));
   end_pause(1);
   EXPECT_TRUE(ends(timer(1, {"--bindir", postgres_bin()}), 0, "streams from " + address(0)));
   expect_follows(1, "new");
   expect_in_use(1);
+}
+
+TEST_F(AutoRejoinTest, a_server_that_is_stopped_during_the_plan_stays_stopped) {
+  start();
+  console("SWITCHOVER TO 1");
+  expect_requests(0, "1");
+  const ScopedFolder slow("programs");
+  link_programs(slow, "postgres",
+                "[ \"$2\" != primary_slot_name ] || " + postgres_bin() + "/pg_ctl stop -s -D " +
+                    data(0) + " 2>/dev/null");
+  EXPECT_TRUE(ends(timer(0, {"--bindir", slow.path()}), 0, "the server was stopped"));
+  EXPECT_FALSE(fs::exists(data(0) + "/standby.signal"));
+  EXPECT_TRUE(ends(timer(0), 0, "this server is not running"));
 }
 
 TEST_F(AutoRejoinTest, a_detached_primary_is_left_alone_even_after_a_restart_of_pgweir) {

@@ -10,8 +10,8 @@ std::string reason_to_leave(const Peer& self, const std::vector<Address>& upstre
                             const std::vector<Peer>& peers, const Verdict& verdict) {
   if (self.is_detached) return "an operator has detached this server";
   if (self.asked_to_follow == 0)
-    return "pgweir has not requested a rejoin. It requests none for a detached or drained node, "
-           "while failover is paused, or under Patroni";
+    return "pgweir has not requested a rejoin. It does so after 10 s, but not for a detached, "
+           "drained, delayed or paused standby, while failover is paused, or under Patroni";
   if (verdict.kind != Verdict::Kind::Follow) return {};
   const Peer& primary = peers.at(verdict.primary);
   if (primary.history.back().id != self.asked_to_follow)

@@ -45,12 +45,19 @@ public:
   Status run();
 
 private:
+  // The running server for which pgweir has requested a rejoin.
+  struct Request {
+    Address address;
+    pid_t postmaster = 0;
+  };
+
   bool is_standby() const { return fs::exists(server_.directory() / "standby.signal"); }
   Status start_only();
   Status before_start();
   Status on_timer();
   Status leave_alone(std::string_view reason) const;
   Status in_order(std::string_view reason) const;
+  bool is_request_withdrawn() const;
   Status resume_attempt();
   Status attempt(const Peer& primary);
   void refresh_password_before_start();
@@ -77,6 +84,7 @@ private:
   Settings login_;
   std::vector<Address> listed_;
   std::vector<Peer> peers_;
+  std::optional<Request> request_;
 };
 
 Status Rejoin::run() {
@@ -188,8 +196,11 @@ Status Rejoin::on_timer() {
   WEIR_TRY(inspect());
   WEIR_TRY(read_servers());
   const Verdict verdict = survey();
-  if (verdict.kind == Verdict::Kind::IsPrimary) return in_order(verdict.why.message);
   const auto self = std::ranges::find_if(peers_, &Peer::is_local);
+  if (self != peers_.end() && self->is_rejected)
+    return leave_alone("pgweir has rejected this server as the primary. If it was promoted by "
+                       "mistake, run pgweir rejoin --primary HOST:PORT");
+  if (verdict.kind == Verdict::Kind::IsPrimary) return in_order(verdict.why.message);
   if (self == peers_.end()) {
     if (server_.pid() != postmaster || !server_.has_started())
       return leave_alone("this server is stopping");
@@ -200,14 +211,23 @@ Status Rejoin::on_timer() {
   const std::string reason =
       reason_to_leave(*self, upstream.value_or(std::vector<Address>{}), peers_, verdict);
   if (!reason.empty()) return leave_alone(reason);
-  WEIR_TRY(attempts_.check_due());
+  if (!options_.dry_run) WEIR_TRY(attempts_.check_due());
   print_peers();
   if (verdict.kind != Verdict::Kind::Follow) return fail(verdict.why);
   if (already_streams(peers_[verdict.primary])) return in_order("this standby streams");
   if (!options_.dry_run) WEIR_TRY(lock());
-  if (server_.pid() != postmaster || !server_.has_started())
-    return leave_alone("this server was stopped meanwhile");
+  request_ = {self->address, postmaster};
   return attempt(peers_[verdict.primary]);
+}
+
+// The plan takes seconds, in which an operator may stop the server or pause failover.
+bool Rejoin::is_request_withdrawn() const {
+  if (!request_) return false;
+  const auto is_requested = [](const Peer& peer) {
+    return peer.is_local && peer.asked_to_follow > 0;
+  };
+  return std::ranges::none_of(survey_peers(login_, {}, request_->address, server_), is_requested) ||
+         server_.pid() != request_->postmaster || !server_.has_started();
 }
 
 Status Rejoin::leave_alone(std::string_view reason) const {
@@ -222,7 +242,7 @@ Status Rejoin::in_order(std::string_view reason) const {
 
 // An earlier attempt has stopped the server, so pgweir cannot renew its request.
 Status Rejoin::resume_attempt() {
-  WEIR_TRY(attempts_.check_due());
+  if (!options_.dry_run) WEIR_TRY(lock().and_then([this] { return attempts_.check_due(); }));
   WEIR_TRY(prepare());
   const Verdict verdict = survey();
   print_peers();
@@ -411,6 +431,10 @@ Status Rejoin::join(const Peer& peer) {
   if (options_.dry_run) {
     if (options_.mode == Mode::Whole) say("would start the server {}", server_.start_method());
     say("dry run: nothing was changed");
+    return {};
+  }
+  if (is_request_withdrawn()) {
+    say("the server was stopped, or pgweir has withdrawn its request; nothing was changed");
     return {};
   }
   if (workspace_.directory_is_empty()) make_own_directory(server_.directory());
