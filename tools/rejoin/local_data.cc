@@ -14,10 +14,15 @@ std::uint32_t latest_timeline(const Settings& control, const fs::path& wal) {
   std::uint64_t latest =
       std::max(number_in(value_of(control, "Latest checkpoint's TimeLineID")),
                number_in(value_of(control, "Min recovery ending loc's timeline")));
+  const std::string state = value_of(control, "Database cluster state");
+  const bool is_standby = state == "in archive recovery" || state == "shut down in recovery";
   for (const fs::path& file : entries_of(wal)) {
     const std::string name = file.filename();
-    if (name.size() == kSegmentNameLength &&
-        name.find_first_not_of("0123456789ABCDEF") == std::string::npos)
+    const bool is_segment = name.size() == kSegmentNameLength &&
+                            name.find_first_not_of("0123456789ABCDEF") == std::string::npos;
+    // pg_rewind can leave segments of the timeline that it has undone, without its history.
+    const bool is_abandoned = is_standby && !fs::exists(wal / (name.substr(0, 8) + ".history"));
+    if (is_segment && !is_abandoned)
       latest = std::max<std::uint64_t>(latest, std::stoul(name.substr(0, 8), nullptr, 16));
   }
   return static_cast<std::uint32_t>(latest);
