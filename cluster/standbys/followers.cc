@@ -50,11 +50,12 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
       if (status) {
         shmem::Observation seen;
         cluster_.host.mapping.observations().read(node, seen);
-        log::info("node {} {} node {}", node,
-                  seen.replication.follows_late()
-                      ? "has its replay delayed or paused, and will later follow"
-                      : "now follows",
-                  primary);
+        const char* outcome = "now follows";
+        if (seen.replication.follows_late())
+          outcome = "has its replay delayed or paused, and will later follow";
+        if (!seen.replication.can_replay())
+          outcome = "cannot replay (see SHOW POOL_FAILOVER), and so cannot yet follow";
+        log::info("node {} {} node {}", node, outcome, primary);
       } else {
         failed_.push_back(node);
         log::warning("could not make node {} follow node {}: {}", node, primary,

@@ -84,7 +84,8 @@ std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
     const bool has_own_cause = standby.facts.has_recovery_target || !standby.facts.can_replay();
     if (standby.facts.replay_paused && !has_own_cause)
       losses.push_back(fmt::format(
-          "replay is paused on node {}, so it cannot catch up or follow a new primary until pg_wal_replay_resume()",
+          "replay is paused on node {}, so it cannot catch up or follow a new primary until pg_wal_replay_resume(). "
+          "Do not run that if its log reports insufficient parameter settings",
           standby.node));
   }
   const bool ends_synchrony =

@@ -403,7 +403,7 @@ private:
     const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
     if (!status) return DoctorReport::not_checked(id, "whether it streams WAL", status.error());
     report_.check(*status == "streaming", fmt::format("node {}: streams WAL", id),
-                  "see primary_conninfo and the log of that standby");
+                  "see primary_conninfo and the log of that standby, or run pgweir rejoin there");
   }
 
   void check_cluster(int id, const SetupConnection& server) {
