@@ -4,9 +4,9 @@
 #include <fmt/format.h>
 
 #include "cluster/scripts/node_commands.h"
+#include "cluster/standbys/conninfo.h"
 #include "common/base/ascii.h"
 #include "common/config/topology.h"
-#include "common/etcd/trust.h"
 #include "parent/state_directory.h"
 
 namespace weir::cli {
@@ -18,7 +18,8 @@ std::string machine_with_server(const config::Config& config) {
     const auto runs_there = [&member](const config::BackendConfig& node) {
       return node.port != 0 && lower(node.hostname) == lower(member.hostname);
     };
-    if (!etcd::is_loopback(member.hostname) && std::ranges::any_of(config.backends, runs_there))
+    if (!cluster::is_local_host(member.hostname) &&
+        std::ranges::any_of(config.backends, runs_there))
       return member.hostname;
   }
   return {};
