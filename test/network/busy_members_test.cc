@@ -72,8 +72,8 @@ TEST_F(StarvedPair, KeepsTheVip) {
   const CpuQuota first(weir(0).pid(), percent);
   const CpuQuota second(weir(1).pid(), percent);
   if (!first.exists()) GTEST_SKIP() << "this needs the cpu cgroup";
-  EXPECT_FALSE(
-      wait_until([&] { return observer_->changes() != changes; }, std::chrono::seconds(seconds)));
+  std::this_thread::sleep_for(std::chrono::seconds(seconds));
+  EXPECT_EQ(observer_->changes() - changes, 0) << "times that the VIP has come or gone";
   expect_served("the time under the quota");
   for (const int id : {0, 1}) EXPECT_FALSE(weir(id).logged("restarting it"));
 }

@@ -81,7 +81,7 @@ TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
       {"",
        [](Snapshot& s) {
          s.nodes[0].recent.times.back() = 2;
-         s.time = s.nodes[0].changed_at = 1000;
+         s.nodes[0].changed_at = s.time - 1;
        }},
       {"warning logical_slot;", [](Snapshot& s) { s.failover.slot_problem.assign("a slot"); }},
       {"warning inactive_slot;", [](Snapshot& s) { s.slot_warning_bytes = 999; }},
