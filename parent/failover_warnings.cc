@@ -12,8 +12,10 @@
 namespace weir::cli {
 namespace {
 
-// The host of a member that is also a node's host; empty if there is none. Names are not resolved.
-std::string machine_with_server(const config::Config& config) {
+// A host whose loss can leave a lone member without a primary; empty if there is none. Names are
+// not resolved.
+std::string fatal_machine(const config::Config& config) {
+  if (!config::is_pair(config) || !config.wd_fence_command.empty()) return {};
   for (const config::PgweirConfig& member : config.pgweirs) {
     const auto runs_there = [&member](const config::BackendConfig& node) {
       return node.port != 0 && lower(node.hostname) == lower(member.hostname);
@@ -23,6 +25,23 @@ std::string machine_with_server(const config::Config& config) {
       return member.hostname;
   }
   return {};
+}
+
+void add_majority_warnings(const config::Config& config, std::vector<std::string>& warnings) {
+  if (config.wd_remove_shutdown_nodes)
+    warnings.emplace_back(
+        "wd_remove_shutdown_nodes keeps a minority of the members serving only while the machines "
+        "of the stopped members are up and refuse connections to etcd. The minority promotes no "
+        "standby, and does not serve after its own restart. Use an external etcd to avoid that");
+  for (const auto& [name, seconds] :
+       {std::pair{"wd_lost_node_removal_timeout", config.wd_lost_node_removal_timeout},
+        {"wd_no_show_node_removal_timeout", config.wd_no_show_node_removal_timeout}}) {
+    if (seconds > 0)
+      warnings.push_back(fmt::format(
+          "{} does not lower the quorum, because a member that seems lost may still be serving. "
+          "Writes and the virtual IP need a majority of all members, or an external etcd",
+          name));
+  }
 }
 
 } // namespace
@@ -51,28 +70,13 @@ std::vector<std::string> failover_warnings(const config::Config& config) {
     warnings.emplace_back(
         "this pair stops serving when either member fails. To avoid that it needs "
         "streaming_replication mode with sr_check_user, or a witness");
-  if (const std::string host = machine_with_server(config);
-      fences && config::is_pair(config) && config.wd_fence_command.empty() && !host.empty())
+  if (const std::string host = fences ? fatal_machine(config) : ""; !host.empty())
     warnings.push_back(fmt::format(
         "{} runs both a member of this pair and a database server. If it fails while it has the "
         "primary, the other member promotes no standby and has no virtual IP. Add a third machine "
         "with wd_role = witness, or set wd_fence_command",
         host));
-  const bool needs_majority = runs_etcd && config.pgweirs.size() > 2;
-  if (needs_majority && config.wd_remove_shutdown_nodes)
-    warnings.emplace_back(
-        "wd_remove_shutdown_nodes keeps a minority of the members serving only while the machines "
-        "of the stopped members are up and refuse connections to etcd. The minority promotes no "
-        "standby, and does not serve after its own restart. Use an external etcd to avoid that");
-  for (const auto& [name, seconds] :
-       {std::pair{"wd_lost_node_removal_timeout", config.wd_lost_node_removal_timeout},
-        {"wd_no_show_node_removal_timeout", config.wd_no_show_node_removal_timeout}}) {
-    if (needs_majority && seconds > 0)
-      warnings.push_back(fmt::format(
-          "{} does not lower the quorum, because a member that seems lost may still be serving. "
-          "Writes and the virtual IP need a majority of all members, or an external etcd",
-          name));
-  }
+  if (runs_etcd && config.pgweirs.size() > 2) add_majority_warnings(config, warnings);
   return warnings;
 }
 

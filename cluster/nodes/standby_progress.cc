@@ -30,6 +30,13 @@ bool has_whole_archive(const Observation& standby, const Observation& primary) {
   return standby.lsn <= boundary && standby.lsn + kUnfinishedRecord >= boundary;
 }
 
+// A primary sends only the WAL that it has flushed.
+bool lacks_available_wal(const Observation& standby, const Observation& primary) {
+  const bool awaits_flush = standby.streams && primary.storage_wait_ms > 0;
+  return standby.lsn != 0 && standby.lsn < primary.lsn && !awaits_flush &&
+         !has_whole_archive(standby, primary);
+}
+
 void set_not_following(shmem::Node& node, bool is_behind, bool is_stranded) {
   if (is_behind && node.role == shmem::NodeRole::Standby) {
     node.exclusion = is_stranded ? shmem::Exclusion::Stranded : shmem::Exclusion::NotFollowing;
@@ -94,10 +101,8 @@ void StandbyProgress::compare(Standby& standby, const Observation& seen,
   if (standby.state == State::Following) {
     if (has_diverged(seen, primary) || (other_timeline && is_first_comparison))
       return enter(standby, State::OtherTimeline, seen);
-    const bool awaits_flush = seen.streams && primary.storage_wait_ms > 0; // only that WAL is sent
-    const bool lacks_wal = seen.lsn != 0 && seen.lsn < primary.lsn && !awaits_flush &&
-                           !has_whole_archive(seen, primary);
-    const bool stuck = other_timeline || (lacks_wal && seen.lsn == standby.lsn);
+    const bool stuck =
+        other_timeline || (lacks_available_wal(seen, primary) && seen.lsn == standby.lsn);
     if (!stuck) return enter(standby, State::Following, seen);
     if (waited) enter(standby, other_timeline ? State::OtherTimeline : State::Stalled, seen);
     return;

@@ -116,8 +116,8 @@ void SynchronousSession::act(PrimaryReport report) {
     cluster_.host.update_soon();
     if (!action.set_list && !wanted.empty()) return release_waiters();
   }
+  if (follow_with_slots(wanted, report)) return;
   if (!action.set_list) {
-    if (change_.step() == nullptr && follow_with_slots(wanted, report)) return;
     const bool is_prompt =
         change_.step() != nullptr && report.at - change_.step_began() < kSenderPeriod;
     return next_.arm(is_prompt ? kStepPeriod : hurries ? 2 * kStepPeriod : kSenderPeriod);
@@ -160,6 +160,7 @@ bool SynchronousSession::follow_with_slots(const StandbyNames& listed,
     slots_ = {};
     return false;
   }
+  if (change_.step() != nullptr) return false; // the list is not settled
   const std::optional<SenderPids> senders = senders_of(listed, report);
   if (!senders || !slots_.is_due(*senders, report.at)) return false;
   slots_.follow(server_, *senders, [this](const Status& connected) {
