@@ -1,6 +1,7 @@
 #include "watchdog/vip/vip_arbiter.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace weir::watchdog {
 namespace {
@@ -62,6 +63,8 @@ void VipArbiter::advance(Monotonic now) {
 void VipArbiter::update_majority(const ClusterState& cluster, const VipFacts& facts) {
   if (now_ - contact_ > kShortestOutage + stretch_)
     quiet_until_ = uptime_ + kStoreDownValid + times_.address_life + kClockSlack;
+  // A lease that etcd has revoked or lost ends before the right that was derived from it.
+  if (std::exchange(led_, facts.leads) && !facts.leads) renew_until_ = std::min(renew_until_, now_);
   const Monotonic down_until = facts.store_down + kStoreDownValid;
   const bool outage = facts.store_down != Monotonic{} && now_ < down_until && facts.fit &&
                       !has_legacy_member(cluster);

@@ -91,6 +91,7 @@ private:
   Uptime uptime_{};
   Monotonic heard_{};
   Monotonic contact_{};
+  bool led_ = false;        // at the last update
   Milliseconds stretch_{0}; // of this member's rights
   Monotonic renew_until_{};
   Uptime quiet_until_; // another member may have a right that this one knows nothing of

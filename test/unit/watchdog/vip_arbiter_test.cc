@@ -97,5 +97,30 @@ TEST_F(VipArbiterTest, a_leader_without_a_primary_needs_the_pong) {
   EXPECT_TRUE(arbiter_.holds());
 }
 
+TEST(VipArbiterOfThree, a_long_right_ends_with_a_revoked_lease) {
+  LeaseTimes times;
+  times.grace = Milliseconds(27000);
+  VipArbiter arbiter(0, false, times, 1);
+  const ClusterState state = cluster({"u", "u", "u"});
+  VipFacts facts{Monotonic(std::chrono::hours(1))};
+  facts.stretch = times.stretch();
+  const auto pass = [&](int turns) {
+    for (; turns > 0; --turns) {
+      facts.heard = facts.contact = facts.now += Milliseconds(100);
+      facts.address_until =
+          facts.leads ? facts.now + times.renewal_window + facts.stretch : Monotonic{};
+      arbiter.update(state, facts);
+    }
+  };
+  facts.leads = true;
+  pass(50);
+  EXPECT_GT(arbiter.renew_until(), facts.now + times.stretch());
+  facts.leads = false;
+  pass(1);
+  EXPECT_LE(arbiter.renew_until(), facts.now);
+  pass(20);
+  EXPECT_FALSE(arbiter.holds());
+}
+
 } // namespace
 } // namespace weir::watchdog
