@@ -58,5 +58,13 @@ TEST(deadtime, a_silent_holder_is_replaced_after_it_and_a_stopped_one_at_once) {
   }
 }
 
+TEST(deadtime, members_that_start_together_have_the_vip_within_four_seconds) {
+  for (const int members : {2, 3}) {
+    WorldPlan plan = plan_with_members(members);
+    plan.times.grace = Milliseconds(27000);
+    EXPECT_LT(World(1, plan).time_to_first_holder().count(), 4000) << members << " members";
+  }
+}
+
 } // namespace
 } // namespace weir::sim

@@ -552,6 +552,15 @@ Milliseconds World::outage_after(Fault fault) {
   return wrong_.empty() ? std::chrono::ceil<Milliseconds>(longest) : kRun;
 }
 
+Milliseconds World::time_to_first_holder() {
+  for (auto& machine : machines_) machine->link.slow = 0;
+  store_.punctual = true;
+  const Monotonic begin = time_.now();
+  while (holder_ < 0 && time_.now() < begin + plan_.trouble)
+    time_.run_until(time_.now() + Milliseconds(100), [this] { check(); });
+  return std::chrono::ceil<Milliseconds>(time_.now() - begin);
+}
+
 std::string World::run() {
   const Monotonic begin = time_.now();
   time_.in(Milliseconds(3000), [this] { trouble(); });

@@ -45,6 +45,8 @@ public:
   // One lasting fault of the VIP's holder, in a quiet cluster. Returns the longest time without a
   // holder that can serve, or the whole run if something went wrong.
   Milliseconds outage_after(Fault fault);
+  // The time from the start of all machines to the first holder.
+  Milliseconds time_to_first_holder();
 
   struct Tally {
     int decisions = 0, terms = 0, promotions = 0, address_moves = 0;

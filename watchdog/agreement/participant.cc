@@ -114,13 +114,17 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
     const bool legacy = legacy_seen_ != Monotonic{} && now - legacy_seen_ < 2 * settings_.times.ttl;
     address_wait_ = address_wait(cluster_.leader->clean, legacy, settings_.times);
     // The store may have lost its data before this start, and with it the lease of a holder.
-    if (!cluster_.leader->clean && settings_.times.stretch() > Milliseconds::zero())
-      address_wait_ = std::max(
-          address_wait_, std::chrono::ceil<Milliseconds>(started_at_ + longest_right() - now));
+    const bool has_long_rights = settings_.times.stretch() > Milliseconds::zero();
+    absent_holder_wait_ = !cluster_.leader->clean && has_long_rights
+                              ? std::chrono::ceil<Milliseconds>(started_at_ + longest_right() - now)
+                              : Milliseconds::zero();
     waited_ = now;
     roster_.forget();
   }
   if (!ours) term_ = 0;
+  // A member that has registered here holds no right from an earlier store.
+  if (std::cmp_equal(cluster_.members.size() + cluster_.left.size(), settings_.keys.members))
+    absent_holder_wait_ = Milliseconds::zero();
   note_dissent(now);
   watch();
   deliver();
@@ -222,7 +226,8 @@ void Participant::wait_for_address(Monotonic now) {
   const auto passed = std::chrono::floor<Milliseconds>(now - waited_);
   if (passed <= Milliseconds::zero()) return;
   waited_ += passed;
-  address_wait_ -= std::min({passed, kLongestTurn, address_wait_});
+  for (Milliseconds* left : {&address_wait_, &absent_holder_wait_})
+    *left -= std::min({passed, kLongestTurn, *left});
 }
 
 void Participant::settle_wishes(Monotonic now) {
@@ -261,8 +266,7 @@ std::optional<Transaction> Participant::next_write(Monotonic now) {
     if (auto own = own_record()) return own;
   }
   if (step_.act == LeadershipAct::Release)
-    return release(settings_.keys, cluster_.leader->term, settings_.self,
-                   address_wait_ == Milliseconds::zero());
+    return release(settings_.keys, cluster_.leader->term, settings_.self, has_waited());
   if (farewell_) return farewell(now);
   if (pause_stamp_ > cluster_.pause_stamp)
     return put_if_unchanged({settings_.keys.pause(), std::to_string(pause_stamp_)},
@@ -366,7 +370,7 @@ bool Participant::leads() const {
 }
 
 bool Participant::may_hold_address() const {
-  return leads() && address_wait_ == Milliseconds::zero();
+  return leads() && has_waited();
 }
 
 Monotonic Participant::address_until() const {

@@ -143,6 +143,10 @@ private:
 
   // Of any member, including the life of its address.
   Milliseconds longest_right() const { return settings_.times.ttl + settings_.times.stretch(); }
+  // No predecessor can still have the address.
+  bool has_waited() const {
+    return std::max(address_wait_, absent_holder_wait_) <= Milliseconds::zero();
+  }
   void outlive_store(Monotonic now);
   void note_dissent(Monotonic now);
   bool was_outvoted(const Decision& decision, Monotonic now) const;
@@ -192,8 +196,9 @@ private:
   Revision term_ = 0; // 0: the key is not ours
   Revision given_up_ = 0;
   Milliseconds address_wait_{0}; // left of it
-  Monotonic waited_{};           // up to then
-  Monotonic legacy_seen_{};      // when a member of release 0.1.0 was last present
+  Milliseconds absent_holder_wait_{0};
+  Monotonic waited_{};      // up to then
+  Monotonic legacy_seen_{}; // when a member of release 0.1.0 was last present
   Monotonic blind_since_{};
   Resignation resignation_ = Resignation::None; // the first reason in this term
   std::string_view unfit_;
