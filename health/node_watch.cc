@@ -273,7 +273,9 @@ void NodeWatch::store_replay_obstacle() {
     if (id != node_ && observations_.read(id, other) && other.in_recovery == 0)
       others.push_back(other);
   }
-  seen_.replication.replay_obstacle.assign(replay_obstacle(seen_, others));
+  const std::string obstacle = replay_obstacle(seen_, others);
+  seen_.replication.replay_obstacle.assign(obstacle);
+  seen_.replication.has_low_parameter = !obstacle.empty() && obstacle != kUnexplainedPause;
 }
 
 void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {

@@ -16,9 +16,7 @@ std::string replay_obstacle(const shmem::Observation& standby,
     if (is_primary && (primary == nullptr || other.timeline > primary->timeline)) primary = &other;
   }
   if (primary == nullptr || primary->timeline < standby.timeline)
-    return own.replay_paused
-               ? "has paused its replay, possibly for a parameter that is too low. See its log"
-               : "";
+    return std::string(own.replay_paused ? kUnexplainedPause : "");
   return parameter_obstacle(own, primary->replication);
 }
 

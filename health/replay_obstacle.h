@@ -3,10 +3,14 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "common/shmem/observations.h"
 
 namespace weir::health {
+
+inline constexpr std::string_view kUnexplainedPause =
+    "has paused its replay, possibly for a parameter that is too low. See its log";
 
 // Completes "node 1 ...", with the remedy. Empty if nothing is wrong. `others` are the last
 // observations of the other nodes, also of those that are down.

@@ -67,7 +67,8 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
                        request.node);
   if (!members.alone() && !members.leads()) return "etcd has no quorum";
   const shmem::Observation target = cluster_.nodes.observations().at(NodeId(request.node).index());
-  if (request.action == NodeAction::PromoteStandby && !target.replication.can_replay())
+  // The operator who names a standby may have paused it, so only a known obstacle counts.
+  if (request.action == NodeAction::PromoteStandby && target.replication.has_low_parameter)
     return fmt::format("node {} {}. A promotion could shut it down; FORCE overrides this check",
                        request.node, target.replication.replay_obstacle.view());
   const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||

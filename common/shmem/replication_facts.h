@@ -41,6 +41,7 @@ struct ReplicationFacts {
   std::int64_t apply_delay_ms = 0;
   bool replay_paused = false;
   FixedText<200> replay_obstacle; // see health/replay_obstacle.h
+  bool has_low_parameter = false; // is known to be that obstacle
   std::uint64_t replayed = 0;
   // After a restart, its position is too low until it has replayed the WAL on its disk.
   bool knows_wal_end = false;

@@ -57,6 +57,14 @@ TEST_F(ServerProgressTest, failover_is_blocked_until_a_standby_has_the_primarys_
               [&] { return bool(has_text(console("PROMOTE NODE 2").message, kCause)); });
 }
 
+TEST_F(ServerProgressTest, an_operator_can_promote_a_paused_standby_of_an_unknown_primary) {
+  sql(1, "SELECT pg_wal_replay_pause()");
+  cluster_.stop(0);
+  start({{"auto_promote", "off"}});
+  expect_soon("the promotion", [&] { return console("PROMOTE NODE 1").ok(); });
+  EXPECT_FALSE(is_standby(1));
+}
+
 TEST_F(ServerProgressTest, a_candidate_that_fails_does_not_block_the_next) {
   start_synchronous();
   ASSERT_TRUE(insert());
