@@ -27,7 +27,8 @@ class DiscoveryPlanner {
 public:
   DiscoveryPlanner(const config::Discovered& discovered, const DiscoveryMemory& memory,
                    const DiscoveryFacts& facts)
-      : facts_(facts), memory_(memory), plan_{discovered, {{}, memory.removed}, {}, {}},
+      : facts_(facts),
+        memory_(memory), plan_{discovered, {{}, memory.removed, {}, memory.members}, {}, {}},
         has_primary_(facts.view.has(facts.view.primary) &&
                      facts.view.at(facts.view.primary).usable()) {}
 
@@ -54,20 +55,62 @@ private:
   }
   bool is_discovered(int id) const { return plan_.discovered.nodes.contains(id); }
 
+  bool is_named(int id) const {
+    return !is_discovered(id) ||
+           plan_.discovered.entry_servers.contains(plan_.discovered.nodes.at(id).server);
+  }
+
   // The servers that the operator has named define the cluster. The stored identifier applies
   // while they agree with it or do not answer.
   std::uint64_t cluster_system() {
+    const std::uint64_t stored = plan_.discovered.system;
+    const bool works = has_primary_ && seen(facts_.view.primary).system == stored;
     std::vector<std::uint64_t> named;
     for (int id = 0; id < facts_.view.count; ++id) {
-      const bool is_named = !is_discovered(id) || plan_.discovered.entry_servers.contains(
-                                                      plan_.discovered.nodes.at(id).server);
-      if (!is_named || seen(id).system == 0) continue;
+      if (!is_named(id) || seen(id).system == 0) continue;
+      const std::string server = fmt::format("{}:{}", seen(id).hostname.view(), seen(id).port);
+      if (seen(id).system == stored) plan_.memory.members.insert(server);
       if (id == facts_.view.primary) return seen(id).system;
-      named.push_back(seen(id).system);
+      // Somebody has run initdb on a member, which is no choice of another cluster.
+      if (!works || !plan_.memory.members.contains(server)) named.push_back(seen(id).system);
     }
-    const std::uint64_t stored = plan_.discovered.system;
     if (!named.empty()) return std::ranges::count(named, stored) > 0 ? stored : named.front();
-    return facts_.view.count > 0 ? stored : system_of_candidates();
+    return facts_.view.count > 0 ? successor_of(stored) : system_of_candidates();
+  }
+
+  // The cluster that has replaced a recreated or upgraded one in DNS, or else `stored`.
+  std::uint64_t successor_of(std::uint64_t stored) {
+    bool is_listed = false;
+    for (int id = 0; id < facts_.view.count; ++id) {
+      if (facts_.view.at(id).port == 0) continue;
+      if (is_named(id)) return stored;
+      if (seen(id).system != 0 && seen(id).system != stored) continue; // it is removed anyway
+      if (seen(id).belief != shmem::Belief::Down) return stored;
+      is_listed |= std::ranges::count(facts_.candidates, plan_.discovered.nodes.at(id).server,
+                                      &DiscoveryCandidate::server) > 0;
+    }
+    plan_.memory.silent_since = memory_.silent_since.value_or(facts_.now);
+    const bool is_gone = !is_listed && facts_.source_works &&
+                         facts_.now - *plan_.memory.silent_since >= kRemovalDelay;
+    const auto is_primary = [](const DiscoveryCandidate& one) {
+      return one.origin == Origin::Source && one.identity && !one.identity->standby;
+    };
+    // An address that has not answered may be a server of the old cluster.
+    const auto is_unknown = [this](const DiscoveryCandidate& one) {
+      return one.origin == Origin::Source && !one.identity &&
+             !is_node_address(facts_.view, one.server);
+    };
+    if (!is_gone || std::ranges::none_of(facts_.candidates, is_primary) ||
+        std::ranges::any_of(facts_.candidates, is_unknown))
+      return stored;
+    const std::uint64_t found = system_of_candidates();
+    if (found == 0 || found == stored) return stored;
+    plan_.changes.push_back(fmt::format(
+        "no node has answered for {} s, and backend_discovery_host lists only another cluster, "
+        "which replaces the earlier one (system identifier {} instead of {})",
+        kRemovalDelay.count(), found, stored));
+    is_replaced_ = true;
+    return found;
   }
 
   // Without any node, the candidates must agree.
@@ -117,6 +160,7 @@ private:
 
   // Empty if the node stays.
   std::string reason_for_removal(int id, const config::ServerAddress& server) {
+    if (is_replaced_) return "its cluster was replaced";
     if (seen(id).system != 0 && seen(id).system != plan_.discovered.system)
       return "it belongs to another cluster now";
     if (!has_primary_ || id == facts_.view.primary) return {};
@@ -205,6 +249,7 @@ private:
   const DiscoveryMemory& memory_;
   DiscoveryPlan plan_;
   const bool has_primary_;
+  bool is_replaced_ = false; // the cluster of all known nodes
 };
 
 } // namespace

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,8 @@ struct DiscoveryFacts {
 struct DiscoveryMemory {
   std::map<config::ServerAddress, Monotonic> missing_since;
   std::map<int, config::ServerAddress> removed; // by the number that the server had
+  std::optional<Monotonic> silent_since;        // no node of the cluster has answered since
+  std::set<std::string> members; // the configured servers that were seen in the cluster
 };
 
 struct DiscoveryPlan {

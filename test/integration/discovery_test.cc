@@ -386,6 +386,24 @@ TEST_F(DiscoveryDnsTest, the_name_alone_is_enough_and_a_promotion_is_followed) {
   expect_write();
 }
 
+TEST_F(DiscoveryDnsTest, a_recreated_cluster_replaces_the_one_that_is_gone) {
+  names_->set_dns({"127.0.0.1"});
+  start({{"backend_hostname0", ""},
+         {"backend_port0", ""},
+         {"backend_weight0", ""},
+         {"backend_discovery_port", std::to_string(cluster_->port(0))}});
+  expect_write();
+  cluster_->stop(0);
+  start_pod(3, false);
+  names_->set_dns({"127.0.0.3"});
+  const std::string conninfo = weir_->conninfo("postgres", "postgres");
+  expect_soon(
+      "the new cluster serves",
+      [&] { return Connection(conninfo).exec("SELECT inet_server_addr()").value() == "127.0.0.3"; },
+      kRemovalPatience);
+  EXPECT_TRUE(weir_->logged("its cluster was replaced"));
+}
+
 TEST_F(DiscoveryDnsTest, a_service_address_of_the_primary_is_not_added_again) {
   start_pod(2);
   Connection(cluster_->conninfo(0, "postgres"))

@@ -297,6 +297,62 @@ TEST(DiscoveryPlan, candidates_of_several_clusters_need_a_choice) {
   EXPECT_NE(world.problem.find("several clusters"), std::string::npos);
 }
 
+TEST(DiscoveryPlan, a_cluster_is_replaced_only_when_it_is_gone_and_dns_agrees) {
+  using W = DiscoveryWorld;
+  const struct {
+    const char* name;
+    std::function<void(W&)> change;
+    const char* nodes;
+  } rows[] = {
+      {"recreated", [](W&) {}, "0b1c"},
+      {"a node answers", [](W& w) { w.seen[0].belief = shmem::Belief::Up; }, "0a"},
+      {"a node is suspect", [](W& w) { w.seen[0].belief = shmem::Belief::Doubtful; }, "0a"},
+      {"a node is listed",
+       [](W& w) {
+         w.candidates.push_back({{"a", 5432}});
+       },
+       "0a"},
+      {"an address is silent",
+       [](W& w) {
+         w.candidates.push_back({{"d", 5432}});
+       },
+       "0a"},
+      {"two clusters",
+       [](W& w) {
+         w.offer("d", {2, 9});
+       },
+       "0a"},
+      {"no primary", [](W& w) { w.candidates.erase(w.candidates.begin()); }, "0a"},
+      {"DNS fails", [](W& w) { w.source_works = false; }, "0a"},
+  };
+  for (const auto& [name, change, nodes] : rows) {
+    SCOPED_TRACE(name);
+    W world;
+    world.file = "backend_discovery = dns\n";
+    world.discovered = {kOurSystem, {{0, {{"a", 5432}}}}, {}};
+    world.candidates.clear();
+    world.sync();
+    world.stop(0);
+    world.offer("b", {1, 5});
+    world.offer("c", {1, 6, true});
+    change(world);
+    EXPECT_EQ(world.plan(), "0a");
+    EXPECT_EQ(world.plan(kRemovalDelay - 1s), "0a");
+    EXPECT_EQ(world.plan(1s), nodes);
+  }
+}
+
+TEST(DiscoveryPlan, initdb_on_a_configured_standby_does_not_replace_a_working_cluster) {
+  DiscoveryWorld world;
+  world.view->primary = 1;
+  EXPECT_EQ(world.plan(), "1a");
+  world.seen[0].system = 1;
+  EXPECT_EQ(world.plan(), "1a");
+  EXPECT_EQ(world.discovered.system, kOurSystem);
+  world.seen[0].hostname.assign("chosen by a reload");
+  EXPECT_EQ(world.plan(), "");
+}
+
 TEST(DiscoveryPlan, configured_nodes_displace_discovered_ones) {
   const config::Discovered before{
       kOurSystem, {{1, {{"a", 5432}}}, {2, {{"b", 5432}}}, {3, {{"c", 5432}}}}, {}};
