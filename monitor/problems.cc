@@ -34,6 +34,9 @@ void add_no_primary(const Snapshot& now, Problems& out) {
   std::string next_step(now.failover.progress.view());
   if (std::ranges::all_of(now.nodes, &NodeState::unreachable))
     next_step = "No server answers. Start the servers, or repair the network to them.";
+  if (next_step.empty() && now.failover.has_patroni)
+    next_step = "Patroni chooses the next primary. If none appears, run \"patronictl list\", and "
+                "choose one with \"patronictl failover\".";
   if (next_step.empty())
     next_step = fmt::format(
         "Automatic failover is {}. Start the primary, or {}.", now.failover_mode,
@@ -77,13 +80,17 @@ void check_commits(const shmem::FailoverStatus& now, Problems& out) {
 // Reports one problem at most, because each of these states explains the later ones.
 void check_node_state(const Snapshot& now, const NodeState& node, Problems& out) {
   const std::string reason = reason_suffix(node.reason);
+  const bool has_patroni = now.failover.has_patroni;
+  if (node.second_primary && has_patroni) return add<SecondPatroniPrimary>(out, node.id);
   if (node.second_primary) return add<SecondPrimary>(out, node.id);
+  if (node.fenced && has_patroni) return add<FencedUnderPatroni>(out, node.id);
   if (node.fenced) return add_fenced(now, node, out);
   if (node.status == "unknown") return add<NodeUnchecked>(out, node.id, reason);
   if (node.status == "down" && !node.former_primary) return add<StandbyDown>(out, node.id, reason);
   if (node.status == "drained" || node.status == "detached")
     return add<NodeWithdrawn>(out, node.id, node.status, reason);
   if (!node.up()) return add<NodeNotUp>(out, node.id, node.status, reason);
+  if (node.not_following && has_patroni) return add<NotFollowingUnderPatroni>(out, node.id, reason);
   if (node.not_following) return add<NodeNotFollowing>(out, node.id, reason);
   if (node.saturated) return add<NodeFull>(out, node.id, reason);
   if (node.failed_queries > 0) add<CheckQueryFails>(out, node.id);

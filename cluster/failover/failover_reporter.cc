@@ -46,6 +46,7 @@ void FailoverReporter::follow_leader(shmem::FailoverStatus& status) {
 void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
   if (const std::string problem = keeper_.problem(); !problem.empty())
     status.synchronous_problem.assign("synchronous_mode: " + problem);
+  status.has_patroni = cluster_.managed_by_patroni();
   status.lost_commits.assign(change_.fork().loss());
   const NodeId primary(cluster_.view().primary);
   if (!primary.known() || cluster_.nodes.awaits_checks()) {

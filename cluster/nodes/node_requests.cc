@@ -91,10 +91,12 @@ void NodeRequests::finish_attaching() {
     if (!is_checked && monotonic_now() < one.since + kRecheckPatience) {
       attaching_.push_back(std::move(one));
     } else if (is_checked && seen.in_recovery == 0 && is_replaced_primary(cluster_.view(), node)) {
+      const char* remedy = cluster_.managed_by_patroni()
+                               ? "let Patroni demote it, or run \"patronictl reinit\""
+                               : "run \"pgweir rejoin\" on its machine, which also attaches it";
       refuse_request(one.request, one.answer,
-                     fmt::format("node {} is not a standby, and node {} is the primary: run "
-                                 "\"pgweir rejoin\" on its machine, which also attaches it",
-                                 node, cluster_.view().primary));
+                     fmt::format("node {} is not a standby, and node {} is the primary: {}", node,
+                                 cluster_.view().primary, remedy));
     } else {
       attach(one.request, one.answer);
     }
@@ -113,14 +115,14 @@ void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answe
 
 // Detaching the primary is a switchover to the best standby.
 void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answer) {
-  if (!cluster_.config().auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost))
-    return refuse_request(request, answer,
-                          "it is the primary, and auto_promote is off; choose the new "
-                          "primary with SWITCHOVER TO or pcp_promote_node -s");
   if (cluster_.managed_by_patroni())
     return refuse_request(
         request, answer,
         "it is the primary, and Patroni manages the servers: change the primary with patronictl");
+  if (!cluster_.config().auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost))
+    return refuse_request(request, answer,
+                          "it is the primary, and auto_promote is off; choose the new "
+                          "primary with SWITCHOVER TO or pcp_promote_node -s");
   const int target =
       successor(cluster_.view(), cluster_.nodes.observations(), cluster_.failover_policy());
   if (target < 0)

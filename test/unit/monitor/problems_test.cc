@@ -40,6 +40,24 @@ TEST(Problems, APromotionIsAdvisedOnlyIfAServerAnswers) {
   EXPECT_NE(find_problems(now).at(0).message.find("No server answers"), std::string::npos);
 }
 
+TEST(Problems, UnderPatroniTheFixesAreItsCommands) {
+  const std::vector<std::function<void(Snapshot&)>> faults{
+      [](Snapshot& s) { s.nodes[0].primary = false; },
+      [](Snapshot& s) { s.nodes[1].second_primary = true; },
+      [](Snapshot& s) { s.nodes[1].fenced = true; },
+      [](Snapshot& s) { s.nodes[1].not_following = true; }};
+  for (const auto& fault : faults) {
+    Snapshot now = healthy();
+    now.failover_mode = "off";
+    now.failover.has_patroni = true;
+    fault(now);
+    const std::string message = find_problems(now).at(0).message;
+    EXPECT_NE(message.find("patronictl list"), std::string::npos) << message;
+    EXPECT_EQ(message.find("PROMOTE"), std::string::npos) << message;
+    EXPECT_EQ(message.find("rejoin"), std::string::npos) << message;
+  }
+}
+
 TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
   struct Case {
     const char* expected;
