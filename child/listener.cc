@@ -196,6 +196,9 @@ void Listener::accept_from(std::size_t index) {
                         SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (!fd.valid()) {
     if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
+      if (errno == EMFILE || errno == ENFILE)
+        services_.runtime.context().mapping->status().lacked_descriptors_at_ms =
+            monotonic_milliseconds(now);
       exhausted(std::strerror(errno), kExhaustedPause);
     }
     return;

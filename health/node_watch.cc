@@ -352,6 +352,8 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
                    node_, fresh->text);
     if (fresh->answer == shmem::Answer::Ok)
       seen_.certificate_expires_at = fresh->certificate_expires_at;
+    if (fresh->answer == shmem::Answer::Ok) context_.mapping->status().has_logged_in = true;
+    seen_.tls_failed = fresh->tls_failed;
     last_fresh_ = fresh->answer;
     last_text_ = fresh->text;
     fresh_at_ = loop_.now();

@@ -159,6 +159,8 @@ void check_clients(const Snapshot& now, Problems& out) {
   const auto limit = static_cast<double>(now.max_clients);
   if (limit > 0 && static_cast<double>(now.clients) / limit > kMaxClientRatio)
     add<ClientLimit>(out, now.clients, now.max_clients);
+  if (now.full_children > 0 || now.lacks_descriptors)
+    add<DescriptorLimit>(out, now.client_capacity);
   if (now.waiting_seconds >= kMaxWaitingSeconds) add<ClientsWaiting>(out, now.waiting_seconds);
   if (now.recent_login_failures > kMaxLoginFailures)
     add<LoginFailures>(out, now.recent_login_failures);

@@ -1,5 +1,7 @@
 #include "monitor/readiness.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace weir::monitor {
@@ -22,6 +24,17 @@ bool lacks_budget(const Snapshot& now) {
   return lacks;
 }
 
+// A node is up even if it refuses the check. Clients have their own passwords, but not their own
+// TLS settings.
+std::string missing_login(const Snapshot& now) {
+  const auto first = std::ranges::find_if(now.nodes, &NodeState::up);
+  if (now.has_logged_in || first == now.nodes.end()) return {};
+  const auto may_serve = [](const NodeState& node) { return node.up() && !node.tls_failed; };
+  if (!now.requires_login && std::ranges::any_of(now.nodes, may_serve)) return {};
+  return fmt::format("no login to a server has succeeded yet; node {}: {}", first->id,
+                     first->reason);
+}
+
 } // namespace
 
 std::string why_not_ready(const Snapshot& now) {
@@ -30,9 +43,12 @@ std::string why_not_ready(const Snapshot& now) {
   // Clients wait for a drained node, so a load balancer must keep sending them.
   const auto serves = [](const NodeState& node) { return node.up() || node.drain.active(); };
   if (now.needs_nodes && std::ranges::none_of(now.nodes, serves)) return "no node is up";
+  if (std::string text = now.needs_nodes ? missing_login(now) : ""; !text.empty()) return text;
   if (lacks_budget(now)) return "this proxy has no part of the connection budget";
   if (!now.login_problem.empty()) return "clients cannot log in: " + now.login_problem;
   if (now.at_client_limit) return "clients cannot log in: max_client_conn is reached";
+  if (now.full_children == now.children)
+    return "clients cannot log in: the limit of open files is reached";
   return {};
 }
 

@@ -58,6 +58,19 @@ bool is_at_client_limit(const config::Config& config, shmem::Mapping& mapping) {
          logged_in >= config.max_client_conn - config.reserved_connections;
 }
 
+void add_descriptor_use(shmem::Mapping& mapping, Snapshot& out) {
+  out.client_capacity = mapping.status().client_capacity;
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    const shmem::ChildRow& row = mapping.child_row(slot);
+    const std::int64_t logged_in = std::int64_t{row.clients} - row.unauthenticated;
+    if (row.running() && out.client_capacity > 0 && logged_in >= out.client_capacity)
+      ++out.full_children;
+  }
+  const std::int64_t lacked_at = mapping.status().lacked_descriptors_at_ms;
+  out.lacks_descriptors = lacked_at != 0 && monotonic_milliseconds(monotonic_now()) - lacked_at <
+                                                1000 * std::int64_t{kWindowSeconds};
+}
+
 void add_pooler_state(const config::Config& config, shmem::Mapping& mapping, Snapshot& out) {
   const auto state = std::make_unique<shmem::PoolerState>();
   if (!mapping.pooler().read(*state)) return;
@@ -185,6 +198,10 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   add_budget(out);
   add_pooler_state(config, mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
+  add_descriptor_use(mapping_, out);
+  const bool has_check_user = !config.sr_check_user.empty() || !config.health_check_user.empty();
+  out.has_logged_in = status.has_logged_in || !has_check_user;
+  out.requires_login = config.readiness_requires_login;
   out.isolated = refuses_clients(mapping_.watchdog());
   out.needs_nodes = config::has_nodes(config) || config.settings.databases.empty();
   mapping_.login_problem().read(login_problem_);
@@ -264,6 +281,7 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.changed_at = node.changed_at;
     if (shmem::Observation seen; mapping_.observations().read(id, seen)) {
       state.failed_queries = seen.failed_queries;
+      state.tls_failed = seen.tls_failed;
       if (seen.certificate_expires_at != 0)
         snapshot.certificates.push_back(
             {security::kNodeCertificate, state.address, seen.certificate_expires_at});

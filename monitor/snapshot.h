@@ -40,6 +40,7 @@ struct NodeState {
   bool unreachable = false;
   bool in_transition = false;
   bool saturated = false;
+  bool tls_failed = false;     // at its last health check
   std::int64_t changed_at = 0; // its status or role, in seconds since the epoch
   shmem::Drain drain;
   std::uint64_t connections = 0;
@@ -139,10 +140,15 @@ struct Snapshot {
   std::int64_t lag_limit_us = 0;    // delay_threshold_by_time
   bool shutting_down = false;       // the children still run, but accept no clients
   bool at_client_limit = false;
-  bool isolated = false;     // a watchdog member that refuses clients
-  bool needs_nodes = true;   // false if only [databases] entries with host= are served
-  std::string login_problem; // see shmem::LoginProblem
-  std::string not_ready;     // see why_not_ready()
+  std::int64_t client_capacity = 0; // of each child, by the limit of open files
+  std::uint64_t full_children = 0;  // of `children`, those that have reached it
+  bool lacks_descriptors = false;   // a client was turned away for that in the last kWindowSeconds
+  bool has_logged_in = true;        // to some node, since the start
+  bool requires_login = false;      // readiness_requires_login
+  bool isolated = false;            // a watchdog member that refuses clients
+  bool needs_nodes = true;          // false if only [databases] entries with host= are served
+  std::string login_problem;        // see shmem::LoginProblem
+  std::string not_ready;            // see why_not_ready()
   // From History:
   std::uint64_t recent_login_failures = 0; // in the last kWindowSeconds
   std::int64_t waiting_seconds = 0;        // for how long there have always been waiting clients

@@ -118,6 +118,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   WEIR_TRY(shared_.create(context_, inputs));
   count_violations_in(&context_.mapping->status().events.internal_errors);
   context_.mapping->status().started_at = epoch_seconds(wall_now());
+  context_.mapping->status().client_capacity = context_.client_capacity;
   context_.mapping->status().parent_pid = getpid();
   // After a crash, the VIP stays on this machine for a moment. Its new clients would be stranded.
   if (config_->use_watchdog && has_address(config_->delegate_ip))

@@ -285,6 +285,8 @@ std::optional<Error> ClientLogin::admission_error() const {
   if (row.clients - row.unauthenticated + (pending_ ? 1 : 0) >
       context.client_capacity +
           (admin::is_console(identity_.database) ? process::kSpareClients / 2 : 0)) {
+    context.mapping->status().lacked_descriptors_at_ms =
+        monotonic_milliseconds(services_.runtime.loop().now());
     return make_fatal(
         sqlstate::kTooManyConnections, "Sorry, too many clients already",
         fmt::format("The limit of open files allows {} clients in each child process.",

@@ -39,6 +39,8 @@ void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
   update_gate(backend.home->key, failure);
   if (failure != nullptr) return finish(attempt, Outcome::LoginFailed, *failure);
   log_server_opened(services_.runtime, backend);
+  if (backend.servers()->replicates())
+    services_.runtime.context().mapping->status().has_logged_in = true;
   services_.roles.offer(backend.key(), attempt.waiting.secret);
   identify(attempt);
 }

@@ -100,6 +100,11 @@ struct ServerStatus {
   // By a hash of the database: until when code may have run DDL that no child has looked for. In
   // microseconds on the monotonic clock.
   std::array<std::atomic<std::int64_t>, 64> ddl_suspected_until{};
+  // A check or a client has logged in to a node since the start. Health and the children set it.
+  std::atomic<bool> has_logged_in{false};
+  // When a child last had no file descriptor for a client, on the monotonic clock; 0: never.
+  std::atomic<std::int64_t> lacked_descriptors_at_ms{0};
+  std::atomic<std::int64_t> client_capacity{0}; // of each child, by its descriptors; the parent's
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection

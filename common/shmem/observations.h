@@ -101,6 +101,9 @@ struct Observation {
   std::int64_t certificate_expires_at = 0; // of the server's TLS chain, in epoch seconds; 0: none
   bool several_servers = false;            // its address leads to more than one server
   std::int64_t storage_wait_ms = 0;        // see health/storage_watch.h
+  bool tls_failed = false;                 // for the last new connection
+  bool forwarded = false;                  // these two: see ServerEndpoint
+  bool balances = false;
   ReplicationFacts replication;
 
   bool storage_stalled() const { return storage_wait_ms >= 8000; }

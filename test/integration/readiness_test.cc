@@ -1,8 +1,12 @@
 // /readyz follows whether clients can log in, without the help of any client.
 #include <gtest/gtest.h>
 
+#include <csignal>
+#include <list>
+
 #include "test/support/http_port.h"
 #include "test/support/ini_fixture.h"
+#include "test/support/open_files.h"
 
 namespace weir::test {
 namespace {
@@ -82,6 +86,48 @@ TEST_F(ReadinessTest, a_busy_pool_is_ready_but_a_full_client_limit_is_not) {
 TEST_F(ReadinessTest, a_pgbouncer_ini_needs_no_nodes) {
   const IniPgweir weir(cluster, "app = @0", "http_port = " + http.number());
   http.expect_ready();
+}
+
+TEST_F(ReadinessTest, a_new_instance_can_wait_for_its_first_login) {
+  Pgweir weir(cluster,
+              {{"http_port", http.number()},
+               {"sr_check_user", "'weir_scram'"},
+               {"sr_check_password", "'wrong'"},
+               {"auth_type", "trust"}},
+              Pgweir::Unstarted{});
+  weir.start();
+  http.expect_ready(); // clients have their own passwords
+  weir.set("readiness_requires_login", "on");
+  weir.reload();
+  http.expect_not_ready("no login to a server has succeeded yet; node 0");
+  EXPECT_TRUE(http.replies("/readyz", "password authentication failed"));
+  EXPECT_TRUE(http.replies("/healthz", " 200 "));
+  weir.set("sr_check_password", "'scram secret'");
+  weir.reload();
+  http.expect_ready();
+}
+
+TEST_F(ReadinessTest, fails_if_tls_has_failed_with_every_server_since_the_start) {
+  Pgweir weir(cluster, {{"http_port", http.number()}, {"server_tls_sslmode", "require"}},
+              Pgweir::Unstarted{});
+  weir.launch();
+  http.expect_not_ready("TLS failed");
+}
+
+TEST_F(ReadinessTest, the_limit_of_open_files_is_a_problem) {
+  Pgweir weir(cluster, {{"http_port", http.number()}, {"num_init_children", "1"}},
+              Pgweir::Unstarted{});
+  ChildProcess process = start_with_open_files(weir, 100);
+  http.expect_ready();
+  std::list<Connection> clients;
+  while (clients.size() < 100 && clients.emplace_back(weir.conninfo()).ok()) {
+  }
+  http.expect_not_ready("the limit of open files is reached");
+  EXPECT_TRUE(http.replies("/api/v1/status", "descriptor_limit"));
+  clients.clear();
+  http.expect_ready();
+  process.signal(SIGINT);
+  EXPECT_EQ(process.wait(), 0);
 }
 
 } // namespace

@@ -72,6 +72,8 @@ TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
       {"critical failover_blocked;", [](Snapshot& s) { s.failover_mode = "blocked"; }},
       {"warning failover_paused;", [](Snapshot& s) { s.failover_mode = "paused"; }},
       {"warning paused;", [](Snapshot& s) { s.paused_databases = {""}; }},
+      {"warning descriptor_limit;", [](Snapshot& s) { s.full_children = 1; }},
+      {"warning descriptor_limit;", [](Snapshot& s) { s.lacks_descriptors = true; }},
       {"warning database_disabled;", [](Snapshot& s) { s.disabled_databases = {"app"}; }},
       {"critical second_primary;",
        [](Snapshot& s) { s.nodes[1].second_primary = s.nodes[1].fenced = true; }},
