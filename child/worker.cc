@@ -225,6 +225,7 @@ void Worker::on_wake() {
   }
   if (recalled.any()) service_client_.budget().revoke_idle();
   close_recalled();
+  addresses_.on_wake();
   service_client_.on_wake();
   backends_.hand_over().check();
   backends_.obey_ledger();
@@ -269,6 +270,8 @@ void Worker::refresh_nodes() {
     if (change.no_logins[index]) backends_.give_up_logins(node);
     if (change.recovered[index]) backends_.node_is_back(node);
   }
+  addresses_.refresh_sightings();
+  backends_.check_addresses();
   if (change.primary_changed) catalog_lookup_.primary_changed();
   // The new primary may not have replayed the last catalog changes of the old one.
   if (change.primary_replaced) resolver_.catalog_changed();
@@ -276,6 +279,13 @@ void Worker::refresh_nodes() {
   sessions_.for_each([&](ClientSession& session) { session.nodes_changed(change.grown); });
   waiters_.wake();
   node_work_.update();
+}
+
+void Worker::on_address_moved(bool replaced) {
+  backends_.check_addresses();
+  if (replaced) resolver_.catalog_changed();
+  shared_listener_.nodes_changed();
+  sessions_.for_each([](ClientSession& session) { session.nodes_changed(false); });
 }
 
 void Worker::stop(Runtime::Phase how) {
@@ -321,6 +331,7 @@ void Worker::tick() {
   logins_.expire(now,
                  [this](const DatabaseTarget& target) { return backends_.forget_pair(target); });
   groups_.forget_unused();
+  cluster_.endpoints().forget_unused();
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
   hba_hosts_.refresh();
   probes_.sweep();

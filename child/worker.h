@@ -2,6 +2,7 @@
 // changes and a one-second tick. Nothing in a subfolder includes it.
 #pragma once
 
+#include "child/backend/address_watch.h"
 #include "child/backend/client_sampler.h"
 #include "child/backend/role_finder.h"
 #include "child/balancer.h"
@@ -79,6 +80,7 @@ private:
   void on_session_removed();
   void keep_reported_parameters(const LoginInfo& info);
   void refresh_nodes();
+  void on_address_moved(bool replaced);
   void close_recalled();
   void stop(Runtime::Phase how);
   void tick();
@@ -108,11 +110,13 @@ private:
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
   const PoolServices pool_services_{backend_services_, rows_,  logins_, access_,
-                                    siblings_,         roles_, usage_};
+                                    siblings_,         roles_, usage_,  addresses_};
   BackendCache backends_{pool_services_};
 
   ServiceClient service_client_{backend_services_};
   RoleFinder roles_{backend_services_, service_client_};
+  AddressWatch addresses_{backend_services_, service_client_,
+                          [this](bool replaced) { on_address_moved(replaced); }};
   ClientSampler client_sampler_{backend_services_, service_client_};
   LookupMonitor lookup_monitor_{backend_services_, service_client_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};

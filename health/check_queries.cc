@@ -299,9 +299,12 @@ constexpr std::array kQueryTexts{
         [](ResultRow row, ProbeAnswer& answer) { answer.settings_version = row.text(0); }},
     QueryText{CheckQuery::StartTime, "read the server's start time",
               "SELECT (EXTRACT(EPOCH FROM pg_catalog.pg_postmaster_start_time()) * "
-              "1000000)::pg_catalog.int8",
+              "1000000)::pg_catalog.int8, "
+              "pg_catalog.host(pg_catalog.inet_server_addr()), pg_catalog.inet_server_port()",
               [](ResultRow row, ProbeAnswer& answer) {
                 answer.started_at = row.number<std::int64_t>(0);
+                answer.server_address = row.text(1);
+                answer.server_port = row.text(2);
               }},
     // The timeline is for a standby that receives nothing, and only for a role that could see the
     // next one in pg_stat_wal_receiver.

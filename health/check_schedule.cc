@@ -24,7 +24,9 @@ Milliseconds until_next_check(const NodeHealth& health, bool kept, const CheckTi
   case shmem::Belief::Up: break;
   }
   if (!kept || health.finding == Finding::Full) return kOften;
-  return times.period > Milliseconds::zero() ? times.period : kSeldom;
+  const Milliseconds period = times.period > Milliseconds::zero() ? times.period : kSeldom;
+  return times.address_period > Milliseconds::zero() ? std::min(period, times.address_period)
+                                                     : period;
 }
 
 } // namespace weir::health

@@ -10,6 +10,7 @@ namespace weir::health {
 struct CheckTimes {
   Milliseconds period{0}; // health_check_period; 0: kSeldom
   Milliseconds retry_delay{1000};
+  Milliseconds address_period{0}; // address_check_period if the address is forwarded, or else 0
 };
 
 inline constexpr Milliseconds kSeldom{10000};

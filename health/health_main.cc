@@ -108,7 +108,7 @@ private:
     const int primary = nodes_seen_.primary;
     const bool well = primary >= 0 && nodes_seen_.at(primary).status == shmem::NodeStatus::Up;
     tick_.arm(well ? kPeriod : kWithoutPrimary);
-    resolver_.set_max_ttl(std::chrono::seconds(config_->dns_max_ttl));
+    resolver_.set_max_ttl(config::server_name_ttl(*config_));
     replication_.tick(*config_, nodes_seen_.primary, monotonic_now());
     if (nodes_.size() < config_->backends.size()) nodes_.resize(config_->backends.size());
     for (std::size_t id = 0; id < nodes_.size(); ++id) {
@@ -224,7 +224,6 @@ private:
         own ? backend.health_check_password : config_->sr_check_password,
         own ? backend.health_check_database : config_->sr_check_database);
     targets.fresh.login_only = true;
-    targets.fresh.identifies = config::knows_roles(*config_) && id != nodes_seen_.primary;
     kept.replication = replication_.wants_rows(id);
     kept.slots = nodes_.at(static_cast<std::size_t>(id)).slots.is_due(monotonic_now());
     orphans_.add_questions(id, kept);
@@ -244,6 +243,11 @@ private:
     policy.times.period = std::chrono::seconds(backend.health_check_period);
     policy.times.retry_delay = std::chrono::seconds(backend.health_check_retry_delay);
     policy.is_primary = id == nodes_seen_.primary;
+    policy.address_period = std::chrono::seconds(config_->address_check_period);
+    if (nodes_seen_.has(id)) {
+      policy.purpose = shmem::purpose_of(nodes_seen_, id);
+      policy.not_following = nodes_seen_.at(id).not_following();
+    }
     policy.stall_timeout_ms = 1000 * config_->promote_stall_timeout;
     return policy;
   }

@@ -33,7 +33,7 @@ bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
          a.reported_started_at != b.reported_started_at || a.system != b.system ||
          a.port != b.port || a.hostname.view() != b.hostname.view() ||
          a.address.view() != b.address.view() || a.text.view() != b.text.view() ||
-         a.storage_stalled() != b.storage_stalled();
+         a.storage_stalled() != b.storage_stalled() || a.endpoint() != b.endpoint();
 }
 
 } // namespace
@@ -47,9 +47,8 @@ NodeWatch::NodeWatch(EventLoop& loop, const process::RoleContext& context, int n
   second_look_.set(loop, [this] { look(); });
   second_check_.set(loop, [this] { check(); });
   reconnect_.set(loop, [this] {
-    if (!kept_.idle()) return;
-    kept_.close();
-    check_soon();
+    if (kept_.idle()) kept_.close();
+    if (!kept_.is_established()) check_soon();
   });
   shmem::CheckCounts counts;
   if (observations_.read_checks(node, counts)) tally_ = CheckTally(counts);
@@ -78,6 +77,10 @@ NodeWatch::Targets NodeWatch::current_targets() {
   std::erase(others, seen_.address.view());
   targets.kept.address = targets.fresh.address = seen_.address.view();
   targets.kept.other_addresses = targets.fresh.other_addresses = others;
+  // What the persistent connection cannot read, a new one cannot either.
+  const bool has_timeline = seen_.system != 0 && (seen_.timeline != 0 || seen_.in_recovery == 1);
+  if (seen_.started_at != 0)
+    targets.fresh.identifies = has_timeline ? SightingDetail::Full : SightingDetail::RoleOnly;
   targets.kept.lazy_logins = lazy_commits_.period();
   targets.kept.has_logical_slots = !seen_.replication.logical_slots.view().empty();
   return targets;
@@ -133,6 +136,7 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   fresh_.close();
   health_ = {};
   servers_ = {};
+  sightings_ = {};
   lazy_commits_ = {};
   storage_ = {};
   reports_since_ms_ = now_ms();
@@ -173,8 +177,11 @@ void NodeWatch::check_soon() {
 void NodeWatch::take_report() {
   const shmem::ServerReport report = context_.mapping->server_reports().latest(node_);
   if (seen_.port == 0 || report.asked_at < reports_since_ms_) return;
-  if (std::exchange(reports_since_ms_, report.asked_at) != report.asked_at)
+  if (std::exchange(reports_since_ms_, report.asked_at) != report.asked_at) {
     servers_.sighted(report.server, report.asked_at, monotonic_milliseconds(monotonic_now()));
+    const bool is_other = report.server != 0 && report.server != seen_.started_at;
+    if (is_other && seen_.forwarded && !seen_.balances) hint();
+  }
   if (seen_.in_recovery >= 0) return;
   seen_.reported_in_recovery = report.in_recovery ? 1 : 0;
   seen_.reported_started_at = report.server;
@@ -246,6 +253,11 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
       answer.started_at != 0 && seen_.started_at != 0 && answer.started_at != seen_.started_at;
   if (is_new_postmaster) seen_.gone_at_ms = now_ms();
   if (answer.fresh || answer.started_at != 0) seen_.started_at = answer.started_at;
+  if (answer.started_at != 0) {
+    seen_.forwarded =
+        is_forwarded(answer.address, seen_.port, answer.server_address, answer.server_port);
+    sightings_.add(answer.started_at, now_ms());
+  }
   seen_.asked_at_ms = monotonic_milliseconds(answer.asked);
   seen_.in_recovery = static_cast<std::int8_t>(answer.in_recovery);
   // The primary's last known position limits what a failover may lose, so an error keeps it.
@@ -312,14 +324,31 @@ void NodeWatch::count_servers(const ProbeAnswer& answer) {
                    monotonic_milliseconds(answer.answered));
   const bool several = servers_.has_several(now_ms());
   seen_.several_servers = several && answer.in_recovery == 1;
-  if (!several || answer.in_recovery != 0) return;
+  if (several && answer.in_recovery == 0) servers_ = {};
+}
+
+// The persistent connection moves to the server that a new one has found, if the rule for all
+// connections says so. The children then follow the node table.
+void NodeWatch::follow_address(const Sighting& found) {
+  const Policy policy = owner_.policy();
+  sightings_.add(found.id, now_ms());
+  seen_.balances = sightings_.balances(now_ms());
+  if (policy.address_period == Milliseconds::zero() && policy.purpose != Purpose::Reader) return;
+  const Sighting own = seen_.endpoint().server;
+  const bool may_follow_better = policy.not_following && found.id != 0 && found.id != own.id;
+  const Standing standing = standing_of(own, {found, true, seen_.balances}, policy.purpose);
+  if (!kept_.is_established() || (standing == Standing::Current && !may_follow_better)) return;
+  log::info("node {}: its address now leads to another server, {}; the earlier one is {}", node_,
+            describe(found), describe(own));
+  kept_.close();
+  late_ = false;
   servers_ = {};
-  // A reader endpoint has led to the primary for lack of standbys, and now has one.
-  if (!owner_.policy().is_primary) reconnect_.arm(Milliseconds::zero());
+  reconnect_.arm(Milliseconds::zero());
 }
 
 // For a node that is up.
 std::string_view NodeWatch::warning() const {
+  if (seen_.balances && seen_.in_recovery == 0) return "its address leads to several servers";
   if (seen_.several_servers)
     return "its address leads to several servers; the lag shown is that of one of them";
   return query_errors_.empty() ? std::string_view() : query_errors_.front();
@@ -335,8 +364,9 @@ void NodeWatch::log_query_errors(const std::vector<std::string>& errors) {
 
 void NodeWatch::fresh_answered(const ProbeAnswer& answer) {
   note_address(answer);
-  servers_.sighted(answer.started_at, monotonic_milliseconds(answer.asked),
+  servers_.sighted(answer.sighting.id, monotonic_milliseconds(answer.asked),
                    monotonic_milliseconds(monotonic_now()));
+  follow_address(answer.sighting);
   const bool answers = kept_.idle() || (kept_.unanswered_since() && !late_);
   if (answers && answer.answer == shmem::Answer::Saturated) {
     full_ = answer;
@@ -411,6 +441,7 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
 
   // A server that shuts down in its "smart" way waits for its last client to leave.
   if (finding == Finding::Starting && kept_.idle()) kept_.close();
+  if (seen_.forwarded) policy.times.address_period = policy.address_period;
   if (fresh != nullptr) next_.arm(until_next_check(health_, kept_.is_established(), policy.times));
 }
 

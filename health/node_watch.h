@@ -37,6 +37,9 @@ public:
     CheckTimes times;
     bool is_primary = false;           // in the node table
     std::int64_t stall_timeout_ms = 0; // promote_stall_timeout; 0: none
+    Milliseconds address_period{0};    // address_check_period; 0: addresses are not followed
+    Purpose purpose = Purpose::Any;
+    bool not_following = false; // in the node table
   };
   struct Owner {
     // As the configuration has it now.
@@ -75,6 +78,7 @@ private:
   void store_replay_obstacle();
   void store_lazy_commits(const ProbeAnswer& answer);
   void store_receiver(const ProbeAnswer& answer);
+  void follow_address(const Sighting& found);
   void count_servers(const ProbeAnswer& answer);
   std::string_view warning() const;
   void log_query_errors(const std::vector<std::string>& errors);
@@ -103,6 +107,7 @@ private:
   NodeHealth health_;
   CheckTally tally_;
   ServerTracker servers_;
+  SightingHistory sightings_;
   LazyCommits lazy_commits_;
   StorageWatch storage_;
   std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated

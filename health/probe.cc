@@ -169,8 +169,14 @@ void Probe::logged_in() {
   answer.fresh = true;
   answer.asked = asked_;
   const PGresult* identity = connection_.last_result();
-  if (PQntuples(identity) == 1 && PQnfields(identity) == 2)
-    answer.started_at = parse_server_id(PQgetvalue(identity, 0, 1));
+  std::vector<std::string_view> row;
+  for (int column = 0; PQntuples(identity) == 1 && column < PQnfields(identity); ++column)
+    row.emplace_back(PQgetvalue(identity, 0, column));
+  answer.sighting = parse_sighting(row, target_.address, target_.port).server;
+  // Classes 42 and 0A: a missing privilege or function.
+  const std::string code = error_of(identity).sqlstate;
+  if (state_ == State::Identifying && (code.starts_with("42") || code.starts_with("0A")))
+    detail_ = less_than(detail_);
   close();
   finish(std::move(answer));
 }
@@ -178,11 +184,12 @@ void Probe::logged_in() {
 void Probe::set_up() {
   if (target_.tokens) token_.accepted();
   certificate_expires_at_ = security::server_certificate_end(connection_.get());
-  if (target_.login_only && !target_.identifies) return logged_in();
   if (target_.login_only) {
+    const std::string_view query = sighting_query(std::max(target_.identifies, detail_));
+    if (query.empty()) return logged_in();
     state_ = State::Identifying;
     asked_ = monotonic_now();
-    return send(std::string(kIdentityQuery));
+    return send(std::string(query));
   }
   queries_.connected();
   survey_ = {};

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/endpoint.h"
 #include "common/base/io/event.h"
 #include "common/base/unique_fd.h"
 #include "common/pgclient/async_connection.h"
@@ -25,8 +26,9 @@ struct ProbeTarget : security::ServiceLogin {
   std::vector<std::string> other_addresses;
   Milliseconds connect_timeout{10000};
   Milliseconds query_timeout{20000};
-  bool login_only = false;        // nothing is asked, and the connection is closed
-  bool identifies = false;        // with login_only: first read `started_at`, if that is possible
+  bool login_only = false; // nothing is asked, and the connection is closed
+  // With login_only: first read this much of `sighting`, if that is possible.
+  SightingDetail identifies = SightingDetail::None;
   bool replication = false;       // ask for pg_stat_replication too
   bool slots = false;             // ask for the inactive replication slots too
   bool has_logical_slots = false; // ask whether they are invalid or held up
@@ -66,6 +68,9 @@ struct ProbeAnswer {
   bool restores = false;           // restore_command is set
   std::uint64_t segment_bytes = 0; // wal_segment_size
   std::int64_t started_at = 0; // of the postmaster, in epoch microseconds; read once per connection
+  std::string server_address;  // these two: as the server knows them; read with `started_at`
+  std::string server_port;
+  Sighting sighting; // of a check that only logs in
   // that it writes, or has received last; 0: a standby tells it only while it has a receiver
   std::uint32_t timeline = 0;
   std::uint32_t least_timeline = 0; // of a standby, by its control file; 0: not told
@@ -145,6 +150,7 @@ private:
   State state_ = State::Closed;
   AsyncConnection connection_;
   CheckQueries queries_;
+  SightingDetail detail_ = SightingDetail::Full; // the most that the server has not rejected
   SettingsSurvey survey_;
   std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
   ProbeAnswer answer_;              // of the running check, so far

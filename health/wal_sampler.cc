@@ -273,7 +273,7 @@ void WalSampler::on_answer(int id, const Result<SqlRows>& rows) {
   } else {
     node.health = Health::Answers;
     node.pause = 0;
-    node.primary ? on_primary(rows->front(), sent_at) : on_standby(id, rows->front(), sent_at);
+    node.primary ? on_primary(id, rows->front(), sent_at) : on_standby(id, rows->front(), sent_at);
   }
   watch_primary(clock_us());
   publish();
@@ -299,9 +299,14 @@ void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
   on_closed(id);
 }
 
-void WalSampler::on_primary(const SqlRow& row, std::int64_t sent_at) {
+void WalSampler::on_primary(int node, const SqlRow& row, std::int64_t sent_at) {
   if (row.size() >= kColumnsWithFormat) {
     format_ = {timeline_of_wal_file(cell_text(row, 5)), cell_number(row, 4)};
+    // A moving address can lead to the old primary once more.
+    if (format_.timeline < view_.at(node).endpoint.server.timeline) {
+      on_closed(node);
+      return reconnect_later(node);
+    }
   }
   const PrimarySample sample{.sent_at_us = sent_at,
                              .inserted = record_end(lsn_in(row, 0), format_.page_size),
@@ -341,7 +346,19 @@ void WalSampler::on_standby(int node, const SqlRow& row, std::int64_t sent_at) {
                         .xmin = cell_number(row, 2),
                         .timeline = timeline_of(node)},
                        server, !in_recovery);
-  if (!in_recovery) on_promoted(node);
+  if (in_recovery) return;
+  on_promoted(node);
+  // The health check finds another server at this address, so the node table will not change.
+  if (server != view_.at(node).endpoint.server.id) reconnect_later(node);
+}
+
+// The connection leads to a server that does not have the node's role.
+void WalSampler::reconnect_later(int id) {
+  Node& node = at(id);
+  node.query->close();
+  node.flight.reset();
+  node.health = Health::Unreachable;
+  node.pause = kIdleSamplePeriod;
 }
 
 // Beside a read-only primary, that is a switchover. This proxy's own holds the primary already.

@@ -64,7 +64,8 @@ private:
   void send(int node, const std::string& sql, std::int64_t now);
   void on_answer(int id, const Result<SqlRows>& rows);
   void on_failure(int id, const Result<SqlRows>& rows);
-  void on_primary(const SqlRow& row, std::int64_t sent_at);
+  void reconnect_later(int id);
+  void on_primary(int node, const SqlRow& row, std::int64_t sent_at);
   void on_standby(int node, const SqlRow& row, std::int64_t sent_at);
   bool needs_survey(const Node& node, std::int64_t now) const;
   bool survey_is_overdue(const Node& node, std::int64_t now) const;

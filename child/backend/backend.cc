@@ -91,7 +91,25 @@ Backend::~Backend() {
 }
 
 bool Backend::has_moved() const {
-  return finishes_read || !services_.cluster.has_place(node_, place_);
+  return finishes_read || !services_.cluster.has_place(node_, place_) ||
+         standing() == Standing::Superseded;
+}
+
+Standing Backend::standing_of_other_server() const {
+  Sighting own = sighting;
+  own.in_recovery = parameters.standby().value_or(sighting.in_recovery);
+  // A client that has connected to a standby did not ask for a primary.
+  const bool was_promoted = sighting.in_recovery && !own.in_recovery;
+  const bool is_reader = was_promoted && endpoint_->purpose == Purpose::Any;
+  const Standing standing =
+      standing_of(own, *endpoint_, is_reader ? Purpose::Reader : endpoint_->purpose);
+  // The sighting was not read, and can be that of the server before its restart.
+  return standing == Standing::Left && !endpoint_->forwarded ? Standing::Current : standing;
+}
+
+void Backend::find_endpoint() {
+  endpoint_ = services_.cluster.endpoints().of(node_, server.address, server.port);
+  if (sighting.id == 0) sighting = endpoint_->server;
 }
 
 bool Backend::connect() {
@@ -104,6 +122,7 @@ bool Backend::connect() {
   }
   UniqueFd fd = connect_socket(server.address, server.port, &services_.runtime.config());
   if (!fd.valid()) return false;
+  find_endpoint();
   ++services_.runtime.events().opened;
   stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   stream_->await_connect();
@@ -114,6 +133,7 @@ void Backend::take_over(UniqueFd fd) {
   WEIR_CHECK(stream_ == nullptr && state_ == BackendState::Connecting);
   stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   state_ = BackendState::Busy;
+  find_endpoint();
   services_.backend_rows.register_backend(*this);
 }
 

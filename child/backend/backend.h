@@ -126,8 +126,16 @@ public:
   const config::RoutePtr& route() const { return route_; }
   const ServerGroupPtr& servers() const { return servers_; }
   std::string name() const { return servers_->name_of(node_, server); }
-  // Nothing new is sent here: the node has another address by now, or see `finishes_read`.
+  // Nothing new is sent here: the node has another address by now, its address has a server that
+  // supersedes this one, or see `finishes_read`.
   bool has_moved() const;
+  // Whether its address still leads to its server.
+  Standing standing() const {
+    const bool is_same = endpoint_ == nullptr || endpoint_->server.id == sighting.id;
+    return is_same ? Standing::Current : standing_of_other_server();
+  }
+  // Null before the address is known.
+  const std::shared_ptr<KnownEndpoint>& endpoint() const { return endpoint_; }
   // What it was when this was opened (Cluster::place).
   std::uint64_t place() const { return place_; }
   const BackendKey& key() const { return key_; }
@@ -199,6 +207,7 @@ public:
   ServerAddress server;
   std::uint64_t serial = 0; // Runtime::next_serial(), for pooled connections
   ServerId server_id = 0;   // of a pooled connection that RoleFinder has identified
+  Sighting sighting;        // as AddressWatch has read it, or else that of its endpoint
   ProbedReplay replay;
   auth::AskedMethod auth_method = auth::AskedMethod::Unknown;
   std::int32_t pid = 0;
@@ -250,6 +259,8 @@ public:
   bool predates_outside_ddl() const { return outside_ddl != current_outside_ddl(); }
 
 private:
+  Standing standing_of_other_server() const;
+  void find_endpoint();
   void on_readable() override;
   void on_drained() override;
   void lost(Error error, CloseCause cause, bool by_server = false);
@@ -266,6 +277,7 @@ private:
   const BackendKey key_;
   const config::RoutePtr route_ = route_of(services_, key_);
   const ServerGroupPtr servers_ = services_.groups.of(*route_);
+  std::shared_ptr<KnownEndpoint> endpoint_;
   BackendState state_ = BackendState::Connecting;
   BackendUser* user_ = nullptr;
   std::optional<CloseCause> taint_;

@@ -33,7 +33,8 @@ void BackendLogin::start() {
   if (!backend_.servers()->contains(backend_.node()))
     return fail_later(make_error(sqlstate::kConnectionFailure, "database configuration changed"),
                       LoginFailure::Kind::Refused);
-  backend_.server = backend_.servers()->next_server(*route_, backend_.node());
+  if (backend_.server.address.empty())
+    backend_.server = backend_.servers()->next_server(*route_, backend_.node());
   secret_ && secret_->is_token() ? fetch_token() : begin_connection();
 }
 

@@ -92,6 +92,8 @@ void RoleFinder::query(int node) {
       {},
       ledger::ServiceUse::Lookup};
   query.as_client = {node, services_.credentials.for_server(login_->key.target(), login_->secret)};
+  // An open connection would stay with its server when the address moves.
+  query.as_client.one_query = services_.cluster.endpoints().of(node)->forwarded;
   client_.run(std::move(query), guard_,
               [this, node, asked_at = monotonic_now()](const Result<QueryRows>& rows) {
                 on_answer(node, rows, asked_at);

@@ -127,8 +127,8 @@ void ServiceClient::expire(Channel& channel) {
 void ServiceClient::advance(Channel& channel) {
   const Monotonic now = services_.runtime.loop().now();
   int node = service_node(*servers_of(services_, channel.login), channel.use);
-  if (channel.as_client.node >= 0)
-    node = channel.as_client.node < services_.cluster.nodes().count ? channel.as_client.node : -1;
+  if (const int named = channel.as_client.node; named >= 0)
+    node = named == shmem::kDirectNode || services_.cluster.nodes().has(named) ? named : -1;
   if (is_paused(channel)) node = -1;
   if (channel.connection != nullptr && !channel.connection->serves(node)) disconnect(channel);
   if (channel.connection == nullptr) {
@@ -140,8 +140,9 @@ void ServiceClient::advance(Channel& channel) {
   if (channel.connection->busy()) return;
   channel.slot->set_idle(channel.queue.empty(), now);
   // One query always runs, or slow logins would use up every time slice.
-  if (channel.slot->state() == ledger::ServiceSlot::State::Revoked &&
-      (channel.used || channel.queue.empty()))
+  const bool must_end =
+      channel.slot->state() == ledger::ServiceSlot::State::Revoked || channel.as_client.one_query;
+  if (must_end && (channel.used || channel.queue.empty()))
     return channel.connection->terminate([this, &channel] { disconnect(channel); });
   if (!channel.queue.empty()) send(channel);
 }
@@ -164,8 +165,9 @@ void ServiceClient::connect(Channel& channel, int node) {
     retry(channel, failure->error.message);
   };
   channel.used = channel.set_up = false;
-  channel.connection = std::make_unique<UnpooledConnection>(
-      services_, node, channel.login, std::move(*secret), settings, logged_in);
+  channel.connection =
+      std::make_unique<UnpooledConnection>(services_, node, channel.login, std::move(*secret),
+                                           settings, logged_in, channel.as_client.server);
 }
 
 void ServiceClient::send(Channel& channel) {

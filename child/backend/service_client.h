@@ -17,6 +17,8 @@ using QueryRows = decltype(InternalResult::rows);
 struct ClientLoginUse {
   int node = -1; // -1: nothing is replaced
   std::optional<auth::Secret> secret;
+  ServerAddress server = {}; // if it has an address
+  bool one_query = false;    // each query gets a new connection
   bool operator==(const ClientLoginUse&) const = default;
 };
 

@@ -22,10 +22,11 @@ int major_version_of(const Backend& backend) {
 UnpooledConnection::UnpooledConnection(const BackendServices& services, int node, BackendKey key,
                                        std::optional<auth::Secret> secret,
                                        std::optional<ServiceSettings> settings,
-                                       BackendLogin::Done logged_in)
+                                       BackendLogin::Done logged_in, ServerAddress server)
     : services_(services) {
   key.fixed.emplace_back("application_name", "pgweir service");
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
+  backend_->server = std::move(server);
   auto done = [this, settings, logged_in = std::move(logged_in)](const LoginFailure* failure) {
     backend_->set_user(this);
     services_.runtime.loop().destroy_later(std::move(login_));
@@ -59,7 +60,7 @@ UnpooledConnection::~UnpooledConnection() {
 
 bool UnpooledConnection::serves(int node) const {
   return (busy() || backend_->alive()) && backend_->node() == node && !backend_->has_moved() &&
-         !backend_->has_old_tls_settings();
+         backend_->standing() == Standing::Current && !backend_->has_old_tls_settings();
 }
 
 void UnpooledConnection::query(std::string_view sql, const std::vector<std::string>& parameters,

@@ -142,8 +142,9 @@ private:
         [this](const LoginFailure* failure) { logged_in(failure); });
   }
 
-  // Without health checks, only these show that the clients' writes may go to another server now.
+  // The clients' writes may go to another server now.
   bool is_superseded(const Backend& backend) const {
+    if (backend.standing() != Standing::Current) return true;
     if (place_.servers->replicates() || is_paused()) return false;
     return was_paused_ || services_.control.state().reconnect_at(place_.database) > reconnect_at_ ||
            !place_.servers->still_lists(backend.server);

@@ -292,6 +292,7 @@ std::optional<CloseCause> BackendCache::obstacle_in_pool(const Backend& backend)
   if (is_out_of_date(backend)) return group.outdated_by;
   if (group.paused) return CloseCause::Paused;
   if (!services_.cluster.keeps_connections(backend.node())) return CloseCause::NodeChanged;
+  if (backend.standing() != Standing::Current) return CloseCause::NodeChanged;
   return std::nullopt;
 }
 

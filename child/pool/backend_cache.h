@@ -65,8 +65,8 @@ public:
   void config_changed(bool reconnect);
   // Applies PAUSE, RESUME, SUSPEND and RECONNECT.
   void control_changed();
-  // Retires direct connections to addresses that their host name has lost. Also keeps the names
-  // that are in use resolved.
+  // Retires direct connections to addresses that their host name has lost, and idle connections to
+  // servers that their address has left. Also keeps the names that are in use resolved.
   void check_addresses();
   // Health has found the node usable again: no pause any more.
   void node_is_back(int node);

@@ -136,11 +136,14 @@ void BackendCache::requeue_logins(Group& group) {
 void BackendCache::check_addresses() {
   bool any = false;
   for (Backend* backend : services_.backend_rows.backends()) {
-    if (backend == nullptr || !backend->alive() || is_out_of_date(*backend) ||
-        backend->servers()->still_lists(backend->server))
-      continue;
+    if (backend == nullptr || !backend->alive() || is_out_of_date(*backend)) continue;
+    const bool is_listed = backend->servers()->still_lists(backend->server);
+    // The sighting of a connection that is logging in has not been read yet.
+    const bool has_left =
+        backend->state() == BackendState::Idle && backend->standing() != Standing::Current;
+    if (is_listed && !has_left) continue;
     backend->generation = 0;
-    if (backend->home != nullptr) backend->home->outdated_by = CloseCause::Reconfigured;
+    backend->home->outdated_by = is_listed ? CloseCause::NodeChanged : CloseCause::Reconfigured;
     any = true;
   }
   if (!any) return;
@@ -148,7 +151,7 @@ void BackendCache::check_addresses() {
     for (std::size_t i = group->idle.size(); i-- > 0;) {
       if (is_out_of_date(*group->idle[i]))
         close(take_out(*group, group->idle.begin() + static_cast<std::ptrdiff_t>(i)),
-              CloseCause::Reconfigured);
+              group->outdated_by);
     }
   }
 }

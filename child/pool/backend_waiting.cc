@@ -279,6 +279,8 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
                                      const LoginFailure& failure) {
   using enum Connector::Outcome;
   Group& group = *job.backend->home;
+  if (outcome != LoginFailed && job.backend->standing() == Standing::Superseded)
+    return reject(std::move(job), CloseCause::NodeChanged, true);
   switch (outcome) {
   case LoginFailed: return login_failed(std::move(job), failure);
   case CheckPassed: return deliver(std::move(job));

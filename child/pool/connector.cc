@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "child/backend/address_watch.h"
 #include "child/backend/internal_query.h"
 #include "child/backend/role_finder.h"
 #include "child/backend/server_log.h"
@@ -47,13 +48,34 @@ void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
 
 // After an error the server is unknown, and the connection serves only reads that need no position.
 void Connector::identify(Attempt& attempt) {
-  if (!services_.roles.must_identify(*attempt.backend)) return run_connect_query(attempt);
-  query(attempt, kIdentityQuery,
-        [this, &attempt, asked_at = monotonic_now()](const InternalResult& result) {
-          if (result.lost) return query_lost(attempt, result, "the server identity query");
-          services_.roles.on_identified(*attempt.backend, result, asked_at);
-          run_connect_query(attempt);
-        });
+  const std::string_view sighting = services_.addresses.query_for(*attempt.backend);
+  if (sighting.empty() && !services_.roles.must_identify(*attempt.backend))
+    return run_connect_query(attempt);
+  auto identified = [this, &attempt, reads_sighting = !sighting.empty(),
+                     asked_at = monotonic_now()](const InternalResult& result) {
+    Backend& backend = *attempt.backend;
+    if (result.lost) return query_lost(attempt, result, "the server identity query");
+    if (backend.servers()->knows_roles()) services_.roles.on_identified(backend, result, asked_at);
+    if (reads_sighting) services_.addresses.on_answer(backend, result, attempt.waiting.secret);
+    if (backend.standing() == Standing::Superseded) return refuse_superseded(attempt);
+    run_connect_query(attempt);
+  };
+  query(attempt, sighting.empty() ? kIdentityQuery : sighting, identified);
+}
+
+// As for a server that is starting, the client waits and the login is repeated.
+void Connector::refuse_superseded(Attempt& attempt) {
+  const Backend& backend = *attempt.backend;
+  LoginFailure failure;
+  failure.kind = LoginFailure::Kind::NotUsable;
+  failure.error = make_error(
+      sqlstate::kCannotConnectNow,
+      fmt::format("the address of {} leads to {}, but {} is still in use there", backend.name(),
+                  describe(backend.sighting), describe(backend.endpoint()->server)),
+      {}, "Point the address to the current primary, or stop that primary.");
+  if (!gates_.contains(server_of(backend.home->key))) log::warning("{}", failure.error.one_line());
+  update_gate(backend.home->key, &failure);
+  finish(attempt, Outcome::LoginFailed, failure);
 }
 
 // An error is only logged, unless there is another host to try. A transaction that the query leaves

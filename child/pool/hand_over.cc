@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/backend/address_watch.h"
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
 #include "child/runtime/siblings.h"
@@ -59,6 +60,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.route = backend->home->route->fingerprint;
   parcel.serial = backend->serial;
   parcel.server_id = backend->server_id;
+  parcel.sighting = backend->sighting;
   parcel.backend_pid = backend->pid;
   parcel.cancel_key = backend->cancel_key;
   parcel.has_statements = !backend->shared.empty() || !backend->unusable.empty();
@@ -153,6 +155,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->server = {std::move(parcel.host), std::move(parcel.address), parcel.port};
   backend->serial = parcel.serial;
   backend->server_id = parcel.server_id;
+  backend->sighting = parcel.sighting;
   backend->pid = parcel.backend_pid;
   backend->cancel_key = std::move(parcel.cancel_key);
   const std::int64_t now_ms = monotonic_milliseconds(services_.runtime.loop().now());
@@ -168,6 +171,8 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->custom_settings = parcel.custom_settings;
   backend->ignored = IgnoredReplies(static_cast<std::uint32_t>(parcel.ignored_replies));
   backend->take_over(std::move(arrived.fd));
+  services_.addresses.watch(*backend,
+                            group.waiters.empty() ? group.secret : group.waiters.front().secret);
   cache_.leases().bind(*backend);
   cache_.take_in(std::move(backend), parcel.has_statements);
   return true;

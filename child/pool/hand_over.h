@@ -59,6 +59,7 @@ struct Parcel {
   std::uint64_t outside_ddl = 0;
   parser::SettingBits custom_settings = 0;
   std::uint64_t ignored_replies = 0; // see Backend::anticipate()
+  Sighting sighting = {};
   bool operator==(const Parcel& other) const;
 };
 

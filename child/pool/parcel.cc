@@ -4,6 +4,10 @@
 #include "common/base/record.h"
 #include "common/shmem/views/node_view.h"
 
+namespace weir {
+BOOST_DESCRIBE_STRUCT(Sighting, (), (id, system, timeline, in_recovery))
+} // namespace weir
+
 namespace weir::child {
 
 // Append new members at the end: see record.h.
@@ -14,7 +18,7 @@ BOOST_DESCRIBE_STRUCT(Parcel, (),
                       (giver, lease, node, place, database, user, backend_pid, cancel_key,
                        has_statements, has_drawn, connected_ms, sent_ms, uses, login_change,
                        parameters, image, host, address, port, route, serial, server_id, baseline,
-                       outside_ddl, custom_settings, ignored_replies))
+                       outside_ddl, custom_settings, ignored_replies, sighting))
 
 namespace {
 

@@ -10,6 +10,7 @@
 
 namespace weir::child {
 
+class AddressWatch;
 class RoleFinder;
 
 struct PoolServices : BackendServices {
@@ -19,6 +20,7 @@ struct PoolServices : BackendServices {
   Siblings& siblings;
   RoleFinder& roles;
   UsageCounts& usage;
+  AddressWatch& addresses;
 };
 
 } // namespace weir::child

@@ -108,7 +108,11 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   const bool same = !moved && id < old.count;
   const bool accepted = same && old.nodes[index].usable();
   if (!nodes_.nodes[index].seen_connected) rows_.not_seen(id);
-  if (moved && id == last_primary_) last_primary_ = kMovedPrimary;
+  endpoints_.follow(nodes_, id, moved);
+  const Sighting& server_before = old.nodes[index].endpoint.server;
+  const bool was_standby = server_before.in_recovery && server_before.id != node.endpoint.server.id;
+  const bool is_replaced = was_standby || has_other_history(server_before, node.endpoint.server);
+  if ((moved || is_replaced) && id == last_primary_) last_primary_ = kMovedPrimary;
   // Idle connections also go after a switch within the name's addresses: the old one has failed.
   change.moved[index] = id < old.count && (place_before != places_[index] ||
                                            std::ranges::any_of(earlier_before, is_gone));

@@ -11,6 +11,7 @@
 
 #include "child/runtime/runtime.h"
 #include "child/runtime/shared_rows.h"
+#include "child/servers/endpoints.h"
 #include "child/servers/isolation.h"
 #include "child/servers/primary_history.h"
 #include "common/shmem/observations.h"
@@ -39,6 +40,7 @@ struct ServerAddress {
   std::string host;    // as configured
   std::string address; // numeric, or a socket directory
   int port = 0;
+  bool operator==(const ServerAddress&) const = default;
 };
 
 class Cluster {
@@ -63,6 +65,7 @@ public:
     return place == this->place(node) ||
            std::ranges::count(earlier_places_.at(static_cast<std::size_t>(node)), place) > 0;
   }
+  Endpoints& endpoints() { return endpoints_; }
   std::int64_t connect_timeout(int node) const; // ms
   bool node_accepts(int node) const {
     return node == shmem::kDirectNode || (node >= 0 && node < nodes_.count &&
@@ -164,6 +167,7 @@ private:
   shmem::WalPositions& positions_;
   Isolation isolation_;
   shmem::NodeView nodes_;
+  Endpoints endpoints_;
   Monotonic nodes_grown_at_{};
   Monotonic read_queued_at_{};
   std::optional<Monotonic> no_node_since_;

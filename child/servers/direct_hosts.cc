@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/config/topology.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -14,9 +15,9 @@ DirectHosts::DirectHosts(Runtime& runtime, std::function<void()> on_change)
 
 void DirectHosts::config_changed() {
   const config::Config& config = runtime_.config();
-  const std::int64_t zone = config.dns_zone_check_period;
-  resolver_.set_max_ttl(
-      std::chrono::seconds(zone > 0 ? std::min(zone, config.dns_max_ttl) : config.dns_max_ttl));
+  const std::chrono::seconds zone(config.dns_zone_check_period);
+  const std::chrono::seconds ttl = config::server_name_ttl(config);
+  resolver_.set_max_ttl(zone.count() > 0 ? std::min(zone, ttl) : ttl);
 }
 
 std::atomic<std::uint64_t>& DirectHosts::cursor(const std::string& entry,

@@ -259,8 +259,8 @@ bool RequestLoop::follow_route() {
 }
 
 void RequestLoop::nodes_changed(bool grown) {
-  if (client_.servers == nullptr || !client_.servers->replicates()) return;
-  if (recovery.on_nodes_changed(grown)) {
+  if (client_.servers == nullptr) return;
+  if (client_.servers->replicates() && recovery.on_nodes_changed(grown)) {
     set_phase(ClientState::Idle);
     resume();
   }

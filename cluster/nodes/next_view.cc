@@ -79,6 +79,7 @@ struct ViewBuilder {
     node.changed_at = before.changed_at;
 
     node.address = seen(id).address;
+    if (basis != RoleBasis::Clients) node.endpoint = seen(id).endpoint();
     node.storage_stalled = seen(id).storage_stalled();
     // Its transactions cannot finish, so a change of the primary must not wait for them.
     const bool is_given_up = node.storage_stalled && node.fenced();

@@ -26,7 +26,7 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
                     n.detached_by.chars, n.port, n.weight, n.status, n.admin, n.exclusion, n.role,
                     n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
                     n.saturated, n.was_away, n.frozen, n.seen_connected, n.first_xid,
-                    n.in_transition, n.storage_stalled);
+                    n.in_transition, n.storage_stalled, n.endpoint);
   };
   return a.count == b.count && a.primary == b.primary &&
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);
@@ -145,15 +145,25 @@ void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& obse
         seen.belief == shmem::Belief::Up && seen.timeline != 0 && seen.system != 0;
     if (!is_known || !is_about(seen, node.hostname.view(), node.port)) continue;
     if (seen.in_recovery == 0 && !node.overtaken()) writable[id] = {seen.system, seen.timeline};
+    // The address has led to an older primary for a while, and now leads to the latest one again.
+    const bool is_back = seen.started_at == newest_server_ && seen.in_recovery == 0 &&
+                         seen.timeline == newest_.number && led_to_older_.erase(id) > 0;
+    if (is_back && node.overtaken()) {
+      view_.at(id).exclusion = shmem::Exclusion::None;
+      admin_changed_ = true;
+    }
     const bool leads = id == view_.primary;
     const bool is_witness =
         heeds_standbys_ && seen.in_recovery == 1 && node.admin == shmem::NodeAdmin::Ready;
     const bool is_newer = seen.system == newest_.system ? seen.timeline > newest_.number
                                                         : leads || newest_.system == 0;
     if ((leads || is_witness) && is_newer) newest_ = {seen.system, seen.timeline};
+    if (leads && seen.timeline == newest_.number) newest_server_ = seen.started_at;
   }
   for (const auto& [id, timeline] : writable) {
-    if (timeline.system == newest_.system && timeline.number < newest_.number) overtaken(id);
+    if (timeline.system != newest_.system || timeline.number >= newest_.number) continue;
+    overtaken(id);
+    led_to_older_.insert(id);
   }
 }
 

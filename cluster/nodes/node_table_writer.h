@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -78,6 +79,8 @@ private:
   shmem::NodeView view_;
   bool admin_changed_ = false;
   Timeline newest_;
+  ServerId newest_server_ = 0; // the primary that was last seen on that timeline
+  std::set<int> led_to_older_; // the nodes that were overtaken because of their timeline
   std::uint64_t expected_system_ = 0;
   Incumbent incumbent_{.awaits_checks = true};
   std::string incumbent_server_; // host:port, because a reload can renumber the nodes

@@ -19,6 +19,14 @@ bool knows_roles(const Config& config) {
          (!config.sr_check_user.empty() || !config.health_check_user.empty());
 }
 
+std::chrono::seconds server_name_ttl(const Config& config) {
+  const bool follows_checks =
+      config.address_check_period > 0 && !config.sources.contains("dns_max_ttl");
+  return std::chrono::seconds(follows_checks
+                                  ? std::min(config.address_check_period, config.dns_max_ttl)
+                                  : config.dns_max_ttl);
+}
+
 Result<int> own_id(std::string_view text, const Config& config) {
   const std::size_t begin = std::min(text.find_first_not_of(" \t\r\n"), text.size());
   text = text.substr(begin, text.find_last_not_of(" \t\r\n") + 1 - begin);

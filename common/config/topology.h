@@ -1,6 +1,7 @@
 // What the configuration says about the servers' roles and the watchdog's members.
 #pragma once
 
+#include <chrono>
 #include <string_view>
 
 #include "common/base/result.h"
@@ -13,6 +14,9 @@ int configured_nodes(const Config& config);
 
 // Streaming replication, with a user that can tell the primary from the standbys.
 bool knows_roles(const Config& config);
+
+// How long the addresses of a server's host name are used before it is resolved again.
+std::chrono::seconds server_name_ttl(const Config& config);
 
 // The number in the file pgpool_node_id, of which TEXT is the content. An error if there is no such
 // pgweir in CONFIG.

@@ -27,8 +27,9 @@ Result<SqlRows> answer_in(const std::vector<LibpqResult>& results) {
 } // namespace
 
 bool is_same_login(const ServerLogin& a, const ServerLogin& b) {
-  return std::tie(a.address, a.port, a.user, a.password, a.database, a.tls, a.tokens.table) ==
-         std::tie(b.address, b.port, b.user, b.password, b.database, b.tls, b.tokens.table);
+  return std::tie(a.address, a.port, a.user, a.password, a.database, a.tls, a.tokens.table,
+                  a.server) == std::tie(b.address, b.port, b.user, b.password, b.database, b.tls,
+                                        b.tokens.table, b.server);
 }
 
 ServerQuery::ServerQuery(EventLoop& loop, ServerLogin login)

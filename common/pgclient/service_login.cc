@@ -10,6 +10,7 @@ ServiceLogin service_login(const config::Config& config, const shmem::NodeView& 
   ServiceLogin login = service_login(config, config.backends.at(static_cast<std::size_t>(node)),
                                      row.address.view(), credentials, role);
   login.port = row.port;
+  login.server = row.endpoint.server.id;
   return login;
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/base/server_identity.h"
 #include "common/security/memory_file.h"
 #include "common/security/settings.h"
 #include "common/security/token_source.h"
@@ -41,6 +42,7 @@ struct ServiceLogin {
   std::shared_ptr<const LibpqTls> tls; // null: no TLS
   TokenSource tokens{};                // if set, a token replaces `password`
   bool discovered = false; // the operator has not named this server; see password_request.h
+  ServerId server = 0;     // that the address led to at its last health check
 };
 
 // For PQconnectStart(). It contains secrets. LOGIN.tls must live until the connection is

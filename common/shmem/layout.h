@@ -26,6 +26,7 @@
 #include "common/shmem/counters/shared_counters.h"
 #include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/database_recalls.h"
+#include "common/shmem/endpoint_table.h"
 #include "common/shmem/host_cursors.h"
 #include "common/shmem/login_facts.h"
 #include "common/shmem/login_ids.h"
@@ -140,6 +141,7 @@ struct Head {
   DatabaseRecalls database_recalls;
   Published<PoolerState> pooler;
   HostCursors host_cursors;
+  EndpointTable endpoints;
   Published<BudgetBoard> budget;
   Published<LoginProblem> login_problem;
   PeerIdTable peer_ids;

@@ -47,6 +47,7 @@ public:
   Published<BudgetBoard>& budget() { return head().budget; }
   Published<LoginProblem>& login_problem() { return head().login_problem; }
   HostCursors& host_cursors() { return head().host_cursors; }
+  EndpointTable& endpoints() { return head().endpoints; }
   PeerIdTable& peer_ids() { return head().peer_ids; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }

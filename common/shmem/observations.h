@@ -106,6 +106,12 @@ struct Observation {
   bool balances = false;
   ReplicationFacts replication;
 
+  ServerEndpoint endpoint() const {
+    if (in_recovery < 0) return {};
+    return {{started_at, system, in_recovery == 1 ? 0 : timeline, in_recovery == 1},
+            forwarded,
+            balances};
+  }
   bool storage_stalled() const { return storage_wait_ms >= 8000; }
 };
 

@@ -104,6 +104,9 @@ bool NodeChanges::drop_failed() {
     const bool may_be_target =
         nodes.held && one.node() == core_.transaction.node() && core_.transaction.on_standby();
     if (one.finishes_read || may_be_target) return false;
+    // That of an idle session goes like any that has moved, after the session's state was examined.
+    if (one.standing() == Standing::Superseded)
+      return core_.is_in_use(one) || core_.phase != ClientState::Idle;
     return nodes.primary >= 0 && !client_.is_primary(one) && one.parameters.standby() == false &&
            client_.services.cluster.knows_roles();
   };
@@ -111,9 +114,9 @@ bool NodeChanges::drop_failed() {
       [&](Backend& one) { return one.alive() && (frozen(one) || demoted(one)); });
   if (lost == nullptr) return false;
   const char* why = frozen(*lost) ? "stopped responding" : "is no longer the primary";
-  lost->give_up(
-      make_error(sqlstate::kConnectionFailure, fmt::format("node {} {}", lost->node(), why)),
-      CloseCause::NodeChanged);
+  if (lost->standing() == Standing::Superseded) why = "now leads to another primary";
+  lost->give_up(make_error(sqlstate::kConnectionFailure, fmt::format("{} {}", lost->name(), why)),
+                CloseCause::NodeChanged);
   return true;
 }
 

@@ -35,7 +35,9 @@ public:
 
 private:
   bool is_outdated(const Backend& backend) const {
-    return backend.has_moved() && backend.alive() && !core_.is_in_use(backend);
+    const bool may_leave = backend.has_moved() ||
+                           (backend.standing() == Standing::Left && effects_.has_no_server_state());
+    return may_leave && backend.alive() && !core_.is_in_use(backend);
   }
   bool awaits_thaw(const Backend& backend) const;
   bool only_reads(const Backend& backend) const;

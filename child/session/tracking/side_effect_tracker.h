@@ -57,6 +57,10 @@ public:
   bool found_write() const { return found_write_; }
   bool found_write_in_transaction() const { return found_write_ && lookup_in_transaction_; }
   bool idle() const { return pins_.empty() && !has_lookups(); }
+  // As far as is known, another connection could take the place of the session's.
+  bool has_no_server_state() const {
+    return pins_.survives_reconnect() && !names_.has_unknown_function();
+  }
   bool allows_plain_reads() const;
   // The transaction has called a listed function, which may have used SET LOCAL.
   bool ran_excused_code() const { return ran_excused_code_; }

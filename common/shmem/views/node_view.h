@@ -8,6 +8,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "common/base/endpoint.h"
 #include "common/base/enum_text.h"
 
 namespace weir::shmem {
@@ -88,6 +89,7 @@ struct Node {
   // of the primary: the next transaction's number before anybody could write there; 0: not known
   std::uint64_t first_xid = 0;
   bool in_transition = false; // a change of the primary explains why it is out of service
+  ServerEndpoint endpoint;    // as the health check finds it; without a server if it cannot log in
 
   bool fenced() const { return admin == NodeAdmin::Fenced; }
   bool detached() const { return admin == NodeAdmin::Detached || fenced(); }
@@ -137,6 +139,13 @@ struct NodeView {
 
 inline bool primary_takes_new_work(const NodeView& view) {
   return view.has(view.primary) && !view.held && !view.at(view.primary).drain.active();
+}
+
+// A single node may be meant to be a standby.
+inline Purpose purpose_of(const NodeView& view, int id) {
+  if (view.at(id).always_primary) return Purpose::Writer;
+  if (view.count <= 1) return Purpose::Any;
+  return id == view.primary ? Purpose::Writer : Purpose::Reader;
 }
 
 // No health check can log in, so there are no WAL positions either.

@@ -1,6 +1,7 @@
 // Connector and BackendCache in front of a scripted server.
 #include <netinet/in.h>
 
+#include "child/backend/address_watch.h"
 #include "child/backend/role_finder.h"
 #include "common/wire/encode.h"
 #include "test/unit/child/session_fixture.h"
@@ -107,8 +108,10 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   DetachedCancels cancels{backend_services, [] {}};
   ServiceClient service_client{backend_services};
   RoleFinder roles{backend_services, service_client};
+  AddressWatch addresses{backend_services, service_client, [](bool) {}};
   UsageCounts usage{*runtime.context().mapping, 0, runtime.loop()};
-  const PoolServices services{backend_services, rows, logins, access, siblings, roles, usage};
+  const PoolServices services{backend_services, rows,  logins, access,
+                              siblings,         roles, usage,  addresses};
 
   const BackendKey key{"db", "ann", {}, {}};
   std::shared_ptr<config::Route> route =

@@ -1,0 +1,206 @@
+#include "child/backend/address_watch.h"
+
+#include <set>
+
+#include "child/protocol/retry.h"
+#include "common/base/log.h"
+#include "common/shmem/mapping.h"
+
+namespace weir::child {
+namespace {
+
+constexpr Milliseconds kAddressTick{250};
+static_assert(2 * kAddressTick.count() < shmem::EndpointRow::kInUseMs);
+
+std::uint64_t key_of(const ServerAddress& server) {
+  return (std::hash<std::string>()(server.address) + 2 * static_cast<unsigned>(server.port)) | 1U;
+}
+
+ServerEndpoint endpoint_in(const QueryRows& rows, const ServerAddress& server) {
+  if (rows.size() != 1) return {};
+  std::vector<std::string_view> cells;
+  for (const std::optional<std::string>& cell : rows.front())
+    cells.push_back(cell ? std::string_view(*cell) : std::string_view());
+  return parse_sighting(cells, server.address, server.port);
+}
+
+} // namespace
+
+AddressWatch::AddressWatch(const BackendServices& services, ServiceClient& client,
+                           std::function<void(bool)> on_change)
+    : services_(services), client_(client), on_change_(std::move(on_change)) {
+  timer_.set(services.runtime.loop(), [this] { tick(); });
+}
+
+shmem::EndpointRow* AddressWatch::row_of(const ServerAddress& server) {
+  shmem::EndpointRow* row =
+      services_.runtime.context().mapping->endpoints().find(key_of(server), now_ms());
+  if (row == nullptr && !std::exchange(warned_of_full_table_, true))
+    log::warning("too many server addresses are in use, so pgweir cannot notice if {}:{} moves to "
+                 "another server; run RECONNECT after such a move",
+                 server.host, server.port);
+  return row;
+}
+
+std::string_view AddressWatch::query_for(const Backend& backend) {
+  if (services_.runtime.config().address_check_period == 0 || !backend.key().replication.empty())
+    return {};
+  const KnownEndpoint& known = *backend.endpoint();
+  if (known.by_health ? !known.forwarded : is_known_to_be_direct(backend.server)) return {};
+  const bool lacks_timeline =
+      backend.parameters.standby() == true ||
+      (known.by_health && !known.server.in_recovery && known.server.timeline == 0);
+  return sighting_query(
+      std::max(known.detail, lacks_timeline ? SightingDetail::RoleOnly : SightingDetail::Full));
+}
+
+// Also true if the address cannot be watched.
+bool AddressWatch::is_known_to_be_direct(const ServerAddress& server) {
+  const shmem::EndpointRow* row = row_of(server);
+  if (row == nullptr) return true;
+  const ServerEndpoint last = row->endpoint();
+  return last.server.id != 0 && !last.forwarded;
+}
+
+void AddressWatch::on_answer(Backend& backend, const InternalResult& result,
+                             const std::optional<auth::Secret>& secret) {
+  KnownEndpoint& known = *backend.endpoint();
+  const ServerEndpoint found = endpoint_in(result.rows, backend.server);
+  if (found.server.id != 0) {
+    backend.sighting = found.server;
+    if (shmem::EndpointRow* row = known.by_health ? nullptr : row_of(backend.server))
+      record(*row, found, known, backend.server);
+  } else if (!result.error || !is_transient(result.error->sqlstate)) {
+    known.detail = less_than(known.detail); // a check then tries the simpler query
+  }
+  watch(backend, secret);
+}
+
+void AddressWatch::watch(const Backend& backend, const std::optional<auth::Secret>& secret) {
+  KnownEndpoint& known = *backend.endpoint();
+  if (!needs_watch(known, backend.node(), backend.server)) return;
+  const shmem::EndpointRow* row = row_of(backend.server);
+  if (row == nullptr) return;
+  adopt(*row, known);
+  Watched& watched = watched_[&known];
+  watched = {
+      backend.node(), backend.server,     {backend.key().database, backend.key().user, {}, {}},
+      secret,         backend.endpoint(), watched.checking};
+  timer_.arm(Milliseconds::zero());
+}
+
+bool AddressWatch::needs_watch(const KnownEndpoint& known, int node,
+                               const ServerAddress& server) const {
+  const bool is_direct = known.server.id != 0 && !known.forwarded;
+  const bool can_check =
+      services_.runtime.config().address_check_period > 0 && known.detail != SightingDetail::None;
+  const bool is_old_address = node != shmem::kDirectNode &&
+                              services_.cluster.nodes().at(node).address.view() != server.address;
+  return can_check && !known.by_health && !is_direct && !is_old_address;
+}
+
+void AddressWatch::record(shmem::EndpointRow& row, const ServerEndpoint& found,
+                          const KnownEndpoint& known, const ServerAddress& address) {
+  const Sighting before = row.endpoint().server;
+  row.record(found, known.purpose, now_ms());
+  if (standing_of(before, row.endpoint(), known.purpose) == Standing::Current) return;
+  log::info("{}:{} now leads to another server, {}; the earlier one was {}", address.host,
+            address.port, describe(found.server), describe(before));
+  services_.runtime.wake_children();
+}
+
+void AddressWatch::on_wake() {
+  const auto has_news = [this](const auto& entry) {
+    const shmem::EndpointRow* row = row_of(entry.second.server);
+    return row != nullptr && row->endpoint().server != entry.first->server;
+  };
+  if (std::ranges::any_of(watched_, has_news)) tick();
+}
+
+void AddressWatch::adopt(const shmem::EndpointRow& row, KnownEndpoint& known) {
+  const ServerEndpoint latest = row.endpoint();
+  const ServerEndpoint before = std::exchange(static_cast<ServerEndpoint&>(known), latest);
+  if (latest == before) return;
+  const bool is_replaced = !latest.balances && has_other_history(before.server, latest.server);
+  news_ = std::max(news_, is_replaced ? News::Replaced : News::Changed);
+}
+
+// A connection whose query has failed is taken to have the endpoint's server. A promotion changes
+// the role and the timeline of the connections that a server has.
+void AddressWatch::refresh_sightings() const {
+  for (Backend* backend : services_.backend_rows.backends()) {
+    if (backend == nullptr || backend->endpoint() == nullptr) continue;
+    const Sighting& server = backend->endpoint()->server;
+    if (backend->sighting.id == 0 || backend->sighting.id == server.id) backend->sighting = server;
+  }
+}
+
+void AddressWatch::tick() {
+  std::map<const KnownEndpoint*, std::set<ServerId>> connected;
+  for (const Backend* backend : services_.backend_rows.backends()) {
+    if (backend != nullptr && backend->alive())
+      connected[backend->endpoint().get()].insert(backend->sighting.id);
+  }
+  const std::int64_t period_ms = 1000 * services_.runtime.config().address_check_period;
+  std::erase_if(watched_, [&](const auto& entry) {
+    const Watched& watched = entry.second;
+    return !connected.contains(entry.first) ||
+           !needs_watch(*watched.known, watched.node, watched.server);
+  });
+  for (auto& [known, watched] : watched_) {
+    shmem::EndpointRow* row = row_of(watched.server);
+    if (row == nullptr) continue;
+    adopt(*row, *watched.known);
+    if (connected[known].contains(known->server.id)) row->note_in_use(now_ms());
+    const bool may_check = !watched.checking && services_.runtime.loop().now() >= watched.retry_at;
+    if (may_check && row->claim_check(now_ms(), period_ms)) check(watched);
+  }
+  if (!watched_.empty()) timer_.arm(kAddressTick);
+  const News news = std::exchange(news_, News::None);
+  if (news == News::None) return;
+  refresh_sightings();
+  on_change_(news == News::Replaced);
+}
+
+void AddressWatch::check(Watched& watched) {
+  const KnownEndpoint* key = watched.known.get();
+  watched.checking = true;
+  ServiceQuery query{watched.login,
+                     std::string(sighting_query(watched.known->detail)),
+                     {},
+                     ledger::ServiceUse::Lookup};
+  query.as_client = {.node = watched.node,
+                     .secret =
+                         services_.credentials.for_server(watched.login.target(), watched.secret),
+                     .server = watched.server,
+                     .one_query = true};
+  query.still_needed = [this, key] { return watched_.contains(key); };
+  client_.run(std::move(query), guard_, [this, key](const Result<QueryRows>& rows) {
+    if (const auto found = watched_.find(key); found != watched_.end())
+      on_checked(found->second, rows);
+  });
+}
+
+void AddressWatch::on_checked(Watched& watched, const Result<QueryRows>& rows) {
+  watched.checking = false;
+  const ServerEndpoint found = rows ? endpoint_in(*rows, watched.server) : ServerEndpoint{};
+  if (shmem::EndpointRow* row = found.server.id != 0 ? row_of(watched.server) : nullptr) {
+    watched.retry_at = {};
+    record(*row, found, *watched.known, watched.server);
+    return timer_.arm(Milliseconds::zero());
+  }
+  if (rows) return;
+  const Error& error = rows.error();
+  if (error.severity != Severity::Fatal) {
+    if (!is_transient(error.sqlstate)) watched.known->detail = less_than(watched.known->detail);
+    return;
+  }
+  if (watched.retry_at == Monotonic{})
+    log::warning("cannot check which server {}:{} leads to: {}", watched.server.host,
+                 watched.server.port, error.one_line());
+  // Repeating a wrong password could lock the account. The next pooled login brings a new one.
+  watched.retry_at =
+      error.sqlstate.starts_with("28") ? Monotonic::max() : services_.runtime.loop().now();
+}
+
+} // namespace weir::child

@@ -1,0 +1,69 @@
+// Finds out which server each pooled connection to a forwarded address has reached, so that it can
+// be closed when the address has moved on (common/base/endpoint.h).
+//
+// Where no health check can log in, as for a `host=` entry, this also takes its place: while there
+// are pooled connections to a forwarded address, one of the children opens a new connection every
+// address_check_period, with the login of a recent client. An address that is the server's own
+// costs one query on the first connection, and nothing afterwards.
+#pragma once
+
+#include <map>
+
+#include "child/backend/service_client.h"
+#include "common/shmem/endpoint_table.h"
+
+namespace weir::child {
+
+class AddressWatch {
+public:
+  // `on_change` is called from the loop when the standing of some connections may have changed.
+  // `replaced`: a writable server has taken the place of one with another history.
+  AddressWatch(const BackendServices& services, ServiceClient& client,
+               std::function<void(bool replaced)> on_change);
+
+  // What a new pooled connection must run; empty if nothing. It extends kIdentityQuery.
+  std::string_view query_for(const Backend& backend);
+  // Takes the result of that query, and sets the connection's `sighting`.
+  void on_answer(Backend& backend, const InternalResult& result,
+                 const std::optional<auth::Secret>& secret);
+  // Keeps the endpoint of a pooled connection up to date, also of one from another child.
+  void watch(const Backend& backend, const std::optional<auth::Secret>& secret);
+  // Another child may have found a change.
+  void on_wake();
+  // Call it when the node table has changed.
+  void refresh_sightings() const;
+
+private:
+  struct Watched {
+    int node = -1;
+    ServerAddress server;
+    BackendKey login;
+    std::optional<auth::Secret> secret;
+    std::shared_ptr<KnownEndpoint> known;
+    bool checking = false;
+    Monotonic retry_at{}; // after a failed check
+  };
+
+  shmem::EndpointRow* row_of(const ServerAddress& server);
+  bool is_known_to_be_direct(const ServerAddress& server);
+  bool needs_watch(const KnownEndpoint& known, int node, const ServerAddress& server) const;
+  void record(shmem::EndpointRow& row, const ServerEndpoint& found, const KnownEndpoint& known,
+              const ServerAddress& address);
+  void adopt(const shmem::EndpointRow& row, KnownEndpoint& known);
+  void tick();
+  void check(Watched& watched);
+  void on_checked(Watched& watched, const Result<QueryRows>& rows);
+  std::int64_t now_ms() const { return monotonic_milliseconds(services_.runtime.loop().now()); }
+
+  const BackendServices& services_;
+  ServiceClient& client_;
+  std::function<void(bool)> on_change_;
+  std::map<const KnownEndpoint*, Watched> watched_;
+  enum class News : std::uint8_t { None, Changed, Replaced };
+  News news_ = News::None; // for on_change_
+  bool warned_of_full_table_ = false;
+  Timer timer_;
+  CallbackGuard guard_;
+};
+
+} // namespace weir::child

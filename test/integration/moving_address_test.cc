@@ -1,0 +1,224 @@
+// Addresses that begin to lead to another server and keep their open connections, as a Kubernetes
+// Service does (rule 60).
+#include <gtest/gtest.h>
+
+#include "test/support/meddler.h"
+#include "test/support/node_fixture.h"
+
+namespace weir::test {
+namespace {
+
+const char* const kPortOfWrite =
+    "INSERT INTO written(v) VALUES ('counted') RETURNING current_setting('port')";
+
+enum class Writer { Flagged, Unflagged, OnlyNode, HostEntry, NoCheckUser };
+
+class MovingAddressFixture : public NodeFixture {
+protected:
+  void TearDown() override { weir_.reset(); } // before its addresses
+  void start_as(Writer how, Settings settings = {}) {
+    settings.insert({{"auto_promote", "off"},
+                     {"backend_port0", std::to_string(writer_.port())},
+                     {"backend_port1", std::to_string(reader_.port())}});
+    for (const char* name : {"backend_hostname2", "backend_port2", "backend_weight2"})
+      settings[name] = "";
+    if (how == Writer::Flagged) {
+      settings["backend_flag0"] = "'ALWAYS_PRIMARY|DISALLOW_TO_FAILOVER'";
+      settings["backend_flag1"] = "'DISALLOW_TO_FAILOVER'";
+    } else if (how == Writer::OnlyNode) {
+      for (const char* name : {"backend_hostname1", "backend_port1", "backend_weight1"})
+        settings[name] = "";
+    } else if (how == Writer::NoCheckUser) {
+      settings["sr_check_user"] = "";
+    } else if (how == Writer::HostEntry) {
+      settings = with_host_entry(cluster_, settings);
+      settings[kAnyDatabase] = "host=127.0.0.1 port=" + std::to_string(writer_.port());
+    }
+    start(settings);
+  }
+  std::string port(int node) const { return std::to_string(cluster_.port(node)); }
+  std::string clients_on(int node) const {
+    return sql(node, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'");
+  }
+  void follow(int node, int primary) const {
+    configure(node, "primary_slot_name", "");
+    configure(node, "primary_conninfo", "host=127.0.0.1 user=postgres port=" + port(primary));
+  }
+  void expect_writes_on(int node) const {
+    expect_soon("writes on node " + std::to_string(node), [&] {
+      return Connection(weir_->conninfo()).exec(kPortOfWrite).value() == port(node);
+    });
+  }
+
+  Meddler writer_{cluster_.port(0)};
+  Meddler reader_{cluster_.port(2)};
+};
+
+class MovingWriterTest : public MovingAddressFixture, public testing::WithParamInterface<Writer> {};
+
+INSTANTIATE_TEST_SUITE_P(, MovingWriterTest,
+                         testing::Values(Writer::Flagged, Writer::Unflagged, Writer::OnlyNode,
+                                         Writer::HostEntry, Writer::NoCheckUser));
+
+TEST_P(MovingWriterTest, writes_leave_an_old_primary_that_stays_writable) {
+  start_as(GetParam(), {{"pool_mode", "session"}});
+  Connection idle(weir_->conninfo());
+  ASSERT_EQ(idle.value(kPortOfWrite), port(0));
+  Connection open(weir_->conninfo());
+  open.must("BEGIN");
+  ASSERT_EQ(open.value(kPortOfWrite), port(0));
+  cluster_.wait_replayed();
+
+  cluster_.promote(1);
+  writer_.lead_to(cluster_.port(1));
+  // No client acts meanwhile, so pgweir has to find out by itself.
+  ASSERT_TRUE(expect_soon("the open transaction has ended", [&] {
+    return sql(0, "SELECT count(*) FROM pg_stat_activity WHERE backend_xid IS NOT NULL") == "0";
+  }));
+  EXPECT_FALSE(open.exec("COMMIT").ok()) << "that commit would be lost";
+  expect_soon("the idle client's child process has followed",
+              [&] { return idle.value("/*pgweir: primary*/ SHOW port") == port(1); });
+  EXPECT_EQ(idle.value(kPortOfWrite), port(1));
+  EXPECT_EQ(Connection(weir_->conninfo()).value(kPortOfWrite), port(1));
+  EXPECT_EQ(sql(0, kCount), "1");
+  expect_soon("the old primary has no client", [&] { return clients_on(0) == "0"; });
+  EXPECT_TRUE(weir_->logged("now leads to another server, a primary on timeline 2"));
+}
+
+TEST_P(MovingWriterTest, pooled_connections_leave_a_demoted_primary) {
+  start_as(GetParam(), {{"query_wait_timeout", "2"}});
+  expect_writes_on(0);
+  cluster_.wait_replayed();
+  cluster_.promote(1);
+  cluster_.stop(0);
+  cluster_.rebuild(0, 1);
+  configure(0, "log_connections", "on");
+  expect_soon("pgweir has connected to the demoted server", [&] {
+    EXPECT_FALSE(Connection(weir_->conninfo()).exec(kPortOfWrite).ok());
+    return cluster_.log(0).find("application_name=pgweir service") != std::string::npos ||
+           clients_on(0) != "0";
+  });
+
+  writer_.lead_to(cluster_.port(1));
+  expect_writes_on(1);
+  expect_soon("the demoted server has no client", [&] { return clients_on(0) == "0"; });
+  for (int i = 0; i < 10; ++i)
+    EXPECT_EQ(Connection(weir_->conninfo()).value(kPortOfWrite), port(1));
+}
+
+TEST_P(MovingWriterTest, an_address_that_returns_to_the_old_primary_gets_no_write) {
+  writer_.lead_to(cluster_.port(1));
+  cluster_.promote(1);
+  start_as(GetParam(), {{"query_wait_timeout", "1"}, {"num_init_children", "1"}});
+  Connection open(weir_->conninfo());
+  Connection second(weir_->conninfo());
+  open.must("BEGIN");
+  ASSERT_EQ(open.value(kPortOfWrite), port(1));
+
+  writer_.lead_to(cluster_.port(0));
+  const Answer refused = second.exec(kPortOfWrite);
+  EXPECT_FALSE(refused.ok()) << "it has reached port " << refused.value();
+  EXPECT_TRUE(weir_->logged("leads to a primary on timeline 1, but a primary on timeline 2"));
+  open.must("COMMIT");
+  EXPECT_EQ(sql(0, kCount), "0");
+  writer_.lead_to(cluster_.port(1));
+  expect_writes_on(1);
+}
+
+using MovingAddressTest = MovingAddressFixture;
+
+TEST_F(MovingAddressTest, reads_return_when_the_server_behind_the_reader_is_promoted) {
+  reader_.lead_to(cluster_.port(1));
+  start_as(Writer::Flagged, {{"num_init_children", "1"}});
+  Connection client(weir_->conninfo());
+  client.must(kPortOfWrite);
+  ASSERT_TRUE(weir_->reaches_standby(client, kCount));
+  // The check, the WAL sampler and the pool stay with standby 1.
+  reader_.lead_to(cluster_.port(2));
+  cluster_.stop(0);
+  cluster_.promote(1);
+  follow(2, 1);
+  writer_.lead_to(cluster_.port(1));
+
+  expect_writes_on(1);
+  expect_soon("reads on standby 2", [&] {
+    client.must(kPortOfWrite);
+    return weir_->node_of(client, kCount) == 1 && clients_on(2) != "0";
+  });
+  EXPECT_EQ(shown(*weir_, 1, "role"), "standby");
+}
+
+TEST_F(MovingAddressTest, the_sampler_alone_may_have_reached_the_promoted_server) {
+  start_as(Writer::Flagged, {{"num_init_children", "1"}});
+  reader_.lead_to(cluster_.port(1)); // it connects at the first read, and the check has done so
+  Connection client(weir_->conninfo());
+  client.must(kPortOfWrite);
+  ASSERT_TRUE(weir_->reaches_standby(client, kCount));
+  reader_.lead_to(cluster_.port(2));
+  cluster_.stop(0);
+  cluster_.promote(1);
+  follow(2, 1);
+  writer_.lead_to(cluster_.port(1));
+
+  expect_writes_on(1);
+  expect_soon("a read after a write runs on the standby", [&] {
+    client.must(kPortOfWrite);
+    return weir_->node_of(client, kCount) == 1 && clients_on(2) != "0";
+  });
+}
+
+TEST_F(MovingAddressTest, an_entry_that_names_a_standby_keeps_its_connections) {
+  writer_.lead_to(cluster_.port(1));
+  start_as(Writer::HostEntry, {{"num_init_children", "1"}, {"address_check_period", "1"}});
+  Connection client(weir_->conninfo());
+  const std::string pid = client.value("SELECT pg_backend_pid()");
+  EXPECT_EQ(client.exec(kPortOfWrite).sqlstate, "25006");
+
+  configure(2, "log_connections", "on");
+  writer_.lead_to(cluster_.port(2));
+  for (int check = 0; check < 2; ++check) {
+    const std::size_t seen = cluster_.log(2).size();
+    expect_soon("a check",
+                [&] { return cluster_.log(2).find("user=app", seen) != std::string::npos; });
+  }
+  EXPECT_EQ(client.value("SELECT pg_backend_pid()"), pid);
+}
+
+TEST_F(MovingAddressTest, a_session_with_state_stays_with_an_unrelated_server) {
+  Cluster other;
+  start_as(Writer::HostEntry, {{"pool_mode", "session"}});
+  Connection pinned(weir_->conninfo());
+  pinned.must("CREATE TEMP TABLE kept (a int)");
+  Connection plain(weir_->conninfo());
+  ASSERT_EQ(plain.value(kPortOfWrite), port(0));
+
+  writer_.lead_to(other.port(0));
+  expect_soon("the client without state moves",
+              [&] { return plain.value(kPortOfWrite) == std::to_string(other.port(0)); });
+  EXPECT_EQ(pinned.value("SELECT count(*) FROM kept"), "0");
+  weir_.reset(); // before the other cluster
+}
+
+TEST_F(MovingAddressTest, the_role_decides_where_the_timeline_cannot_be_read) {
+  sql(0, "REVOKE EXECUTE ON FUNCTION pg_walfile_name, pg_control_system FROM PUBLIC");
+  cluster_.wait_replayed();
+  start_as(Writer::HostEntry, {{"num_init_children", "1"}});
+  expect_writes_on(0);
+  cluster_.promote(1);
+  writer_.lead_to(cluster_.port(1));
+  expect_writes_on(1);
+}
+
+TEST_F(MovingAddressTest, an_address_of_the_server_itself_is_asked_once) {
+  configure(0, "log_statement", "all");
+  start(with_host_entry(cluster_, {{"pool_mode", "session"}}));
+  std::vector<Connection> clients;
+  for (int i = 0; i < 4; ++i) clients.emplace_back(weir_->conninfo()).must(kCount);
+  const std::string log = cluster_.log(0);
+  const std::size_t first = log.find("inet_server_addr");
+  ASSERT_NE(first, std::string::npos);
+  EXPECT_EQ(log.find("inet_server_addr", first + 1), std::string::npos);
+}
+
+} // namespace
+} // namespace weir::test
