@@ -33,6 +33,10 @@ bool adopt_idle_default(const SessionState& state, std::string_view shown,
   return true;
 }
 
+Milliseconds statement_timeout(const SessionState& state, const TimeoutDefaults& defaults) {
+  return timeout_at(3, state, defaults);
+}
+
 Milliseconds statement_limit(const SessionState& state, const TimeoutDefaults& defaults) {
   const auto [shorter, longer] =
       std::minmax({timeout_at(3, state, defaults), timeout_at(4, state, defaults)});

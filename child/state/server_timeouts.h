@@ -28,6 +28,7 @@ ServerTimeouts server_timeouts(const SessionState& state, const TimeoutDefaults&
 // session has set it, that is the server's present default. True if `defaults` has changed.
 bool adopt_idle_default(const SessionState& state, std::string_view shown,
                         TimeoutDefaults& defaults);
+Milliseconds statement_timeout(const SessionState& state, const TimeoutDefaults& defaults);
 // The shorter of statement_timeout and lock_timeout, which only the server enforces.
 Milliseconds statement_limit(const SessionState& state, const TimeoutDefaults& defaults);
 

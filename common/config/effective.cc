@@ -194,6 +194,11 @@ EffectiveClient effective_client(const Config& config, std::string_view database
       inherited(&SectionSettings::causal_reads,
                 parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Session));
   client.causal_reads = causal_mode_in_effect(config, client.causal_reads);
+  const bool has_own_mode = said.user.causal_reads || said.database.causal_reads;
+  client.standby_port_causal_reads =
+      has_own_mode
+          ? client.causal_reads
+          : parse_enum<CausalMode>(config.standby_port_causal_reads).value_or(client.causal_reads);
   client.transaction_routing = inherited(&SectionSettings::transaction_routing,
                                          parse_enum<TransactionRouting>(config.transaction_routing)
                                              .value_or(TransactionRouting::Split));

@@ -61,6 +61,7 @@ struct EffectiveClient {
   std::int32_t max_db_client_connections = kNoLimit;
   std::int32_t max_user_client_connections = kNoLimit;
   CausalMode causal_reads = CausalMode::Session;
+  CausalMode standby_port_causal_reads = CausalMode::Session;
   TransactionRouting transaction_routing = TransactionRouting::Split;
   ClientRoute route = ClientRoute::Split;
   bool standby_fallback = false;

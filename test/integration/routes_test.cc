@@ -80,6 +80,27 @@ TEST_P(RoutesTest, a_reload_changes_the_route_of_one_connected_user) {
   client.must(kWrite);
 }
 
+TEST_P(RoutesTest, the_standby_port_can_answer_while_replay_stalls_and_without_a_primary) {
+  start_routes({{"auto_promote", "off"}});
+  Connection client = reader();
+  Connection writer(weir_->conninfo());
+  client.must("SET statement_timeout = 300");
+  EXPECT_EQ(client.value(kCount), "0");
+  for (const int node : {1, 2}) pause_replay(node);
+  writer.must(kWrite);
+  const Answer late = client.exec(kCount);
+  EXPECT_EQ(late.sqlstate, "57014") << late.text();
+
+  reload_with("standby_port_causal_reads", "session");
+  expect_soon("the reload", [&] { return client.exec(kCount).ok(); });
+  EXPECT_EQ(client.value(kCount), "0");
+  EXPECT_EQ(Connection(weir_->conninfo()).value(kCount), "1") << "the other port keeps its mode";
+  cluster_.kill_hard(0);
+  expect_logged("there is no primary");
+  EXPECT_EQ(client.value(kCount), "0");
+  EXPECT_EQ(reader().value(kCount), "0");
+}
+
 TEST_P(RoutesTest, the_standby_port_answers_as_a_standby_does) {
   start_routes({{"primary_weight", "1"}, {"shared_listen", "on"}, {"load_balance_mode", "off"}});
   Connection client = reader("target_session_attrs=standby");

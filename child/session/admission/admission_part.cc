@@ -196,8 +196,12 @@ Step AdmissionPart::admit_on_standby(const Batch& batch, const RoutePlan& plan) 
 Step AdmissionPart::await_standby(const Router::Choice& choice) {
   constexpr Milliseconds kLagPoll{20};
   const bool lags = choice.waits() || core_.attempt.rejected_lagging();
-  if (client_.now() >= core_.wait_deadline()) {
-    Error error = StandbyRoute::timeout_error(lags);
+  // On a direct connection, a wait for replay would be part of the statement.
+  const Milliseconds limit = statement_timeout(core_.state, client_.login->timeouts);
+  const bool times_out = lags && limit > Milliseconds::zero() && core_.has_waited(limit);
+  if (times_out || client_.now() >= core_.wait_deadline()) {
+    Error error =
+        times_out ? StandbyRoute::statement_timeout_error() : StandbyRoute::timeout_error(lags);
     return core_.exchange.at_sync_point() ? core_.reject(std::move(error))
                                           : Step::refuse(std::move(error));
   }

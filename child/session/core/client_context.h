@@ -86,7 +86,8 @@ struct ClientContext {
   StatementRegistry& registry() const { return services.backends.statements(); }
 
   config::CausalMode causal_mode() const {
-    return overrides.causal_reads().value_or(route().client.causal_reads);
+    return overrides.causal_reads().value_or(
+        on_standby_port ? route().client.standby_port_causal_reads : route().client.causal_reads);
   }
   // The mode that takes effect, which needs WAL positions.
   config::CausalMode effective_causal_mode() const {

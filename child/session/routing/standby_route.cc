@@ -111,6 +111,12 @@ Error StandbyRoute::timeout_error(bool lags) {
       "Reduce the replication lag, or set causal_reads = session for a user that may read older data.");
 }
 
+Error StandbyRoute::statement_timeout_error() {
+  return make_error(sqlstate::kQueryCanceled, "canceling statement due to statement timeout",
+                    "The standby has not replayed the commits that the statement must see.",
+                    "Reduce the replication lag, or set standby_port_causal_reads = session.");
+}
+
 Error StandbyRoute::snapshot_error() {
   return make_error(
       sqlstate::kFeatureNotSupported,

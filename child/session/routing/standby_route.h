@@ -20,6 +20,7 @@ public:
   ReadBalancer::Choice choose();
   // For a batch whose last choice had no node.
   static Error timeout_error(bool lags);
+  static Error statement_timeout_error();
   static Error snapshot_error();
 
 private:
