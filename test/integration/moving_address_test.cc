@@ -63,7 +63,7 @@ INSTANTIATE_TEST_SUITE_P(, MovingWriterTest,
 TEST_P(MovingWriterTest, writes_leave_an_old_primary_that_stays_writable) {
   start_as(GetParam(), {{"pool_mode", "session"}});
   Connection idle(weir_->conninfo());
-  ASSERT_EQ(idle.value(kPortOfWrite), port(0));
+  idle.must("INSERT INTO written(v) VALUES ('counted')");
   Connection open(weir_->conninfo());
   open.must("BEGIN");
   ASSERT_EQ(open.value(kPortOfWrite), port(0));

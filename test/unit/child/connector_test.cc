@@ -68,6 +68,7 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
     view->nodes[0].hostname.assign("127.0.0.1");
     view->nodes[0].port = server.port;
     view->nodes[0].status = shmem::NodeStatus::Up;
+    view->nodes[0].endpoint.server.id = 1; // a health check has found that it is not forwarded
     view->nodes[1] = view->nodes[0];
     context.mapping->node_table().publish(*view);
     cluster.refresh();
