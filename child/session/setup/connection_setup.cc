@@ -144,10 +144,13 @@ SetupQueryPtr ConnectionSetup::check_role(Backend& backend) {
     // All nodes are standbys, and none is expected to become writable.
     if (client_.node(backend.node()).role == shmem::NodeRole::Standby) return nullptr;
   } else {
-    // The node was assumed to be the primary until this connection reported its role.
-    const bool was_assumed = core_.attempt.target().scope == lb::Scope::Primary &&
-                             !core_.attempt.tied() && shmem::has_client_roles(client_.nodes());
-    if (!was_assumed) return nullptr;
+    // The node was assumed to be the primary until this connection reported its role. Or it was the
+    // primary until its address moved, while the batch waited for this connection.
+    const bool has_lost_role =
+        shmem::has_client_roles(client_.nodes()) || client_.nodes().primary >= 0;
+    const bool wants_primary =
+        core_.attempt.target().scope == lb::Scope::Primary && !core_.attempt.tied();
+    if (!wants_primary || !has_lost_role) return nullptr;
   }
   return setup_sql(backend, "", [this, &backend](InternalResult&) {
     core_.attempt.choose_again();
