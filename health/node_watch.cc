@@ -217,6 +217,8 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
     store_replay_obstacle();
     store_lazy_commits(answer);
     store_receiver(answer);
+    if (seen_.streams && answer.timeline != 0)
+      seen_.add_standby({seen_.started_at, seen_.system, answer.timeline, true});
     count_servers(answer);
     log_query_errors(answer.errors);
   }
@@ -332,6 +334,7 @@ void NodeWatch::count_servers(const ProbeAnswer& answer) {
 void NodeWatch::follow_address(const Sighting& found) {
   const Policy policy = owner_.policy();
   sightings_.add(found.id, now_ms());
+  if (found.in_recovery && found.timeline != 0) seen_.add_standby(found);
   seen_.balances = sightings_.balances(now_ms());
   if (policy.address_period == Milliseconds::zero() && policy.purpose != Purpose::Reader) return;
   const Sighting own = seen_.endpoint().server;

@@ -50,9 +50,11 @@ std::string_view sighting_query(SightingDetail detail) {
       std::string(kIdentityQuery) +
       ", pg_catalog.host(pg_catalog.inet_server_addr()), pg_catalog.inet_server_port()";
   static const std::string full =
-      role_only + ", CASE WHEN NOT pg_catalog.pg_is_in_recovery() "
-                  "THEN pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()) END, "
-                  "(pg_catalog.pg_control_system()).system_identifier";
+      role_only +
+      ", CASE WHEN pg_catalog.pg_is_in_recovery() THEN (SELECT pg_catalog.to_hex(received_tli) "
+      "FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming') "
+      "ELSE pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()) END, "
+      "(pg_catalog.pg_control_system()).system_identifier";
   if (detail == SightingDetail::None) return {};
   return detail == SightingDetail::Full ? full : role_only;
 }

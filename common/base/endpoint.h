@@ -19,7 +19,7 @@ namespace weir {
 struct Sighting {
   ServerId id = 0;            // 0: nothing is known
   std::uint64_t system = 0;   // 0: unknown
-  std::uint32_t timeline = 0; // of a writable server; 0: unknown
+  std::uint32_t timeline = 0; // that it writes, or receives if the role may see that; 0: unknown
   bool in_recovery = false;
   bool operator==(const Sighting&) const = default;
 };

@@ -1,6 +1,7 @@
 // What health has seen of each node: facts, not verdicts about what shall be done. Writer: health.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -104,8 +105,20 @@ struct Observation {
   bool tls_failed = false;                 // for the last new connection
   bool forwarded = false;                  // these two: see ServerEndpoint
   bool balances = false;
+  // The streaming standbys that new connections have found at its address, the latest first.
+  std::array<Sighting, 8> standbys{};
   ReplicationFacts replication;
 
+  void add_standby(const Sighting& found) {
+    auto* place = std::ranges::find(standbys.begin(), standbys.end() - 1, found.id, &Sighting::id);
+    *place = found;
+    std::rotate(standbys.begin(), place, place + 1);
+  }
+  // 0: unknown.
+  std::uint32_t timeline_of(ServerId standby) const {
+    const auto* found = std::ranges::find(standbys, standby, &Sighting::id);
+    return found != standbys.end() ? found->timeline : 0;
+  }
   ServerEndpoint endpoint() const {
     if (in_recovery < 0) return {};
     return {{started_at, system, in_recovery == 1 ? 0 : timeline, in_recovery == 1},

@@ -167,6 +167,25 @@ TEST_F(MovingAddressTest, the_sampler_alone_may_have_reached_the_promoted_server
   });
 }
 
+TEST_F(MovingAddressTest, a_standby_that_is_not_sampled_serves_reads_on_a_new_timeline) {
+  cluster_.stop(0);
+  cluster_.promote(1);
+  cluster_.rebuild(0, 1);
+  follow(2, 1); // its control file keeps the old timeline for now
+  writer_.lead_to(cluster_.port(1));
+  reader_.lead_to(cluster_.port(0));
+  start_as(Writer::Flagged, {{"num_init_children", "1"}});
+  Connection sampled(weir_->conninfo("postgres"));
+  sampled.must(kPortOfWrite);
+  ASSERT_TRUE(weir_->reaches_standby(sampled, kCount));
+
+  reader_.lead_to(cluster_.port(2));
+  Connection client(weir_->conninfo());
+  client.must(kPortOfWrite);
+  EXPECT_TRUE(weir_->reaches_standby(client, kCount));
+  EXPECT_NE(clients_on(2), "0");
+}
+
 TEST_F(MovingAddressTest, an_entry_that_names_a_standby_keeps_its_connections) {
   writer_.lead_to(cluster_.port(1));
   start_as(Writer::HostEntry, {{"num_init_children", "1"}, {"address_check_period", "1"}});

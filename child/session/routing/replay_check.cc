@@ -16,7 +16,8 @@ constexpr std::int64_t kFailedProbePause = 10'000'000;
 constexpr std::int64_t kThresholdPeriod = 1'000'000;
 
 // It needs no privilege, and does not depend on search_path. The control file shows a new timeline
-// late, at the next restartpoint at worst. Until then the server counts as behind.
+// late, at the next restartpoint at worst. Until then, the server counts as behind unless a health
+// check has reached it.
 constexpr std::string_view kReplayQuery =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn() END, "
     "greatest((pg_catalog.pg_control_checkpoint()).timeline_id, "
@@ -127,7 +128,13 @@ void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) cons
   }
   const auto timeline = std::strtoul(result.rows[0][1].value_or("").c_str(), nullptr, 10);
   server = {*lsn, static_cast<std::uint32_t>(timeline), now_us};
-  const PrimaryHistory& history = client_.services.cluster.primary_history();
+  Cluster& cluster = client_.services.cluster;
+  const shmem::NodeView& nodes = cluster.nodes();
+  if (nodes.has(nodes.primary) &&
+      server.timeline < nodes.at(nodes.primary).endpoint.server.timeline)
+    server.timeline = std::max(server.timeline,
+                               cluster.observation(backend.node()).timeline_of(backend.server_id));
+  const PrimaryHistory& history = cluster.primary_history();
   const shmem::Replay replay = history.replay_of(server);
   server.next_probe_us =
       now_us + std::clamp(replay.writes.lag_us / kLagPerProbe, kLeastProbeGap, kLongestProbeGap);

@@ -114,7 +114,7 @@ Error StandbyRoute::timeout_error(bool lags) {
 Error StandbyRoute::statement_timeout_error() {
   return make_error(sqlstate::kQueryCanceled, "canceling statement due to statement timeout",
                     "The standby has not replayed the commits that the statement must see.",
-                    "Reduce the replication lag, or set standby_port_causal_reads = session.");
+                    "Reduce the replication lag, or see standby_port_causal_reads.");
 }
 
 Error StandbyRoute::snapshot_error() {
