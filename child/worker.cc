@@ -275,6 +275,8 @@ void Worker::refresh_nodes() {
   if (change.primary_changed) catalog_lookup_.primary_changed();
   // The new primary may not have replayed the last catalog changes of the old one.
   if (change.primary_replaced) resolver_.catalog_changed();
+  // Logins may have been refused because they had found that primary first.
+  if (change.primary_replaced) backends_.node_is_back(cluster_.nodes().primary);
   shared_listener_.nodes_changed();
   sessions_.for_each([&](ClientSession& session) { session.nodes_changed(change.grown); });
   waiters_.wake();

@@ -128,10 +128,14 @@ void AddressWatch::adopt(const shmem::EndpointRow& row, KnownEndpoint& known) {
 // A connection whose query has failed is taken to have the endpoint's server. A promotion changes
 // the role and the timeline of the connections that a server has.
 void AddressWatch::refresh_sightings() const {
+  const shmem::NodeView& nodes = services_.cluster.nodes();
+  const Sighting primary =
+      nodes.has(nodes.primary) ? nodes.at(nodes.primary).endpoint.server : Sighting{};
   for (Backend* backend : services_.backend_rows.backends()) {
     if (backend == nullptr || backend->endpoint() == nullptr) continue;
     const Sighting& server = backend->endpoint()->server;
     if (backend->sighting.id == 0 || backend->sighting.id == server.id) backend->sighting = server;
+    if (primary.id != 0 && backend->sighting.id == primary.id) backend->sighting = primary;
   }
 }
 

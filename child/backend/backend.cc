@@ -97,7 +97,9 @@ bool Backend::has_moved() const {
 
 Standing Backend::standing_of_other_server() const {
   Sighting own = sighting;
-  own.in_recovery = parameters.standby().value_or(sighting.in_recovery);
+  // The server reports its promotion only with its next reply, and others may have seen it before.
+  const bool is_known_writable = server_id != 0 && !sighting.in_recovery;
+  own.in_recovery = !is_known_writable && parameters.standby().value_or(sighting.in_recovery);
   // A client that has connected to a standby did not ask for a primary.
   const bool was_promoted = sighting.in_recovery && !own.in_recovery;
   const bool is_reader = was_promoted && endpoint_->purpose == Purpose::Any;

@@ -13,6 +13,17 @@
 #include "common/wire/encode.h"
 
 namespace weir::child {
+namespace {
+
+// It has found a later primary first. Until the health check has followed, other connections still
+// read on the old one, and would miss its writes.
+bool is_ahead_of_health(const Backend& backend) {
+  const KnownEndpoint& known = *backend.endpoint();
+  return known.by_health &&
+         standing_of(known.server, {backend.sighting}, known.purpose) == Standing::Superseded;
+}
+
+} // namespace
 
 void Connector::open(Job job) {
   Attempt& attempt = attempts_.emplace_back(Attempt{std::move(job), nullptr});
@@ -57,23 +68,27 @@ void Connector::identify(Attempt& attempt) {
     if (result.lost) return query_lost(attempt, result, "the server identity query");
     if (backend.servers()->knows_roles()) services_.roles.on_identified(backend, result, asked_at);
     if (reads_sighting) services_.addresses.on_answer(backend, result, attempt.waiting.secret);
-    if (backend.standing() == Standing::Superseded) return refuse_superseded(attempt);
+    if (backend.standing() == Standing::Superseded || is_ahead_of_health(backend))
+      return refuse_other_server(attempt);
     run_connect_query(attempt);
   };
   query(attempt, sighting.empty() ? kIdentityQuery : sighting, identified);
 }
 
 // As for a server that is starting, the client waits and the login is repeated.
-void Connector::refuse_superseded(Attempt& attempt) {
+void Connector::refuse_other_server(Attempt& attempt) {
   const Backend& backend = *attempt.backend;
   LoginFailure failure;
   failure.kind = LoginFailure::Kind::NotUsable;
   failure.error = make_error(
       sqlstate::kCannotConnectNow,
       fmt::format("the address of {} leads to {}, but {} is still in use there", backend.name(),
-                  describe(backend.sighting), describe(backend.endpoint()->server)),
-      {}, "Point the address to the current primary, or stop that primary.");
-  if (!gates_.contains(server_of(backend.home->key))) log::warning("{}", failure.error.one_line());
+                  describe(backend.sighting), describe(backend.endpoint()->server)));
+  // An address leads to a standby for a moment in most switchovers.
+  const bool is_usual = backend.sighting.in_recovery || is_ahead_of_health(backend);
+  const log::Level level = is_usual ? log::Level::Log : log::Level::Warning;
+  if (!gates_.contains(server_of(backend.home->key)))
+    log::print(level, {}, "{}; clients wait for a connection", failure.error.message);
   update_gate(backend.home->key, &failure);
   finish(attempt, Outcome::LoginFailed, failure);
 }

@@ -91,7 +91,7 @@ private:
   void on_login(Attempt& attempt, const LoginFailure* failure);
   void update_gate(const PoolKey& pool, const LoginFailure* failure);
   void identify(Attempt& attempt);
-  void refuse_superseded(Attempt& attempt);
+  void refuse_other_server(Attempt& attempt);
   void run_connect_query(Attempt& attempt);
   void read_baseline(Attempt& attempt);
   bool skip_host(Backend& backend);
