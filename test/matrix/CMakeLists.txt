@@ -4,7 +4,7 @@ function(matrix_test name)
   set_tests_properties(matrix.${name} PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 1200 LABELS matrix SKIP_RETURN_CODE 77)
 endfunction()
 
-foreach(file init pair pgpool pgbouncer)
+foreach(file init pair services pgpool pgbouncer)
   matrix_test(file.${file} --file ${file})
 endforeach()
 foreach(driver psycopg jdbc node)

@@ -238,6 +238,39 @@ def lost_primary(stage):
     stage.rejoin(stage.wait_for_promotion())
 
 
+def moved_from_writable(stage):
+    """The reader's server is promoted, and the old primary keeps running."""
+    old, new, other = stage.primary, *stage.cluster.standbys
+    other.follow(new)
+    with stage.losing(old), stage.losing(new):
+        stage.promote(new)
+        stage.services.lead_to(new, other)
+        stage.first_login()
+        wait_for("the old primary to lose its clients",
+                 lambda: not stage.services.writer.connections_to(old))
+    old.kill()
+    old.rebuild(new)
+
+
+def moved_from_demoted(stage):
+    """The old primary is a standby again before the writer's address moves."""
+    old, new, other = stage.primary, *stage.cluster.standbys
+    other.follow(new)
+    with stage.losing(old), stage.losing(new):
+        old.stop()
+        stage.promote(new)
+        (old.data / "standby.signal").touch()
+        old.start()
+        old.follow(new)
+        wait_for("pgweir to connect to the old primary",
+                 lambda: stage.services.writer.connections_to(old))
+        # The new user reads on a standby that the WAL sampler does not see.
+        stage.services.lead_to(new, old)
+        stage.first_login()
+        wait_for("the old primary to lose its clients",
+                 lambda: not stage.services.writer.connections_to(old))
+
+
 @dataclass(frozen=True)
 class Event:
     apply: Callable
@@ -247,6 +280,7 @@ class Event:
     breaks: tuple[str, ...] = ()
     short: bool = False  # part of the short form
     needs_pcp: bool = False
+    moves_services: bool = False  # only these run with that file
 
 
 EVENTS = {
@@ -307,4 +341,6 @@ EVENTS = {
     "lost_standby": Event(lost_standby, "primary", short=True),
     "lost_primary": Event(lost_primary, "primary", short=True),
     "crashing_read": Event(crashing_read, control=None),
+    **{event.__name__: Event(event, None, ("listen",), moves_services=True)
+       for event in (moved_from_writable, moved_from_demoted)},
 }

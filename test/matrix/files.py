@@ -15,6 +15,8 @@ class File:
     # The name and the line format of a file with the clients' passwords.
     passwords: Optional[tuple[str, str]] = None
     has_pcp: bool = True
+    # The nodes are a writer's and a reader's address; see services.py.
+    has_services: bool = False
 
 
 # Both add what their migration guide asks for, and a failover without loss.
@@ -56,6 +58,7 @@ synchronous_mode = on
 FILES = {
     "init": File("pgweir.conf", "global"),
     "pair": File("pgweir.conf", "strict", members=2),
+    "services": File("pgweir.conf", "global", has_services=True),
     "pgpool": File("pgpool.conf", "session", PGPOOL, pool_size=30,
                    passwords=("pool_passwd", "{}:TEXT{}\n")),
     "pgbouncer": File("pgbouncer.ini", "strict", PGBOUNCER, has_pcp=False,

@@ -123,7 +123,8 @@ class Judge:
                            or mean(on_standby[-LAST_PROBES:]) < LEAST_SHARE):
                 yield session.name, (f"{sum(on_standby)} of {len(on_standby)} "
                                      "reads ran on standbys")
-        for standby in cluster.standbys:
+        # Behind one address, any of the standbys may serve the reads.
+        for standby in () if self.stage.services else cluster.standbys:
             if not any(one.node == standby.node for one in probes):
                 yield "reads", f"node {standby.node} gets none"
 
@@ -133,11 +134,14 @@ class Judge:
             nodes = status["nodes"]
             normal = dict(ready=True, failover="armed",
                           failover_data_loss="none")
+            if self.stage.services:  # pgweir promotes nothing
+                normal = dict(ready=True, failover="off")
             for name, value in normal.items():
                 if status[name] != value:
                     yield "status", f"{name} is {status[name]}"
             for node in nodes:
-                is_primary = node["id"] == self.stage.primary.node
+                is_primary = node["id"] == (0 if self.stage.services
+                                            else self.stage.primary.node)
                 if (node["status"], node["primary"]) != ("up", is_primary):
                     yield "status", (
                         f"node {node['id']} is {node['status']}, primary is "
@@ -170,6 +174,9 @@ class Judge:
             known.update(int(row["port"])
                          for row in proxy.console("SHOW SERVERS")
                          if row["database"] == DATABASE)
+        if self.stage.services:
+            known = self.stage.services.by_server_port(
+                known, self.stage.cluster.servers)
         users = ", ".join(f"'{user}'" for user in self.load.passwords)
         for server in self.stage.cluster.servers:
             rows = server.sql(

@@ -58,6 +58,7 @@ def selected_events(options):
              for name in EVENTS if re.fullmatch(pattern, name)]
     return {name: event for name in names for event in [EVENTS[name]]
             if (event.short or not options.short)
+            and event.moves_services == FILES[options.file].has_services
             and options.control in (None, event.control)
             and (FILES[options.file].has_pcp or not event.needs_pcp)}
 

@@ -35,7 +35,8 @@ class Proxy:
         line = "{} = {}" if self.config.suffix == ".ini" else "{} = '{}'"
         lines = [one for one in text.splitlines()
                  if one.partition("=")[0].strip() not in settings]
-        lines += [line.format(*setting) for setting in settings.items()]
+        lines += [line.format(name, value) for name, value in settings.items()
+                  if value is not None]
         self.machine.write(self.config, "\n".join(lines) + "\n")
         digest = hashlib.md5(PASSWORD.encode()).hexdigest()
         self.machine.write(self.folder / "pcp.conf", f"operator:{digest}\n")

@@ -1,6 +1,7 @@
 """A primary and two standbys, and what their logs say about the clients."""
 import os
 import re
+import shutil
 import signal
 from collections import namedtuple
 from contextlib import contextmanager, suppress
@@ -88,6 +89,24 @@ class Server:
         sessions = self._sessions()
         send_signal([pid], signal.SIGKILL)
         wait_for_exit(sessions)
+
+    def follow(self, upstream):
+        self.sql("ALTER SYSTEM SET primary_conninfo = "
+                 f"'host={HOST} port={upstream.port} user=postgres'")
+        self.sql("SELECT pg_reload_conf()")
+        wait_for(f"node {self.node} to stream", lambda: self.sql(
+            "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming' "
+            f"AND sender_port = {upstream.port}"))
+
+    def copy_from(self, primary):
+        self.machine.run("pg_basebackup", "-D", self.data, "-R", "-p",
+                         primary.port, "-c", "fast", "--no-sync")
+
+    def rebuild(self, primary):
+        shutil.rmtree(self.data)
+        self.copy_from(primary)
+        self.configure()
+        self.start()
 
     def discard(self):
         with suppress(RuntimeError):  # it is not running
@@ -183,8 +202,7 @@ class Cluster:
                     "-E", "UTF8", "--wal-segsize=1")
         for server in self.servers:
             if server is not self.primary:
-                machine.run("pg_basebackup", "-D", server.data, "-R", "-p",
-                            self.primary.port, "-c", "fast", "--no-sync")
+                server.copy_from(self.primary)
             server.configure()
             machine.callback(server.discard)
             server.start()

@@ -11,6 +11,7 @@ from load import Load
 from machine import PASSWORD, wait_for
 from proxies import start_proxies
 from servers import DATABASE, Cluster, Server, wait_for_exit
+from services import Services
 
 
 class EventFailed(Exception):
@@ -31,6 +32,7 @@ class Stage:
         self.machine, self.file, self.control = machine, file, control
         self.cluster = Cluster(machine)
         self.proxies = []
+        self.services = None
         self.losses = []  # of the current event
         self.newcomer = None
         self.afterwards = []  # these undo the event once it has been judged
@@ -52,6 +54,9 @@ class Stage:
             and settings.get("transaction_routing") != "primary")
         if self.control == "primary":
             settings = settings | {"route": "primary"}
+        if self.file.has_services:
+            self.services = Services(self.machine, self.cluster)
+            settings = self.services.settings() | settings
         if self.control != "direct":
             self.proxies = start_proxies(self.machine, self.cluster, self.file,
                                          self.load.passwords, settings)
@@ -157,6 +162,11 @@ class Stage:
         wait_for("a promotion", promoted)
         former, self.cluster.primary = self.primary, promoted()
         return former
+
+    def promote(self, server):
+        """Promotes as a cluster manager does, without pgweir."""
+        server.sql("SELECT pg_promote()")
+        self.cluster.primary = server
 
     def rejoin(self, server):
         self.machine.run("./pgweir", "rejoin", "-D", server.data,
