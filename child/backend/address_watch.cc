@@ -67,7 +67,7 @@ void AddressWatch::on_answer(Backend& backend, const InternalResult& result,
   KnownEndpoint& known = *backend.endpoint();
   const ServerEndpoint found = endpoint_in(result.rows, backend.server);
   if (found.server.id != 0) {
-    backend.sighting = found.server;
+    backend.sighting = completed(found.server, known.server);
     if (shmem::EndpointRow* row = known.by_health ? nullptr : row_of(backend.server))
       record(*row, found, known, backend.server);
   } else if (!result.error || !is_transient(result.error->sqlstate)) {
@@ -104,8 +104,11 @@ void AddressWatch::record(shmem::EndpointRow& row, const ServerEndpoint& found,
   const Sighting before = row.endpoint().server;
   row.record(found, known.purpose, now_ms());
   if (standing_of(before, row.endpoint(), known.purpose) == Standing::Current) return;
-  log::info("{}:{} now leads to another server, {}; the earlier one was {}", address.host,
-            address.port, describe(found.server), describe(before));
+  const bool may_be_restart =
+      before.in_recovery == found.server.in_recovery && !has_other_history(before, found.server);
+  if (!may_be_restart)
+    log::info("{}:{} now leads to another server, {}; the earlier one was {}", address.host,
+              address.port, describe(found.server), describe(before));
   services_.runtime.wake_children();
 }
 

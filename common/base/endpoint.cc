@@ -25,6 +25,11 @@ Standing standing_of(const Sighting& own, const ServerEndpoint& endpoint, Purpos
   return endpoint.balances ? Standing::Current : Standing::Left;
 }
 
+Sighting completed(const Sighting& found, const Sighting& earlier) {
+  const bool is_same = found.id == earlier.id && found.in_recovery == earlier.in_recovery;
+  return is_same && found.timeline == 0 ? earlier : found;
+}
+
 bool has_other_history(const Sighting& a, const Sighting& b) {
   const bool are_writable = a.id != 0 && b.id != 0 && !a.in_recovery && !b.in_recovery;
   return are_writable && a.id != b.id && (a.system != b.system || a.timeline != b.timeline);

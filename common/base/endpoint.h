@@ -45,6 +45,10 @@ enum class Standing : std::uint8_t {
 // Of a connection that has reached `own`.
 Standing standing_of(const Sighting& own, const ServerEndpoint& endpoint, Purpose purpose);
 
+// `earlier`, if it is of the same server in the same role and `found` lacks the timeline, as it
+// does for a role without the privileges. Otherwise `found`.
+Sighting completed(const Sighting& found, const Sighting& earlier);
+
 // Both are writable, and one may lack the other's commits.
 bool has_other_history(const Sighting& a, const Sighting& b);
 

@@ -17,6 +17,7 @@ void EndpointRow::record(ServerEndpoint found, Purpose purpose, std::int64_t now
   if (locked_at != 0 && now - locked_at < kLockExpiry) return;
   if (!locked_at_.compare_exchange_strong(locked_at, now)) return;
   State next = state();
+  found.server = completed(found.server, next.endpoint.server);
   next.history.add(found.server.id, now);
   const bool is_outranked =
       now - in_use_at_ < kInUseMs &&

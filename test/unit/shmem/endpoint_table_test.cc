@@ -22,6 +22,14 @@ TEST(EndpointTable, AnOlderPrimaryIsRecordedOnlyWhenTheNewerOneIsNotInUse) {
   EXPECT_EQ(row.endpoint(), kOldPrimary);
 }
 
+TEST(EndpointTable, ARoleWithoutPrivilegesDoesNotEraseTheTimeline) {
+  const auto table = std::make_unique<EndpointTable>();
+  EndpointRow& row = *table->find(5, kStart);
+  row.record(kNewPrimary, Purpose::Any, kStart);
+  row.record({{kNewPrimary.server.id}, true}, Purpose::Any, kStart);
+  EXPECT_EQ(row.endpoint(), kNewPrimary);
+}
+
 TEST(EndpointTable, OneChildChecksInEachPeriodWithoutALogin) {
   const auto table = std::make_unique<EndpointTable>();
   EndpointRow& row = *table->find(5, kStart);
