@@ -124,10 +124,13 @@ void NodeChanges::drop_moved(bool keep_primary) {
   const auto goes = [&](Backend& one) {
     return is_outdated(one) && !(keep_primary && client_.is_home(one));
   };
-  while (Backend* moved = core_.connections.find(goes))
+  while (Backend* moved = core_.connections.find(goes)) {
+    const char* change =
+        moved->standing() == Standing::Current ? "has changed" : "now leads to another server";
     moved->give_up(make_error(sqlstate::kConnectionFailure,
-                              fmt::format("the address of node {} has changed", moved->node())),
+                              fmt::format("the address of {} {}", moved->name(), change)),
                    CloseCause::NodeChanged);
+  }
 }
 
 bool NodeChanges::has_moved_primary() const {

@@ -1,5 +1,7 @@
 #include "child/session/recovery/recovery.h"
 
+#include <cctype>
+
 #include "child/pool/leases.h"
 #include "child/protocol/local_replies.h"
 #include "child/protocol/pgbouncer_errors.h"
@@ -27,10 +29,17 @@ const std::string& cause_of_loss(const Backend& backend, const Error& error) {
   return backend.farewell.message.empty() ? error.message : backend.farewell.message;
 }
 
+// As in "Node 0". The server of a host= entry has no number.
+std::string title_of(const Backend& backend) {
+  std::string name = backend.name();
+  name.front() = static_cast<char>(std::toupper(static_cast<unsigned char>(name.front())));
+  return name;
+}
+
 Error lost_error(std::string_view code, const Backend& backend, const Error& error) {
   if (code == sqlstate::kInFailedTransaction) return in_failed_transaction();
   const std::string detail =
-      fmt::format("Node {}: {}.", backend.node(), cause_of_loss(backend, error));
+      fmt::format("{}: {}.", title_of(backend), cause_of_loss(backend, error));
   if (code != sqlstate::kStatementCompletionUnknown)
     return make_error(code, "server connection was lost; the request had no effect", detail,
                       "Retry the transaction.");
@@ -146,7 +155,7 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
                     backend.node(), error.one_line());
   Error aborted = make_error(sqlstate::kSerializationFailure,
                              "server connection was lost; the transaction was aborted",
-                             fmt::format("Node {}: {}.", backend.node(), error.message),
+                             fmt::format("{}: {}.", title_of(backend), error.message),
                              "Nothing was committed. Retry the transaction.");
   aborted = core_.as_transaction_loss(std::move(aborted));
   if (aborted.severity == Severity::Fatal) return {Action::Disconnect, std::move(aborted)};
@@ -235,7 +244,7 @@ Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& erro
   return {
       Action::Disconnect,
       make_fatal(sqlstate::kAdminShutdown, "the connection to the server was lost",
-                 fmt::format("Node {}: {}. The session cannot continue: {}.", backend.node(),
+                 fmt::format("{}: {}. The session cannot continue: {}.", title_of(backend),
                              cause_of_loss(backend, error),
                              pin == Pin::None ? "its state cannot be restored on another connection"
                                               : admin::pin_text(pin)))};
@@ -257,9 +266,9 @@ Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error
   if (complete_lost_read()) return {Action::Completed};
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
-  Error lost = make_error(
-      sqlstate::kSerializationFailure, "server connection was lost during a read",
-      fmt::format("Node {}: {}.", backend.node(), error.message), "Retry the statement.");
+  Error lost =
+      make_error(sqlstate::kSerializationFailure, "server connection was lost during a read",
+                 fmt::format("{}: {}.", title_of(backend), error.message), "Retry the statement.");
   if (client_.disconnects_on_loss() || core_.exchange.is_pipeline())
     return {Action::Disconnect, as_broken_connection(std::move(lost))};
   if (!core_.exchange.failed()) core_.output.error(lost);
