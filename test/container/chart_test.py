@@ -132,6 +132,17 @@ class ChartTest(unittest.TestCase):
         self.assertRegex(self.pgweir("--show-config"),
                          "\nshutdown_drain_time = '?7")
 
+    def test_readiness_requires_a_login_unless_it_is_turned_off(self):
+        self.render()
+        self.assertRegex(self.pgweir("--show-config"),
+                         "\nreadiness_requires_login = '?on")
+        # An older image would refuse the parameter in the file.
+        self.assertNotIn("readiness_requires_login", self.objects[
+            "ConfigMap", "shop-pgweir"]["data"]["pgweir.conf"])
+        self.render(parameters={"readiness_requires_login": False})
+        self.assertNotRegex(self.pgweir("--show-config"),
+                            "\nreadiness_requires_login = '?on")
+
     def test_the_examples(self):
         for name, discovery, mode in (("cloudnative-pg", "off", "verify-full"),
                                       ("patroni", "dns", "verify-ca")):

@@ -44,12 +44,12 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- toJson (list .Values.parameters .Values.extraConfig .Values.extraEnv) | lower -}}
 {{- end }}
 
-{{/* These are variables, because an image before 0.11 ignores them but would refuse the parameters. */}}
+{{/* These are variables, because an older image ignores them but would refuse the parameters. */}}
 {{- define "pgweir.env" -}}
 {{- $own := include "pgweir.ownSettings" . -}}
 {{- $drain := max 0 (sub (int .Values.terminationGracePeriodSeconds) (add (int .Values.preStopSeconds) 10)) -}}
 {{- $peers := printf "%s-peers.%s.svc" (include "pgweir.name" .) .Release.Namespace -}}
-{{- range $name, $value := dict "peer_host" $peers "reload_security_files" "on" "shutdown_drain_time" $drain }}
+{{- range $name, $value := dict "peer_host" $peers "readiness_requires_login" "on" "reload_security_files" "on" "shutdown_drain_time" $drain }}
 {{- if not (contains $name $own) }}
 - {name: PGWEIR_{{ upper $name }}, value: {{ quote $value }}}
 {{- end }}
