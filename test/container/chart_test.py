@@ -144,8 +144,9 @@ class ChartTest(unittest.TestCase):
                             "\nreadiness_requires_login = '?on")
 
     def test_the_examples(self):
-        for name, discovery, mode in (("cloudnative-pg", "off", "verify-full"),
-                                      ("patroni", "dns", "verify-ca")):
+        for name, discovery, mode in (("cloudnative-pg", "dns", "verify-ca"),
+                                      ("patroni", "dns", "verify-ca"),
+                                      ("two-services", "off", "verify-full")):
             text = (CHART / f"examples/{name}.yaml").read_text()
             self.render(**{"backends": []} | yaml.safe_load(text))
             self.pgweir("--check-config")
@@ -154,7 +155,8 @@ class ChartTest(unittest.TestCase):
                       if one["name"] == service["ports"][1]["targetPort"]]
             for line in (f"backend_discovery = '?{discovery}",
                          f"server_tls_sslmode = '?{mode}",
-                         f"standby_port = '?{port}"):
+                         f"standby_port = '?{port}",
+                         "standby_port_causal_reads = '?session"):
                 self.assertRegex(self.pgweir("--show-config"), "\n" + line)
 
     def test_a_cpu_limit_decides_the_number_of_children(self):

@@ -5,7 +5,7 @@ image:
 imagePullSecrets: []
 replicas: 2
 
-# The servers, as HOST or HOST:PORT. If there are several, the current primary gets no reads;
+# The servers, as HOST or HOST:PORT; list each pod. If there are several, the current primary gets no reads;
 # parameters.primary_weight changes that. Without any, parameters.backend_discovery_host must name a headless Service.
 backends: []
 
@@ -14,7 +14,7 @@ backends: []
 existingSecret: ""
 
 # Any parameter of pgweir.conf, except port, standby_port and http_port. null removes a line.
-# server_tls_sslmode is prefer by default. For a Service or an endpoint in backends, set backend_flagN; see doc/containers.md.
+# server_tls_sslmode is prefer by default. For a Service or an endpoint in backends, set backend_flagN; see examples/two-services.yaml.
 parameters:
   sr_check_user: pgweir
   auth_type: scram-sha-256
