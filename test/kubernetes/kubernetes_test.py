@@ -20,6 +20,8 @@ from node import run, wait_for
 # The goals, in seconds. See Outcome for the times from which they count.
 WRITES_MOVE = 5
 READS_RETURN = 10
+# Discovery adopts another cluster only after its own was silent for this long.
+ADOPTION_DELAY = 20
 # Each client's number of requests after those times have passed.
 SETTLED_REQUESTS = 25
 # Unlike a direct read, a causal read runs on the primary if replay takes
@@ -72,7 +74,7 @@ class KubernetesTest(unittest.TestCase):
                      lambda: application.has_succeeded(times, since))
 
     @contextmanager
-    def event(self, title, new_leader=False):
+    def event(self, title, new_leader=False, discovery_delay=0):
         """Runs the clients during the block, and until the goals are due."""
         database.wait_until_complete()
         self.applications = start_applications()
@@ -89,8 +91,8 @@ class KubernetesTest(unittest.TestCase):
                 self.moved = wait_for(
                     "a direct write on the new leader",
                     lambda: outcome.first_write_on(leader, direct))
-            settled = max(time.time(), followed + READS_RETURN,
-                          (self.moved or 0) + WRITES_MOVE)
+            due = max(followed + READS_RETURN, (self.moved or 0) + WRITES_MOVE)
+            settled = max(time.time(), due + discovery_delay)
             self.wait_for_requests(SETTLED_REQUESTS, since=settled)
         finally:
             for application in self.applications.values():
@@ -109,15 +111,16 @@ class KubernetesTest(unittest.TestCase):
         outcome.print_table(title, self.outcomes)
         for name in releases.NAMES:
             with self.subTest(title, release=name):
-                self.check_goals(name)
+                self.check_goals(
+                    name, discovery_delay if name == "discovery" else 0)
 
-    def check_goals(self, name):
+    def check_goals(self, name, delay):
         result = self.outcomes[name]
         self.assertEqual(result.duplicated, 0)
         if self.moved:
             self.assertLessEqual(result.writes_left, WRITES_MOVE)
-            self.assertLessEqual(result.writes_arrived, WRITES_MOVE)
-        self.assertLessEqual(result.reads_returned, READS_RETURN)
+            self.assertLessEqual(result.writes_arrived, WRITES_MOVE + delay)
+        self.assertLessEqual(result.reads_returned, READS_RETURN + delay)
         self.assertGreaterEqual(result.share, LEAST_SHARE)
         self.assertEqual(set(releases.restarts(name).values()), {0})
 
@@ -228,7 +231,8 @@ class KubernetesTest(unittest.TestCase):
         self.assert_no_error()
 
     def test_the_cluster_is_recreated(self):
-        with self.event("recreated cluster", new_leader=True):
+        with self.event("recreated cluster", new_leader=True,
+                        discovery_delay=ADOPTION_DELAY):
             database.recreate()
 
 
