@@ -102,6 +102,7 @@ class KubernetesTest(unittest.TestCase):
             for client in application.clients.values():
                 wait_for("a client's last request",
                          lambda: not client.is_alive())
+        releases.save_routing(title)
         stored = Counter(id for id, in database.query("SELECT id FROM items"))
         standbys = database.addresses("replica").values()
         self.outcomes = {
@@ -135,12 +136,18 @@ class KubernetesTest(unittest.TestCase):
                 if not kinds or kind in kinds:
                     self.assertEqual(client.errors(), [], f"{name} {kind}")
 
+    def assert_reader_port_answers(self):
+        for name in releases.NAMES:
+            with self.subTest("reader port", release=name):
+                self.assertLess(self.outcomes[name].port_pause, READS_RETURN)
+
     def test_a_switchover(self):
         # One of the two is the standby that a connection to db-ro has reached.
         for candidate in database.addresses("replica"):
             with self.event(f"switchover to {candidate}", new_leader=True):
                 database.switch_over(candidate)
             self.assert_no_lost_row()
+            self.assert_reader_port_answers()
 
     def lose_leader(self, title, postgresql_survives):
         name, address = database.leader()
@@ -151,11 +158,10 @@ class KubernetesTest(unittest.TestCase):
         for name in releases.NAMES:
             self.assertLessEqual(
                 {one.server for one in self.outcomes[name].lost}, {address})
+        self.assert_reader_port_answers()
 
     def test_a_crashed_leader(self):
         self.lose_leader("crashed leader", postgresql_survives=False)
-        for name in releases.NAMES:  # its reads need no primary
-            self.assertLess(self.outcomes[name].port_pause, WRITES_MOVE, name)
 
     def test_a_replaced_leader_that_stays_writable(self):
         self.lose_leader("writable old leader", postgresql_survives=True)

@@ -28,7 +28,7 @@ for folder in /run /tmp /root /var/lib /var/log; do
 done
 mkdir {STATE} /var/log/pods {LOGS}/pods
 mount --bind {LOGS}/pods /var/log/pods
-echo '127.0.0.1 localhost' >{STATE}/hosts
+printf '%s\\n' '127.0.0.1 localhost' '{ADDRESS} node' >{STATE}/hosts
 mount --bind {STATE}/hosts /etc/hosts
 echo 'nameserver {ADDRESS}' >{STATE}/resolv.conf
 mount --bind {STATE}/resolv.conf /etc/resolv.conf
@@ -149,7 +149,8 @@ def start():
     run("bash", "-ec", SETUP)
     os.environ["KUBECONFIG"] = str(KUBECONFIG)
     issue("ca", "/CN=ca")
-    issue("node", "/O=system:masters/CN=node", f"IP:{ADDRESS}", "IP:10.96.0.1")
+    issue("node", "/O=system:masters/CN=node", "DNS:node", f"IP:{ADDRESS}",
+          "IP:10.96.0.1")
     launch(PROGRAMS)
     wait_for("the API server", lambda: succeeds(get, "/readyz"))
     load_image("base")

@@ -1,4 +1,6 @@
 """Three installations of the chart in front of the same database."""
+import urllib.request
+
 import node
 from node import run, wait_for
 
@@ -39,6 +41,19 @@ def restarts(name):
         one["restartCount"]
         for one in pod["status"].get("containerStatuses", []))
         for pod in pods(name)}
+
+
+def save_routing(title):
+    """Logs why each pod has sent statements to each node."""
+    with open(node.LOGS / "routing.log", "a") as log:
+        for pod in (pod for name in NAMES for pod in pods(name)):
+            if not is_ready(pod):
+                continue
+            url = f"http://{pod['status']['podIP']}:9797/metrics"
+            for line in urllib.request.urlopen(url).read().splitlines():
+                if line.startswith(b"pgweir_route_decisions_total"):
+                    print(title, pod["metadata"]["name"], line.decode(),
+                          sep="\t", file=log)
 
 
 def wait_until_rolled_out(name):
