@@ -77,9 +77,9 @@ class Client(threading.Thread):
 class Application:
     """The four clients of one way to the database.
 
-    Each address is a host and a port. pgweir gets `reader`'s statements on the
-    port of the writes. Without pgweir, they go to the standbys' Service, and
-    only a new connection follows that Service.
+    `writes` and `reads` are a host and a port each. With pgweir, `reader` uses
+    the port of the writes, and `port_reader` the reader port. Without it, both
+    use the standbys' Service, which `reader` follows with new connections.
     """
 
     def __init__(self, writes, reads, direct=False):
