@@ -217,7 +217,8 @@ class KubernetesTest(unittest.TestCase):
             "names": ("serverCaSecret=db-ca", "does not match host name"),
             "services": ("existingSecret=wrong-users",
                          "password authentication failed"),
-            "discovery": ("parameters.sr_check_user=postgres", "password"),
+            "discovery": ("parameters.sr_check_user=postgres",
+                          "no password supplied"),
         }
         before = {name: releases.restarts(name) for name in cases}
         with self.event("wrong value"):
