@@ -155,6 +155,8 @@ void ServiceClient::connect(Channel& channel, int node) {
   const ServiceSettings settings{
       .statement_timeout = Milliseconds(services_.runtime.config().internal_query_timeout),
       .search_path = channel.search_path};
+  // Behind another pooler, the settings would stay on a connection of the client's application.
+  const auto applied = channel.as_client.one_query ? std::nullopt : std::optional(settings);
   auto logged_in = [this, &channel, node](const LoginFailure* failure) {
     if (failure == nullptr) return schedule();
     const bool full = failure->kind == LoginFailure::Kind::Saturated;
@@ -167,7 +169,7 @@ void ServiceClient::connect(Channel& channel, int node) {
   channel.used = channel.set_up = false;
   channel.connection =
       std::make_unique<UnpooledConnection>(services_, node, channel.login, std::move(*secret),
-                                           settings, logged_in, channel.as_client.server);
+                                           applied, logged_in, channel.as_client.server);
 }
 
 void ServiceClient::send(Channel& channel) {

@@ -18,7 +18,7 @@ struct ClientLoginUse {
   int node = -1; // -1: nothing is replaced
   std::optional<auth::Secret> secret;
   ServerAddress server = {}; // if it has an address
-  bool one_query = false;    // each query gets a new connection
+  bool one_query = false;    // each query gets a new connection, without ServiceSettings
   bool operator==(const ClientLoginUse&) const = default;
 };
 

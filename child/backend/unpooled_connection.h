@@ -12,8 +12,8 @@ namespace weir::child {
 class UnpooledConnection final : private BackendUser {
 public:
   // The login includes applying `settings`, whose server version is ignored. Only a connection
-  // that checks a client's login may have none. `server` replaces the address that the route would
-  // choose.
+  // that checks a client's login or a server's identity may have none. `server` replaces the
+  // address that the route would choose.
   UnpooledConnection(const BackendServices& services, int node, BackendKey key,
                      std::optional<auth::Secret> secret, std::optional<ServiceSettings> settings,
                      BackendLogin::Done logged_in, ServerAddress server = {});

@@ -228,6 +228,24 @@ TEST_F(MovingAddressTest, the_role_decides_where_the_timeline_cannot_be_read) {
   expect_writes_on(1);
 }
 
+// Another pooler would pass the connection on to an application.
+TEST_F(MovingAddressTest, a_check_with_a_clients_login_sets_nothing_for_its_session) {
+  start_as(Writer::HostEntry, {{"address_check_period", "1"}});
+  Connection client(weir_->conninfo());
+  client.must("SELECT 1");
+  configure(0, "log_line_prefix", "%a ");
+  configure(0, "log_statement", "all");
+  const std::string statement = "pgweir service LOG:  statement: ";
+  const std::string check = statement + "SET TRANSACTION";
+  std::string log;
+  ASSERT_TRUE(expect_soon("two checks", [&] {
+    log = cluster_.log(0);
+    return log.find(check) != log.rfind(check);
+  }));
+  const std::size_t first = log.find(check);
+  EXPECT_EQ(log.find(statement, first + 1), log.find(check, first + 1)) << log.substr(first);
+}
+
 TEST_F(MovingAddressTest, an_address_of_the_server_itself_is_asked_once) {
   configure(0, "log_statement", "all");
   start(with_host_entry(cluster_, {{"pool_mode", "session"}}));
