@@ -13,7 +13,8 @@ constexpr Milliseconds kAddressTick{250};
 static_assert(2 * kAddressTick.count() < shmem::EndpointRow::kInUseMs);
 
 std::uint64_t key_of(const ServerAddress& server) {
-  return (std::hash<std::string>()(server.address) + 2 * static_cast<unsigned>(server.port)) | 1U;
+  return (std::hash<std::string>()(server.address) + 2 * static_cast<std::uint64_t>(server.port)) |
+         1U;
 }
 
 ServerEndpoint endpoint_in(const QueryRows& rows, const ServerAddress& server) {

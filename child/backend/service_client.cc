@@ -24,6 +24,12 @@ int service_node(const ServerGroup& servers, ledger::ServiceUse use) {
   return view.primary;
 }
 
+// -1 if a reload has removed the node that `as_client` names.
+int node_for(const ClientLoginUse& as_client, int usual, const shmem::NodeView& view) {
+  if (as_client.node < 0) return usual;
+  return as_client.node == shmem::kDirectNode || view.has(as_client.node) ? as_client.node : -1;
+}
+
 // The server found no such table, function, operator or type.
 bool lacks_object(const Error& error) {
   return error.sqlstate == "42P01" || error.sqlstate == "42883" ||
@@ -126,10 +132,9 @@ void ServiceClient::expire(Channel& channel) {
 // Takes the channel's next step: request a slot, connect, send, idle or close.
 void ServiceClient::advance(Channel& channel) {
   const Monotonic now = services_.runtime.loop().now();
-  int node = service_node(*servers_of(services_, channel.login), channel.use);
-  if (const int named = channel.as_client.node; named >= 0)
-    node = named == shmem::kDirectNode || services_.cluster.nodes().has(named) ? named : -1;
-  if (is_paused(channel)) node = -1;
+  const int usual = service_node(*servers_of(services_, channel.login), channel.use);
+  const int node =
+      is_paused(channel) ? -1 : node_for(channel.as_client, usual, services_.cluster.nodes());
   if (channel.connection != nullptr && !channel.connection->serves(node)) disconnect(channel);
   if (channel.connection == nullptr) {
     if (channel.queue.empty() || node < 0 || now < channel.retry_at) return channel.slot.reset();

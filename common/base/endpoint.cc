@@ -8,21 +8,27 @@
 
 namespace weir {
 
+namespace {
+
+// Of two writable servers: their timelines show which is the later primary.
+bool are_ordered(const Sighting& a, const Sighting& b) {
+  const bool is_one_cluster = a.system != 0 && a.system == b.system;
+  return is_one_cluster && a.timeline != 0 && b.timeline != 0 && a.timeline != b.timeline;
+}
+
+} // namespace
+
 Standing standing_of(const Sighting& own, const ServerEndpoint& endpoint, Purpose purpose) {
+  using enum Standing;
   const Sighting& found = endpoint.server;
-  if (own.id == found.id || own.id == 0 || found.id == 0) return Standing::Current;
-  if (own.in_recovery && found.in_recovery) return Standing::Current;
-  if (own.in_recovery != found.in_recovery) {
-    if (purpose == Purpose::Writer)
-      return own.in_recovery ? Standing::Superseded : Standing::Current;
-    if (purpose == Purpose::Reader && found.in_recovery) return Standing::Left;
-  } else {
-    const bool is_one_cluster = own.system != 0 && own.system == found.system;
-    const bool has_timelines = own.timeline != 0 && found.timeline != 0;
-    if (is_one_cluster && has_timelines && own.timeline != found.timeline)
-      return own.timeline < found.timeline ? Standing::Superseded : Standing::Current;
-  }
-  return endpoint.balances ? Standing::Current : Standing::Left;
+  if (own.id == found.id || own.id == 0 || found.id == 0) return Current;
+  if (own.in_recovery && found.in_recovery) return Current;
+  const bool are_writable = !own.in_recovery && !found.in_recovery;
+  if (are_writable && are_ordered(own, found))
+    return own.timeline < found.timeline ? Superseded : Current;
+  if (!are_writable && purpose == Purpose::Writer) return own.in_recovery ? Superseded : Current;
+  if (found.in_recovery && purpose == Purpose::Reader) return Left;
+  return endpoint.balances ? Current : Left;
 }
 
 Sighting completed(const Sighting& found, const Sighting& earlier) {
