@@ -101,7 +101,9 @@ TEST(Timeouts, a_read_on_a_frozen_standby_runs_again_when_the_health_check_fails
   stage.network().freeze(client.node_of_read(), 1h);
   const Timed read = timed(stage, client, kPlainRead);
   EXPECT_EQ(read.reply, kRowOne);
-  EXPECT_TRUE(took(read.took, 5s, 1s)); // the next check is late for 2 s, and a second one fails
+  // Two checks must fail, after 3 s each. The second begins when the first is 2 s late, or earlier
+  // as an address check, because a Link is a forwarder.
+  EXPECT_TRUE(took(read.took, 3s, 3s));
 }
 
 TEST(Timeouts, transaction_outage_timeout_lets_transactions_read_without_a_primary) {
