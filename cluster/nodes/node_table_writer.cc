@@ -198,6 +198,7 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
   const bool readmits = it.overtaken() && admin == shmem::NodeAdmin::Ready && !by.empty();
   if (it.admin == admin && !readmits) return;
   if (readmits) newest_ = {};
+  if (readmits) led_to_older_.erase(node);
   it.admin = admin;
   if (readmits) it.exclusion = shmem::Exclusion::None;
   if (!by.empty()) it.detached_by.assign(by);
