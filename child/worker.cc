@@ -333,7 +333,7 @@ void Worker::tick() {
   logins_.expire(now,
                  [this](const DatabaseTarget& target) { return backends_.forget_pair(target); });
   groups_.forget_unused();
-  cluster_.endpoints().forget_unused();
+  cluster_.endpoints().forget_unused(monotonic_milliseconds(now));
   credentials_.forget_unless([this](const std::string& user) { return logins_.has_user(user); });
   hba_hosts_.refresh();
   probes_.sweep();

@@ -105,12 +105,12 @@ private:
   StatementLimits statement_limits_{usage_};
   PoolerView control_{*context_.mapping};
   const BackendServices backend_services_{runtime_,          cluster_, credentials_, backend_rows_,
-                                          detached_cancels_, groups_,  control_};
+                                          detached_cancels_, groups_,  control_,     addresses_};
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
   const PoolServices pool_services_{backend_services_, rows_,  logins_, access_,
-                                    siblings_,         roles_, usage_,  addresses_};
+                                    siblings_,         roles_, usage_};
   BackendCache backends_{pool_services_};
 
   ServiceClient service_client_{backend_services_};

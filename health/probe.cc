@@ -7,6 +7,7 @@
 #include <cstring>
 #include <utility>
 
+#include "common/base/log.h"
 #include "common/base/server_identity.h"
 #include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
@@ -174,9 +175,13 @@ void Probe::logged_in() {
     row.emplace_back(PQgetvalue(identity, 0, column));
   answer.sighting = parse_sighting(row, target_.address, target_.port).server;
   // Classes 42 and 0A: a missing privilege or function.
-  const std::string code = error_of(identity).sqlstate;
-  if (state_ == State::Identifying && (code.starts_with("42") || code.starts_with("0A")))
-    detail_ = less_than(detail_);
+  const ServerError error = error_of(identity);
+  const bool is_rejected = state_ == State::Identifying &&
+                           (error.sqlstate.starts_with("42") || error.sqlstate.starts_with("0A"));
+  const std::int64_t now_ms = monotonic_milliseconds(monotonic_now());
+  if (is_rejected && sighting_limit_.on_rejected(now_ms))
+    log::info("{}:{} has rejected an identity query, so {}: {}", target_.host, target_.port,
+              consequence_of(sighting_limit_.detail(now_ms)), error.text());
   close();
   finish(std::move(answer));
 }
@@ -185,7 +190,8 @@ void Probe::set_up() {
   if (target_.tokens) token_.accepted();
   certificate_expires_at_ = security::server_certificate_end(connection_.get());
   if (target_.login_only) {
-    const std::string_view query = sighting_query(std::max(target_.identifies, detail_));
+    const SightingDetail limit = sighting_limit_.detail(monotonic_milliseconds(monotonic_now()));
+    const std::string_view query = sighting_query(std::max(target_.identifies, limit));
     if (query.empty()) return logged_in();
     state_ = State::Identifying;
     asked_ = monotonic_now();

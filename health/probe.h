@@ -150,7 +150,7 @@ private:
   State state_ = State::Closed;
   AsyncConnection connection_;
   CheckQueries queries_;
-  SightingDetail detail_ = SightingDetail::Full; // the most that the server has not rejected
+  SightingLimit sighting_limit_;
   SettingsSurvey survey_;
   std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
   ProbeAnswer answer_;              // of the running check, so far

@@ -4,6 +4,7 @@
 
 #include "child/protocol/retry.h"
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -27,10 +28,31 @@ ServerEndpoint endpoint_in(const QueryRows& rows, const ServerAddress& server) {
 
 } // namespace
 
+Error other_server_error(const Backend& backend) {
+  return make_error(sqlstate::kCannotConnectNow,
+                    fmt::format("the address of {} leads to {}, but {} is still in use there",
+                                backend.name(), describe(backend.sighting),
+                                describe(backend.endpoint()->server)));
+}
+
 AddressWatch::AddressWatch(const BackendServices& services, ServiceClient& client,
                            std::function<void(bool)> on_change)
     : services_(services), client_(client), on_change_(std::move(on_change)) {
   timer_.set(services.runtime.loop(), [this] { tick(); });
+}
+
+void AddressWatch::add_unpooled(Backend& backend, std::weak_ptr<void> alive) {
+  std::erase_if(unpooled_, [](const Unpooled& one) { return one.alive.expired(); });
+  unpooled_.push_back({&backend, std::move(alive)});
+}
+
+template <typename Visit> void AddressWatch::for_each_connection(Visit visit) const {
+  for (Backend* backend : services_.backend_rows.backends()) {
+    if (backend != nullptr) visit(*backend);
+  }
+  for (const Unpooled& one : unpooled_) {
+    if (!one.alive.expired()) visit(*one.backend);
+  }
 }
 
 shmem::EndpointRow* AddressWatch::row_of(const ServerAddress& server) {
@@ -51,8 +73,8 @@ std::string_view AddressWatch::query_for(const Backend& backend) {
   const bool lacks_timeline =
       backend.parameters.standby() == true ||
       (known.by_health && !known.server.in_recovery && known.server.timeline == 0);
-  return sighting_query(
-      std::max(known.detail, lacks_timeline ? SightingDetail::RoleOnly : SightingDetail::Full));
+  return sighting_query(std::max(known.limit.detail(now_ms()),
+                                 lacks_timeline ? SightingDetail::RoleOnly : SightingDetail::Full));
 }
 
 // Also true if the address cannot be watched.
@@ -72,9 +94,17 @@ void AddressWatch::on_answer(Backend& backend, const InternalResult& result,
     if (shmem::EndpointRow* row = known.by_health ? nullptr : row_of(backend.server))
       record(*row, found, known, backend.server);
   } else if (!result.error || !is_transient(result.error->sqlstate)) {
-    known.detail = less_than(known.detail); // a check then tries the simpler query
+    on_rejected(known, backend.server, result.error ? result.error->one_line() : "no valid row");
   }
   watch(backend, secret);
+}
+
+// A check then tries the simpler query.
+void AddressWatch::on_rejected(KnownEndpoint& known, const ServerAddress& server,
+                               std::string_view cause) const {
+  if (!known.limit.on_rejected(now_ms())) return;
+  log::info("{}:{} has rejected an identity query, so {}: {}", server.host, server.port,
+            consequence_of(known.limit.detail(now_ms())), cause);
 }
 
 void AddressWatch::watch(const Backend& backend, const std::optional<auth::Secret>& secret) {
@@ -84,17 +114,18 @@ void AddressWatch::watch(const Backend& backend, const std::optional<auth::Secre
   if (row == nullptr) return;
   adopt(*row, known);
   Watched& watched = watched_[&known];
-  watched = {
-      backend.node(), backend.server,     {backend.key().database, backend.key().user, {}, {}},
-      secret,         backend.endpoint(), watched.checking};
+  BackendKey login{backend.key().database, backend.key().user, {}, {}};
+  login.on_nodes = backend.key().on_nodes;
+  watched = {backend.node(), backend.server,     std::move(login),
+             secret,         backend.endpoint(), watched.checking};
   timer_.arm(Milliseconds::zero());
 }
 
 bool AddressWatch::needs_watch(const KnownEndpoint& known, int node,
                                const ServerAddress& server) const {
   const bool is_direct = known.server.id != 0 && !known.forwarded;
-  const bool can_check =
-      services_.runtime.config().address_check_period > 0 && known.detail != SightingDetail::None;
+  const bool can_check = services_.runtime.config().address_check_period > 0 &&
+                         known.limit.detail(now_ms()) != SightingDetail::None;
   const bool is_old_address = node != shmem::kDirectNode &&
                               services_.cluster.nodes().at(node).address.view() != server.address;
   return can_check && !known.by_health && !is_direct && !is_old_address;
@@ -135,20 +166,19 @@ void AddressWatch::refresh_sightings() const {
   const shmem::NodeView& nodes = services_.cluster.nodes();
   const Sighting primary =
       nodes.has(nodes.primary) ? nodes.at(nodes.primary).endpoint.server : Sighting{};
-  for (Backend* backend : services_.backend_rows.backends()) {
-    if (backend == nullptr || backend->endpoint() == nullptr) continue;
-    const Sighting& server = backend->endpoint()->server;
-    if (backend->sighting.id == 0 || backend->sighting.id == server.id) backend->sighting = server;
-    if (primary.id != 0 && backend->sighting.id == primary.id) backend->sighting = primary;
-  }
+  for_each_connection([&](Backend& backend) {
+    if (backend.endpoint() == nullptr) return;
+    const Sighting& server = backend.endpoint()->server;
+    if (backend.sighting.id == 0 || backend.sighting.id == server.id) backend.sighting = server;
+    if (primary.id != 0 && backend.sighting.id == primary.id) backend.sighting = primary;
+  });
 }
 
 void AddressWatch::tick() {
   std::map<const KnownEndpoint*, std::set<ServerId>> connected;
-  for (const Backend* backend : services_.backend_rows.backends()) {
-    if (backend != nullptr && backend->alive())
-      connected[backend->endpoint().get()].insert(backend->sighting.id);
-  }
+  for_each_connection([&](const Backend& backend) {
+    if (backend.alive()) connected[backend.endpoint().get()].insert(backend.sighting.id);
+  });
   const std::int64_t period_ms = 1000 * services_.runtime.config().address_check_period;
   std::erase_if(watched_, [&](const auto& entry) {
     const Watched& watched = entry.second;
@@ -174,7 +204,7 @@ void AddressWatch::check(Watched& watched) {
   const KnownEndpoint* key = watched.known.get();
   watched.checking = true;
   ServiceQuery query{watched.login,
-                     std::string(sighting_query(watched.known->detail)),
+                     std::string(sighting_query(watched.known->limit.detail(now_ms()))),
                      {},
                      ledger::ServiceUse::Lookup};
   query.as_client = {.node = watched.node,
@@ -200,7 +230,8 @@ void AddressWatch::on_checked(Watched& watched, const Result<QueryRows>& rows) {
   if (rows) return;
   const Error& error = rows.error();
   if (error.severity != Severity::Fatal) {
-    if (!is_transient(error.sqlstate)) watched.known->detail = less_than(watched.known->detail);
+    if (!is_transient(error.sqlstate))
+      on_rejected(*watched.known, watched.server, error.one_line());
     return;
   }
   if (watched.retry_at == Monotonic{})

@@ -1,8 +1,8 @@
-// Finds out which server each pooled connection to a forwarded address has reached, so that it can
+// Finds out which server each lasting connection to a forwarded address has reached, so that it can
 // be closed when the address has moved on (common/base/endpoint.h).
 //
 // Where no health check can log in, as for a `host=` entry, this also takes its place: while there
-// are pooled connections to a forwarded address, one of the children opens a new connection every
+// are such connections to a forwarded address, one of the children opens a new connection every
 // address_check_period, with the login of a recent client. An address that is the server's own
 // costs one query on the first connection, and nothing afterwards.
 #pragma once
@@ -14,6 +14,9 @@
 
 namespace weir::child {
 
+// Why a new connection is not used: its server is not the one that its address is known for.
+Error other_server_error(const Backend& backend);
+
 class AddressWatch {
 public:
   // `on_change` is called from the loop when the standing of some connections may have changed.
@@ -21,13 +24,15 @@ public:
   AddressWatch(const BackendServices& services, ServiceClient& client,
                std::function<void(bool replaced)> on_change);
 
-  // What a new pooled connection must run; empty if nothing. It extends kIdentityQuery.
+  // What a new connection must run; empty if nothing. It extends kIdentityQuery.
   std::string_view query_for(const Backend& backend);
   // Takes the result of that query, and sets the connection's `sighting`.
   void on_answer(Backend& backend, const InternalResult& result,
                  const std::optional<auth::Secret>& secret);
   // Keeps the endpoint of a pooled connection up to date, also of one from another child.
   void watch(const Backend& backend, const std::optional<auth::Secret>& secret);
+  // The rules apply to this connection outside the pools too, until `alive` expires.
+  void add_unpooled(Backend& backend, std::weak_ptr<void> alive);
   // Another child may have found a change.
   void on_wake();
   // Call it when the node table has changed.
@@ -44,8 +49,15 @@ private:
     Monotonic retry_at{}; // after a failed check
   };
 
+  struct Unpooled {
+    Backend* backend;
+    std::weak_ptr<void> alive;
+  };
+
+  template <typename Visit> void for_each_connection(Visit visit) const;
   shmem::EndpointRow* row_of(const ServerAddress& server);
   bool is_known_to_be_direct(const ServerAddress& server);
+  void on_rejected(KnownEndpoint& known, const ServerAddress& server, std::string_view cause) const;
   bool needs_watch(const KnownEndpoint& known, int node, const ServerAddress& server) const;
   void record(shmem::EndpointRow& row, const ServerEndpoint& found, const KnownEndpoint& known,
               const ServerAddress& address);
@@ -59,6 +71,7 @@ private:
   ServiceClient& client_;
   std::function<void(bool)> on_change_;
   std::map<const KnownEndpoint*, Watched> watched_;
+  std::vector<Unpooled> unpooled_;
   enum class News : std::uint8_t { None, Changed, Replaced };
   News news_ = News::None; // for on_change_
   bool warned_of_full_table_ = false;

@@ -10,6 +10,7 @@
 
 namespace weir::child {
 
+class AddressWatch;
 class DetachedCancels;
 
 struct BackendServices {
@@ -20,6 +21,7 @@ struct BackendServices {
   DetachedCancels& detached_cancels;
   ServerGroups& groups;
   const PoolerView& control;
+  AddressWatch& addresses;
 };
 
 } // namespace weir::child

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "child/backend/address_watch.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -27,12 +28,15 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
   key.fixed.emplace_back("application_name", "pgweir service");
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
   backend_->server = std::move(server);
-  auto done = [this, settings, logged_in = std::move(logged_in)](const LoginFailure* failure) {
+  auto done = [this, settings, secret,
+               logged_in = std::move(logged_in)](const LoginFailure* failure) {
     backend_->set_user(this);
     services_.runtime.loop().destroy_later(std::move(login_));
     if (failure == nullptr) backend_->set_state(BackendState::Busy);
-    if (failure == nullptr && settings) return apply(*settings, logged_in);
-    logged_in(failure);
+    if (failure != nullptr || !settings) return logged_in(failure);
+    apply(*settings, [this, secret, logged_in](const LoginFailure* failed) {
+      failed != nullptr ? logged_in(failed) : identify(secret, logged_in);
+    });
   };
   login_ = std::make_unique<BackendLogin>(services, *backend_, std::move(secret),
                                           guard_.wrap(std::move(done)));
@@ -46,6 +50,27 @@ void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done
     const LoginFailure failure{.kind = result.lost ? LoginFailure::Kind::Unreachable
                                                    : LoginFailure::Kind::Refused,
                                .error = *result.error};
+    done(&failure);
+  });
+}
+
+// A WAL sample or a notification from a replaced primary would be wrong without any error.
+void UnpooledConnection::identify(const std::optional<auth::Secret>& secret,
+                                  BackendLogin::Done done) {
+  services_.addresses.add_unpooled(*backend_, guard_.token());
+  // A health check reports a move to every child, and also if the pools are empty.
+  const std::string_view sql =
+      backend_->endpoint()->by_health ? "" : services_.addresses.query_for(*backend_);
+  if (sql.empty()) return done(nullptr);
+  query(sql, {}, [this, secret, done = std::move(done)](InternalResult& result) {
+    if (result.lost) {
+      const LoginFailure failure{.kind = LoginFailure::Kind::Unreachable, .error = *result.error};
+      return done(&failure);
+    }
+    services_.addresses.on_answer(*backend_, result, secret);
+    if (backend_->standing() == Standing::Current) return done(nullptr);
+    const LoginFailure failure{.kind = LoginFailure::Kind::NotUsable,
+                               .error = other_server_error(*backend_)};
     done(&failure);
   });
 }

@@ -36,6 +36,7 @@ public:
 
 private:
   void apply(ServiceSettings settings, BackendLogin::Done done);
+  void identify(const std::optional<auth::Secret>& secret, BackendLogin::Done done);
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
   void on_backend_lost(Backend&, const Error&) override;
 

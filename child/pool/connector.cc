@@ -80,10 +80,7 @@ void Connector::refuse_other_server(Attempt& attempt) {
   const Backend& backend = *attempt.backend;
   LoginFailure failure;
   failure.kind = LoginFailure::Kind::NotUsable;
-  failure.error = make_error(
-      sqlstate::kCannotConnectNow,
-      fmt::format("the address of {} leads to {}, but {} is still in use there", backend.name(),
-                  describe(backend.sighting), describe(backend.endpoint()->server)));
+  failure.error = other_server_error(backend);
   // An address leads to a standby for a moment in most switchovers.
   const bool is_usual = backend.sighting.in_recovery || is_ahead_of_health(backend);
   const log::Level level = is_usual ? log::Level::Log : log::Level::Warning;

@@ -10,7 +10,6 @@
 
 namespace weir::child {
 
-class AddressWatch;
 class RoleFinder;
 
 struct PoolServices : BackendServices {
@@ -20,7 +19,6 @@ struct PoolServices : BackendServices {
   Siblings& siblings;
   RoleFinder& roles;
   UsageCounts& usage;
-  AddressWatch& addresses;
 };
 
 } // namespace weir::child

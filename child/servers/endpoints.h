@@ -15,7 +15,7 @@ namespace weir::child {
 struct KnownEndpoint : ServerEndpoint {
   Purpose purpose = Purpose::Any;
   bool by_health = false; // otherwise AddressWatch keeps it up to date
-  SightingDetail detail = SightingDetail::Full;
+  SightingLimit limit;
 };
 
 class Endpoints {
@@ -38,11 +38,11 @@ public:
     if (known.by_health) static_cast<ServerEndpoint&>(known) = checked;
   }
 
-  void forget_unused() {
-    std::erase_if(entries_, [](const auto& entry) {
-      // A server that rejects the query is not asked again.
+  void forget_unused(std::int64_t now_ms) {
+    std::erase_if(entries_, [now_ms](const auto& entry) {
+      // A server that rejects the query is not asked again for each new connection.
       return std::get<0>(entry.first) == shmem::kDirectNode && entry.second.use_count() == 1 &&
-             entry.second->detail == SightingDetail::Full;
+             entry.second->limit.detail(now_ms) == SightingDetail::Full;
     });
   }
 

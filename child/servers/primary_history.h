@@ -31,6 +31,7 @@ public:
     }
   }
   std::int64_t sampled_at_us() const { return inserts_.latest().sent_at; }
+  std::uint32_t timeline() const { return inserts_.latest().timeline; }
   std::uint64_t flushed() const { return flushes_.latest().lsn; }
   // A read needs another sample. Returns for how long reads have done so.
   std::int64_t await(std::int64_t now_us) {

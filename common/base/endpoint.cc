@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/wal_history.h"
 
@@ -52,8 +53,17 @@ void SightingHistory::add(ServerId server, std::int64_t now_ms) {
   std::rotate(recent_.begin(), place, place + 1);
 }
 
-SightingDetail less_than(SightingDetail detail) {
-  return detail == SightingDetail::Full ? SightingDetail::RoleOnly : SightingDetail::None;
+bool SightingLimit::on_rejected(std::int64_t now_ms) {
+  const bool was_full = detail(now_ms) == SightingDetail::Full;
+  detail_ = was_full ? SightingDetail::RoleOnly : SightingDetail::None;
+  expires_ms_ = now_ms + kMemoryMs;
+  return std::exchange(lowest_, std::max(lowest_, detail_)) < detail_;
+}
+
+std::string_view consequence_of(SightingDetail limit) {
+  return limit == SightingDetail::None
+             ? "pgweir cannot notice if the address moves to another server"
+             : "pgweir cannot tell which of two primaries at this address is the later one";
 }
 
 std::string_view sighting_query(SightingDetail detail) {

@@ -69,8 +69,27 @@ private:
 
 // Managed services reject the functions for the timeline, and other databases all of them.
 enum class SightingDetail : std::uint8_t { Full, RoleOnly, None };
-// What to try after the server has rejected the query for `detail`.
-SightingDetail less_than(SightingDetail detail);
+
+// The most detail that the server at an address has not rejected. A privilege can be granted later,
+// so a rejection counts only for a while; the server logs each one.
+class SightingLimit {
+public:
+  static constexpr std::int64_t kMemoryMs = 300'000;
+
+  SightingDetail detail(std::int64_t now_ms) const {
+    return now_ms < expires_ms_ ? detail_ : SightingDetail::Full;
+  }
+  // Returns whether the operator should be told: this limit is lower than all earlier ones.
+  bool on_rejected(std::int64_t now_ms);
+
+private:
+  SightingDetail detail_ = SightingDetail::Full;
+  SightingDetail lowest_ = SightingDetail::Full;
+  std::int64_t expires_ms_ = 0;
+};
+
+// What pgweir cannot do with that limit, for the log.
+std::string_view consequence_of(SightingDetail limit);
 // Extends kIdentityQuery by further columns. Empty for None.
 std::string_view sighting_query(SightingDetail detail);
 // The row of that query, with empty text for NULL, from a connection to `address` and `port`.

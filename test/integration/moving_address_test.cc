@@ -4,6 +4,7 @@
 
 #include "test/support/meddler.h"
 #include "test/support/node_fixture.h"
+#include "test/support/replay.h"
 
 namespace weir::test {
 namespace {
@@ -39,6 +40,10 @@ protected:
   std::string port(int node) const { return std::to_string(cluster_.port(node)); }
   std::string clients_on(int node) const {
     return sql(node, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'");
+  }
+  std::string pooled_on(int node) const {
+    return sql(node, "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND "
+                     "application_name <> 'pgweir service'");
   }
   void follow(int node, int primary) const {
     configure(node, "primary_slot_name", "");
@@ -186,6 +191,72 @@ TEST_F(MovingAddressTest, a_standby_that_is_not_sampled_serves_reads_on_a_new_ti
   EXPECT_NE(clients_on(2), "0");
 }
 
+// The old primary's position never changes again, so every standby would seem to have caught up.
+TEST_F(MovingAddressTest, samples_with_a_clients_login_leave_the_old_primary) {
+  follow(2, 1);
+  start_as(Writer::NoCheckUser,
+           {{"num_init_children", "1"}, {"causal_reads", "strict"}, {"server_idle_timeout", "1"}});
+  Connection client(weir_->conninfo());
+  client.must(kPortOfWrite);
+  ASSERT_TRUE(weir_->reaches_standby(client, kCount));
+  expect_soon("only the sampler is connected to the primary", [&] {
+    client.must(kCount);
+    return pooled_on(0) == "0";
+  });
+  cluster_.wait_replayed();
+  {
+    const PausedReplay paused(cluster_, {2});
+    cluster_.promote(1);
+    writer_.lead_to(cluster_.port(1));
+    sql(1, kPortOfWrite);
+    ASSERT_TRUE(expect_soon("pgweir notices the move without a client",
+                            [&] { return weir_->logged("now leads to another server"); }));
+    expect_soon("the standby was considered", [&] {
+      EXPECT_EQ(client.value(kCount), "2");
+      return weir_->logged("node 1: the control file does not show timeline 2 yet");
+    });
+  }
+  expect_soon("the checkpoints that the warning asks for bring the reads back", [&] {
+    sql(1, "CHECKPOINT");
+    sql(2, "CHECKPOINT");
+    return weir_->node_of(client, kCount) == 1;
+  });
+}
+
+TEST_F(MovingAddressTest, a_shared_listener_follows_without_a_pooled_connection) {
+  start_as(Writer::HostEntry,
+           {{"num_init_children", "1"}, {"shared_listen", "on"}, {"server_idle_timeout", "1"}});
+  Connection client(weir_->conninfo());
+  client.must("LISTEN jobs");
+  expect_soon("only the listener is left", [&] { return pooled_on(0) == "0"; });
+
+  cluster_.promote(1);
+  writer_.lead_to(cluster_.port(1));
+  expect_soon("a notification from the new primary", [&] {
+    sql(1, "NOTIFY jobs");
+    PQconsumeInput(client.raw());
+    return std::unique_ptr<PGnotify, void (*)(void*)>(PQnotifies(client.raw()), PQfreemem) !=
+           nullptr;
+  });
+}
+
+TEST_F(MovingAddressTest, a_node_is_used_again_when_its_address_returns_to_the_latest_primary) {
+  writer_.lead_to(cluster_.port(1));
+  cluster_.promote(1);
+  start_as(Writer::Unflagged);
+  expect_writes_on(1);
+
+  writer_.lead_to(cluster_.port(0));
+  sql(1, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+         "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
+  ASSERT_TRUE(expect_soon("the node is excluded", [&] {
+    return weir_->logged("it lacks the commits of a newer primary");
+  }));
+  writer_.lead_to(cluster_.port(1));
+  expect_writes_on(1);
+  EXPECT_EQ(sql(0, kCount), "0");
+}
+
 TEST_F(MovingAddressTest, an_entry_that_names_a_standby_keeps_its_connections) {
   writer_.lead_to(cluster_.port(1));
   start_as(Writer::HostEntry, {{"num_init_children", "1"}, {"address_check_period", "1"}});
@@ -226,6 +297,7 @@ TEST_F(MovingAddressTest, the_role_decides_where_the_timeline_cannot_be_read) {
   cluster_.promote(1);
   writer_.lead_to(cluster_.port(1));
   expect_writes_on(1);
+  EXPECT_TRUE(weir_->logged("cannot tell which of two primaries at this address is the later one"));
 }
 
 // Another pooler would pass the connection on to an application.

@@ -135,6 +135,12 @@ void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) cons
     server.timeline = std::max(server.timeline,
                                cluster.observation(backend.node()).timeline_of(backend.server_id));
   const PrimaryHistory& history = cluster.primary_history();
+  if (cluster.lacks_check_login() && server.timeline < history.timeline())
+    client_.warn_once(fmt::format("timeline\n{}\n{}", backend.node(), history.timeline()),
+                      "node {}: the control file does not show timeline {} yet, so causal reads "
+                      "avoid this standby; run CHECKPOINT on the primary and then on the standby, "
+                      "or set sr_check_user",
+                      backend.node(), history.timeline());
   const shmem::Replay replay = history.replay_of(server);
   server.next_probe_us =
       now_us + std::clamp(replay.writes.lag_us / kLagPerProbe, kLeastProbeGap, kLongestProbeGap);

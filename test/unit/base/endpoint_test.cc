@@ -72,5 +72,20 @@ TEST(Endpoints, ARowShowsTheServerAndWhetherItsAddressIsForwarded) {
   EXPECT_EQ(parse_sighting({}, "/tmp", 5432), ServerEndpoint{});
 }
 
+TEST(SightingLimit, a_rejection_lowers_the_detail_for_a_while_and_is_reported_once) {
+  constexpr std::int64_t kMemory = SightingLimit::kMemoryMs;
+  SightingLimit limit;
+  EXPECT_EQ(limit.detail(1), SightingDetail::Full);
+  EXPECT_TRUE(limit.on_rejected(1));
+  EXPECT_EQ(limit.detail(kMemory), SightingDetail::RoleOnly);
+  EXPECT_EQ(limit.detail(kMemory + 1), SightingDetail::Full);
+
+  EXPECT_FALSE(limit.on_rejected(kMemory + 1));
+  EXPECT_EQ(limit.detail(kMemory + 2), SightingDetail::RoleOnly);
+  EXPECT_TRUE(limit.on_rejected(kMemory + 2));
+  EXPECT_EQ(limit.detail(kMemory + 3), SightingDetail::None);
+  EXPECT_EQ(limit.detail(3 * kMemory), SightingDetail::Full);
+}
+
 } // namespace
 } // namespace weir

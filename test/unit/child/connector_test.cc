@@ -105,14 +105,13 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   AccessCache access{runtime, cluster};
   PoolerView control{*context.mapping};
   const BackendServices backend_services{runtime, cluster, credentials, backend_rows,
-                                         cancels, groups,  control};
+                                         cancels, groups,  control,     addresses};
   DetachedCancels cancels{backend_services, [] {}};
   ServiceClient service_client{backend_services};
   RoleFinder roles{backend_services, service_client};
   AddressWatch addresses{backend_services, service_client, [](bool) {}};
   UsageCounts usage{*runtime.context().mapping, 0, runtime.loop()};
-  const PoolServices services{backend_services, rows,  logins, access,
-                              siblings,         roles, usage,  addresses};
+  const PoolServices services{backend_services, rows, logins, access, siblings, roles, usage};
 
   const BackendKey key{"db", "ann", {}, {}};
   std::shared_ptr<config::Route> route =
