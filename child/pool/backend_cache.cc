@@ -402,6 +402,10 @@ void BackendCache::store(std::unique_ptr<Backend> backend, bool quietly) {
   serve_waiters(group);
 }
 
+void BackendCache::note_listener(const Backend& backend) {
+  shares_->report_listeners(*backend.home);
+}
+
 void BackendCache::discard(std::unique_ptr<Backend> backend, CloseCause cause) {
   Group& owner = *backend->home;
   close(std::move(backend), cause);

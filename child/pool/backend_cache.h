@@ -44,6 +44,8 @@ public:
   void give_back(std::unique_ptr<Backend> backend);
   // Closes a connection that was handed out. One that has ended already keeps its own cause.
   void discard(std::unique_ptr<Backend> backend, CloseCause cause);
+  // A session has begun to keep this connection because it listens.
+  void note_listener(const Backend& backend);
   // Closes what is idle on NODE (it is down or was re-addressed); a busy one
   // ends with its session.
   void drop_node(int node);

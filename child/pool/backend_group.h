@@ -152,6 +152,7 @@ struct BackendGroup {
     Monotonic answered_at{}; // a connection was last returned
     Monotonic checked_at{};  // a health check was last requested
     Monotonic reported_at{};
+    std::optional<Monotonic> listeners_reported_at;
   } share;
   // What Leases knows of it.
   ledger::Limits limits;

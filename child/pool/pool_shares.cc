@@ -238,4 +238,22 @@ void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const Po
                group.key.target.database);
 }
 
+// Listeners stay for hours, so the pool's other clients would all wait until they time out.
+void PoolShares::report_listeners(BackendGroup& group) {
+  constexpr std::chrono::minutes kLeastGap{1};
+  std::optional<Monotonic>& reported_at = group.share.listeners_reported_at;
+  if (reported_at && now() - *reported_at < kLeastGap) return;
+  // Of two children that each add a listener, at least one must see both.
+  std::atomic_thread_fence(std::memory_order_seq_cst);
+  const std::int32_t listeners = holders(group)[static_cast<std::size_t>(admin::Pin::Listen)];
+  if (listeners == 0 || listeners < capacity(group)) return;
+  reported_at = now();
+  log::warning("clients that have run LISTEN hold all {} server connections of user \"{}\" to "
+               "database \"{}\", so other clients must wait; {}",
+               listeners, group.key.target.user, group.key.target.database,
+               services_.runtime.config().shared_listen
+                   ? "shared_listen does not cover these listeners, so enlarge the pool"
+                   : "set shared_listen = on, or enlarge the pool");
+}
+
 } // namespace weir::child

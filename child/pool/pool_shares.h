@@ -39,6 +39,8 @@ public:
     return usage_.sum(statement_key(group, fingerprint)).count;
   }
   Holders holders(BackendGroup& group) const { return usage_.holders(pool_key(group)); }
+  // Call when a connection of the group has become pinned by LISTEN.
+  void report_listeners(BackendGroup& group);
   // Call after each change of the statement's deferred requests, and at each poll.
   void publish_deferred(BackendGroup& group, std::uint64_t fingerprint, Monotonic first_since);
 

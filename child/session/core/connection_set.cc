@@ -152,6 +152,9 @@ bool ConnectionSet::release_unpinned(Pin pin, StateVersion version, const StateI
   if (empty()) pin = Pin::None;
   if (pin == Pin::LookUp || std::exchange(counted_pin_, pin) == pin || pin == Pin::None)
     return false;
+  if (pin == Pin::Listen) {
+    for (const auto& held : set_) client_.services.backends.note_listener(*held);
+  }
   client_.traffic.count_pin(static_cast<std::size_t>(pin));
   ++client_.services.runtime.events().pinned[static_cast<std::size_t>(pin)];
   return true;
