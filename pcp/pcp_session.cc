@@ -8,6 +8,7 @@
 #include <span>
 #include <utility>
 
+#include "common/auth/pcp_users.h"
 #include "common/auth/scram.h"
 #include "common/base/log.h"
 #include "common/base/random.h"
@@ -151,7 +152,7 @@ void PcpSession::handle_login(const Request& request) {
 
 bool PcpSession::knows_password(const Request& login) const {
   if (salt_.empty() || login.first.empty()) return false;
-  const auto hash = stored_hash(commands_.users(), login.first);
+  const auto hash = auth::pcp_hash_of(commands_.users(), login.first);
   const auto expected = hash ? login_digest(*hash, login.first, salt_) : std::nullopt;
   return expected && auth::same_secret(*expected, login.second);
 }

@@ -1,4 +1,5 @@
 #include "common/security/load.h"
+#include "common/auth/pcp_users.h"
 
 #include <fmt/format.h>
 
@@ -181,6 +182,7 @@ private:
     if (std::ranges::adjacent_find(
             users, [](char one, char next) { return one == '\r' && next != '\n'; }) != users.end())
       warn({path + ": a line contains a carriage return; end lines with LF or CRLF"});
+    warn(auth::pcp_file_warnings(users, path));
     if (text || inputs_.is_missing(path)) return {};
     Error error = unreadable("pcp_conf_file", path, text.error());
     if (running_ != nullptr && !running_->pcp_users.empty()) return fail(std::move(error));

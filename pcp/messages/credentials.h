@@ -1,7 +1,4 @@
-// Who may use PCP: the file pcp.conf, and the digest by which a client shows that it knows a
-// password. Pure.
-//
-//   line = user ":" 32 hexadecimal digits, the MD5 of the password | "#" anything | blank
+// The digest by which a PCP client shows that it knows a password. Pure.
 #pragma once
 
 #include <optional>
@@ -9,10 +6,6 @@
 #include <string_view>
 
 namespace weir::pcp {
-
-// What TEXT has for USER, in lower case; of several lines the first. Nothing: no such user, or no
-// hash behind it.
-std::optional<std::string> stored_hash(std::string_view text, std::string_view user);
 
 // 32 hexadecimal digits. Nothing where OpenSSL was set up to refuse MD5.
 std::optional<std::string> password_hash(std::string_view password);

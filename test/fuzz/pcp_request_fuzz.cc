@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/auth/pcp_users.h"
 #include "pcp/messages/credentials.h"
 #include "pcp/messages/pcp_protocol.h"
 
@@ -44,7 +45,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     one_packet(next.packet);
     rest = rest.subspan(next.size);
   }
-  const auto hash = pcp::stored_hash(text, "op");
+  const auto hash = auth::pcp_hash_of(text, "op");
   require(!hash || hash->size() == 32);
+  require(auth::pcp_file_warnings(text, "pcp.conf").size() <= 100);
   return 0;
 }

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/auth/pcp_users.h"
+
 namespace weir::pcp {
 namespace {
 
@@ -12,13 +14,14 @@ TEST(PcpCredentials, the_file) {
       std::string(
           "# op:0\n\nother:x\nOP:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\nop:5EBE2294ecd0e0f08eab7690d2a6ee69 \r\nop:") +
       std::string(32, 'a') + "\nshort:5ebe";
-  EXPECT_EQ(stored_hash(text, "op"), kHash);
-  EXPECT_EQ(stored_hash(std::string("\xEF\xBB\xBFop:").append(kHash) + " \t\r\n", "op"), kHash);
-  EXPECT_EQ(stored_hash(text, "OP"), std::string(32, 'a'));
+  EXPECT_EQ(auth::pcp_hash_of(text, "op"), kHash);
+  EXPECT_EQ(auth::pcp_hash_of(std::string("\xEF\xBB\xBFop:").append(kHash) + " \t\r\n", "op"),
+            kHash);
+  EXPECT_EQ(auth::pcp_hash_of(text, "OP"), std::string(32, 'a'));
   for (const char* nobody : {"other", "short", "", "# op", "o", "op:5"})
-    EXPECT_FALSE(stored_hash(text, nobody)) << nobody;
-  EXPECT_FALSE(stored_hash("", "op"));
-  EXPECT_EQ(stored_hash(std::string("a:b:") + kHash, "a:b"), kHash);
+    EXPECT_FALSE(auth::pcp_hash_of(text, nobody)) << nobody;
+  EXPECT_FALSE(auth::pcp_hash_of("", "op"));
+  EXPECT_EQ(auth::pcp_hash_of(std::string("a:b:") + kHash, "a:b"), kHash);
 }
 
 // As a client of Pgpool-II computes it.
