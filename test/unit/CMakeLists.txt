@@ -15,7 +15,7 @@ endfunction()
 
 unit_tests(base weir_base $<LINK_ONLY:weir_test_support>)
 unit_tests(wire weir_wire)
-unit_tests(config weir_config)
+unit_tests(config weir_config weir_column_reference)
 unit_tests(shmem weir_shmem)
 unit_tests(ledger weir_ledger)
 if(WEIR_SANITIZE) # the ledger simulation takes minutes at -O0

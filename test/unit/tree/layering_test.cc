@@ -139,6 +139,7 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
          "common/admin"},
         {"boost/json", "event2/", "fmt/"}}},
+      {"tools/describe", {{"common/base", "common/config"}, {"fmt/"}}},
       {"tools/password", {{"common/base", "common/config", "common/auth"}, {}}},
       {"cluster",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/command",

@@ -1,4 +1,4 @@
-// weir_describe [DIRECTORY]: writes the files that are made from the parameter table into the tree
+// weir_describe [DIRECTORY]: writes the files that are made from tables into the tree
 // at DIRECTORY (default: the current one).
 #include <cstdio>
 #include <filesystem>
@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/config/reference/describe.h"
+#include "tools/describe/column_reference.h"
 
 int main(int argc, char** argv) {
   namespace config = weir::config;
@@ -14,6 +15,7 @@ int main(int argc, char** argv) {
   const std::pair<const char*, std::string> files[] = {
       {"etc/pgweir.conf.sample", config::sample_conf()},
       {"doc/parameters.md", config::parameters_page()},
+      {"doc/console-columns.md", weir::describe::columns_page()},
       {"doc/man/pgweir.conf.5", config::manual_page()}};
   for (const auto& [name, text] : files) {
     const std::filesystem::path path = tree / name;

@@ -1,0 +1,10 @@
+// The page doc/console-columns.md, made from columns.def.
+#pragma once
+
+#include <string>
+
+namespace weir::describe {
+
+std::string columns_page();
+
+} // namespace weir::describe
