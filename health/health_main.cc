@@ -8,6 +8,7 @@
 #include "common/base/io/host_resolver.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
+#include "common/config/foreign_files.h"
 #include "common/config/log_settings.h"
 #include "common/config/tenants.h"
 #include "common/config/topology.h"
@@ -212,6 +213,9 @@ private:
     if (backend.connect_timeout > 0) kept.connect_timeout = Milliseconds(backend.connect_timeout);
     if (backend.health_check_timeout > 0)
       kept.query_timeout = std::chrono::seconds(backend.health_check_timeout);
+    kept.login_counts_as_query = config::has_tcp_connect_timeout(*config_);
+    if (kept.login_counts_as_query && backend.connect_timeout == 0)
+      kept.connect_timeout = kept.query_timeout;
     // a frozen server takes connections, and is silent
     kept.connect_timeout = std::min(kept.connect_timeout, kept.query_timeout);
     targets.fresh = kept;

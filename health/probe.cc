@@ -43,6 +43,8 @@ Probe::Probe(EventLoop& loop, Done done)
       connection_(loop, target_, [this](auto outcome) { on_outcome(outcome); }) {
   deadline_.set(loop, [this] {
     if (state_ == State::Identifying) return logged_in();
+    if (state_ == State::Connecting && std::exchange(may_extend_login_, false) && is_accepted())
+      return deadline_.arm(target_.query_timeout - target_.connect_timeout);
     ProbeAnswer answer;
     answer.answer = shmem::Answer::Silent;
     answer.fresh = !unanswered_since();
@@ -50,6 +52,16 @@ Probe::Probe(EventLoop& loop, Done done)
     close();
     finish(std::move(answer));
   });
+}
+
+// The kernel is asked, because a limit of some milliseconds can pass before this process runs
+// again.
+bool Probe::is_accepted() const {
+  sockaddr_storage peer{};
+  socklen_t size = sizeof peer;
+  const int fd = target_.user.empty() ? bare_.get() : PQsocket(connection_.get());
+  return connection_.was_accepted() ||
+         ::getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) == 0;
 }
 
 void Probe::close() {
@@ -89,7 +101,9 @@ void Probe::connect() {
 void Probe::fetch_token() {
   state_ = State::Connecting;
   security::TokenSource source = target_.tokens;
-  source.patience = std::min(source.patience, target_.connect_timeout);
+  source.patience =
+      std::min(source.patience,
+               target_.login_counts_as_query ? target_.query_timeout : target_.connect_timeout);
   token_.fetch(source, {target_.host, target_.port, target_.user},
                shmem::ServerTokens::Use::Service, [this](const Status& fetched) {
                  if (!fetched) token_problem_ = fetched.error().message;
@@ -111,6 +125,7 @@ void Probe::replace_token(ProbeAnswer refusal) {
 void Probe::connect_to_address() {
   state_ = State::Connecting;
   deadline_.arm(target_.connect_timeout);
+  may_extend_login_ = target_.login_counts_as_query;
   target_.user.empty() ? connect_bare() : connection_.connect(PQERRORS_VERBOSE);
 }
 

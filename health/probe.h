@@ -26,7 +26,8 @@ struct ProbeTarget : security::ServiceLogin {
   std::vector<std::string> other_addresses;
   Milliseconds connect_timeout{10000};
   Milliseconds query_timeout{20000};
-  bool login_only = false; // nothing is asked, and the connection is closed
+  bool login_counts_as_query = false; // connect_timeout then ends when the server has accepted
+  bool login_only = false;            // nothing is asked, and the connection is closed
   // With login_only: first read this much of `sighting`, if that is possible.
   SightingDetail identifies = SightingDetail::None;
   bool replication = false;       // ask for pg_stat_replication too
@@ -125,6 +126,7 @@ private:
   void fetch_token();
   void replace_token(ProbeAnswer refusal);
   void connect_to_address();
+  bool is_accepted() const;
   void connect_bare();
   void bare_connected(int error);
   void on_outcome(AsyncConnection::Outcome outcome);
@@ -151,6 +153,7 @@ private:
   AsyncConnection connection_;
   CheckQueries queries_;
   SightingLimit sighting_limit_;
+  bool may_extend_login_ = false; // once for each connect
   SettingsSurvey survey_;
   std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
   ProbeAnswer answer_;              // of the running check, so far

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/config/foreign_files.h"
 #include "common/config/topology.h"
 #include "common/shmem/mapping.h"
 
@@ -204,7 +205,8 @@ const lb::NodeLoads& Cluster::loads() {
 
 std::int64_t Cluster::connect_timeout(int node) const {
   if (node >= 0 && static_cast<std::size_t>(node) < runtime_.config().backends.size())
-    return runtime_.config().backends[static_cast<std::size_t>(node)].connect_timeout;
+    return config::login_timeout_ms(runtime_.config(),
+                                    runtime_.config().backends[static_cast<std::size_t>(node)]);
   return runtime_.config().connect_timeout;
 }
 

@@ -67,6 +67,8 @@ using QUERIES = std::vector<std::string>;
 
 // The syntax and the defaults of a configuration file.
 enum class Dialect : std::uint8_t { Native, PgBouncer };
+// The value of the line `dialect` in the main file. Both have the syntax and defaults of Native.
+enum class StatedDialect : std::uint8_t { Pgweir, Pgpool };
 
 struct Config {
 #define PARAM(kind, name, ...) detail::kind name{};
@@ -81,6 +83,7 @@ struct Config {
   SectionTables settings; // the same, checked and typed
 
   Dialect dialect = Dialect::Native;
+  std::optional<StatedDialect> stated_dialect;
   std::string file;      // as given
   std::string directory; // where relative names are looked for
   // parameter -> "file:line", "environment", "command line"

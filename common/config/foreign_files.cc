@@ -8,6 +8,7 @@
 
 #include "common/base/ascii.h"
 #include "common/config/pgbouncer.h"
+#include "common/config/syntax/conf_lexer.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -66,7 +67,40 @@ std::optional<std::string> rounded_number(const Parameter& parameter, std::strin
   return fmt::format("{:.0f}", exact > 0 ? std::max(1.0, std::rint(exact)) : 0.0);
 }
 
+// Pgpool-II takes any text that is not a Boolean value as on. Its switches for TLS and
+// authentication are left out, because a mistake in a security setting stays an error.
+bool is_lenient_pgpool_switch(std::string_view name) {
+  constexpr std::string_view kNames[] = {"allow_multiple_failover_requests_from_node",
+                                         "allow_sql_comments",
+                                         "auto_failback",
+                                         "connection_cache",
+                                         "detach_false_primary",
+                                         "failover_on_backend_error",
+                                         "failover_on_backend_shutdown",
+                                         "failover_require_consensus",
+                                         "failover_when_quorum_exists",
+                                         "ignore_leading_white_space",
+                                         "load_balance_mode",
+                                         "log_client_messages",
+                                         "log_connections",
+                                         "log_disconnections",
+                                         "log_pcp_processes",
+                                         "log_per_node_statement",
+                                         "log_statement",
+                                         "log_truncate_on_rotation",
+                                         "logging_collector",
+                                         "memory_cache_enabled",
+                                         "memqcache_auto_cache_invalidation",
+                                         "notice_per_node_statement",
+                                         "prefer_lower_delay_standby",
+                                         "statement_level_load_balance",
+                                         "use_watchdog",
+                                         "wd_remove_shutdown_nodes"};
+  return std::ranges::count(kNames, name) > 0;
+}
+
 std::optional<std::string> closest_for_pgpool(const Parameter& parameter, std::string_view text) {
+  if (is_lenient_pgpool_switch(parameter.name)) return "on";
   if (parameter.name.ends_with("_min_messages") && lower(text) == "debug") return "debug2";
   if (parameter.kind != Kind::INT) return std::nullopt;
   const auto number = parse_integer(text, parameter.unit);
@@ -105,7 +139,24 @@ void keep_pgpool_comment_rule(Config& config) {
 
 } // namespace
 
+std::optional<StatedDialect> parse_dialect(std::string_view value) {
+  const std::string word = lower(value);
+  if (word == "pgpool") return StatedDialect::Pgpool;
+  return word == "pgweir" ? std::optional(StatedDialect::Pgweir) : std::nullopt;
+}
+
+std::optional<StatedDialect> dialect_stated_in(std::string_view text) {
+  std::optional<StatedDialect> stated;
+  const ConfText lexed = lex_conf(text, ConfSyntax::Pgpool);
+  for (const ConfEntry& entry : lexed.entries) {
+    if (entry.section.empty() && lower(entry.name) == kDialectLine)
+      stated = parse_dialect(entry.value);
+  }
+  return stated;
+}
+
 bool is_pgpool_file(const Config& config) {
+  if (config.stated_dialect) return *config.stated_dialect == StatedDialect::Pgpool;
   const std::string name = lower(std::filesystem::path(config.file).filename().string());
   return config.dialect == Dialect::Native && name.find("pgpool") != std::string::npos;
 }
@@ -143,6 +194,13 @@ std::vector<std::string> trim_section_numbers(SettingPairs& line) {
     warnings.push_back(fmt::format("{}: the text after {} is ignored", key, value));
   }
   return warnings;
+}
+
+std::int64_t login_timeout_ms(const Config& config, const BackendConfig& node) {
+  if (!has_tcp_connect_timeout(config)) return node.connect_timeout;
+  const std::int64_t seconds = node.health_check_timeout > 0 ? node.health_check_timeout
+                                                             : BackendConfig().health_check_timeout;
+  return std::max(node.connect_timeout, 1000 * seconds);
 }
 
 void keep_pgpool_meanings(Config& config) {

@@ -12,7 +12,15 @@
 
 namespace weir::config {
 
-// Whether the name of the main file contains "pgpool", and it is not a pgbouncer.ini.
+// The line that states for which program the main file was written.
+inline constexpr std::string_view kDialectLine = "dialect";
+// Nothing if `value` is not valid for that line.
+std::optional<StatedDialect> parse_dialect(std::string_view value);
+// By the last such line of `text`. It decides how all other lines are read, wherever it stands.
+std::optional<StatedDialect> dialect_stated_in(std::string_view text);
+
+// Whether the main file states that dialect. If it states none: whether its name contains "pgpool",
+// and it is not a pgbouncer.ini.
 bool is_pgpool_file(const Config& config);
 bool is_foreign_file(const Config& config);
 
@@ -27,6 +35,14 @@ std::optional<std::string> closest_valid_value(const Config& config, const Param
 // PgBouncer reads the numbers of [databases], [users] and [peers] with atoi(). Cuts off the text
 // that it ignores, and returns a warning for each cut.
 std::vector<std::string> trim_section_numbers(SettingPairs& line);
+
+// Whether connect_timeout limits only the TCP connection of a health check, as in Pgpool-II.
+// health_check_timeout then limits logins.
+inline bool has_tcp_connect_timeout(const Config& config) {
+  return is_pgpool_file(config);
+}
+// The time for a client's new connection to `node`, including the login; 0 for the default.
+std::int64_t login_timeout_ms(const Config& config, const BackendConfig& node);
 
 // Changes those defaults that would contradict what the settings mean in Pgpool-II. Call it after
 // all settings.

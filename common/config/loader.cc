@@ -113,6 +113,8 @@ private:
 
   bool is_ini() const { return config_.dialect == Dialect::PgBouncer; }
 
+  bool is_main_file() const { return open_files_.size() == 1; }
+
   void error(const std::string& file, int line, std::string message) {
     if (++errors_ <= kMaxErrors) outcome_.errors.push_back({file, line, std::move(message)});
   }
@@ -197,6 +199,7 @@ private:
   }
 
   void native_file(const std::string& path, std::string_view text) {
+    if (is_main_file()) config_.stated_dialect = dialect_stated_in(text);
     ConfText lexed =
         lex_conf(text, is_pgpool_file(config_) ? ConfSyntax::Pgpool : ConfSyntax::Strict);
     for (ConfError& e : lexed.warnings) warn(path, e.line, std::move(e.message));
@@ -222,6 +225,13 @@ private:
       Result<SettingPairs> line = parse_section_entry(entry.name, entry.value);
       if (!line) return error(path, entry.line, line.error().message);
       section_entry(path, entry, *std::move(line));
+    } else if (lower(entry.name) == kDialectLine) {
+      if (!is_main_file()) error(path, entry.line, "dialect must be in the main file");
+      if (!parse_dialect(entry.value))
+        error(path, entry.line,
+              fmt::format("dialect: \"{}\" is not one of: pgweir, pgpool. A pgbouncer.ini is "
+                          "recognized by its section [pgbouncer]",
+                          entry.value));
     } else if (entry.name == "include") {
       if (entry.value.empty() || entry.value.find('\0') != std::string::npos) {
         return error(path, entry.line, "include requires a file name");

@@ -248,6 +248,8 @@ If a parameter appears more than once, the last value applies.
 - Environment variables override the file: `PGWEIR_NUM_INIT_CHILDREN=2` sets `num_init_children`. The command line overrides
   both. A `PGWEIR_` variable that matches no parameter is ignored with a notice.
 - A [`pgbouncer.ini`](migrating-from-pgbouncer.md) has PgBouncer's syntax and defaults instead. Its relative paths start at the working directory.
+- `dialect = pgpool` in the main file marks it as [written for Pgpool-II](migrating-from-pgpool.md#the-dialect), and `dialect = pgweir` as
+  pgweir's own. Without that line, a file whose name contains `pgpool` is a Pgpool-II file.
 - `pgweir --show-config FILE` prints each value and its source.
 - An unknown parameter name is an error, except in a [`pgpool.conf`](migrating-from-pgpool.md#lines-that-pgpool-ii-ignores). pgweir reports all errors at once, each with its file name and line number.
 - A reload applies either all changes or none. If the "change" column says restart, the old value stays in effect until

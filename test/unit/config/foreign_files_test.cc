@@ -1,6 +1,7 @@
 // Files that PgBouncer or Pgpool-II starts with.
 #include <gtest/gtest.h>
 
+#include "common/config/foreign_files.h"
 #include "common/config/loader.h"
 #include "common/config/parameter.h"
 
@@ -41,10 +42,15 @@ TEST(ForeignFiles, PgpoolLinesWarnThereAndFailInPgweirsOwnFile) {
                              {"child_life_time = '1.5min'", "child_life_time", "90s"},
                              {"client_idle_limit = 0.2", "client_idle_limit", "1s"},
                              {"num_init_children = 3000", "num_init_children", "2000"},
+                             {"log_statement = 'ddl'", "log_statement", "on"},
+                             {"load_balance_mode = ''", "load_balance_mode", "on"},
                              {"relcache_size = 0", "relcache_size", "256"}};
   for (const ValueCase& one : cases) {
     expect_warning_and_value(load_as("/c/pgpool.conf", one.line), one);
     EXPECT_EQ(load_as("/pgpool/pgweir.conf", one.line).config, nullptr) << one.line;
+    const std::string line = std::string(one.line) + '\n';
+    expect_warning_and_value(load_as("/c/pgweir.conf", line + "dialect = pgpool"), one);
+    EXPECT_EQ(load_as("/c/pgpool.conf", line + "dialect = pgweir").config, nullptr) << one.line;
   }
   EXPECT_PRED_FORMAT2(testing::IsSubstring, "did you mean \"connection_life_time\"",
                       load_as("/c/pgpool.conf", cases[0].line).warnings.at(0).message);
@@ -96,6 +102,49 @@ TEST(ForeignFiles, CarriageReturnsAloneEndLines) {
     EXPECT_EQ(outcome.config->port, 5000);
     EXPECT_EQ(outcome.config->sources.at("max_pool"), "/c/pgweir.conf:3");
   }
+}
+
+TEST(ForeignFiles, a_stated_dialect_replaces_the_name) {
+  EXPECT_FALSE(load_as("/c/pgweir.conf", "Dialect 'PgPool' # kept").config->allow_sql_comments);
+  EXPECT_TRUE(load_as("/c/pgpool.conf", "dialect = pgweir").config->allow_sql_comments);
+  EXPECT_TRUE(load_as("/c/pgweir.conf", "# dialect = pgpool").config->allow_sql_comments);
+  EXPECT_TRUE(
+      load_as("/c/a.conf", "[databases]\ndialect = pool_size=1").config->allow_sql_comments);
+  for (const char* line : {"dialect = pgbouncer", "dialect = ''", "dialect = pgpool2"}) {
+    const LoadOutcome outcome = load_as("/c/pgpool.conf", line);
+    ASSERT_EQ(outcome.errors.size(), 1U) << line;
+    EXPECT_NE(outcome.errors[0].message.find("is not one of: pgweir, pgpool"), std::string::npos);
+  }
+}
+
+TEST(ForeignFiles, the_main_files_dialect_applies_to_included_files) {
+  const auto load_two = [](const std::string& main, const std::string& included) {
+    return load_with({"/c/main.conf", {}, {}}, [&](const std::string& path) {
+      return path == "/c/main.conf" ? "include 'old.conf'\n" + main : included;
+    });
+  };
+  const LoadOutcome outcome = load_two("dialect = pgpool", "invented = 1");
+  ASSERT_NE(outcome.config, nullptr);
+  EXPECT_FALSE(outcome.config->allow_sql_comments);
+  EXPECT_EQ(load_two("", "dialect = pgpool").errors,
+            (std::vector<ConfError>{{"/c/old.conf", 1, "dialect must be in the main file"}}));
+}
+
+TEST(ForeignFiles, a_wrong_boolean_turns_on_nothing_that_pgpool_lacks_or_that_weakens_logins) {
+  for (const char* line : {"auto_promote = 'never'", "allow_clear_text_frontend_auth = 'never'"})
+    EXPECT_EQ(load_as("/c/pgpool.conf", line).config, nullptr) << line;
+}
+
+TEST(ForeignFiles, connect_timeout_limits_a_login_only_in_pgweirs_own_file) {
+  const auto limit = [](const char* path, const std::string& lines) {
+    const auto config = load_as(path, "backend_hostname0 = a\nbackend_port0 = 1\n" + lines).config;
+    return login_timeout_ms(*config, config->backends.at(0));
+  };
+  EXPECT_EQ(limit("/c/pgweir.conf", "connect_timeout = 10"), 10);
+  EXPECT_EQ(limit("/c/pgpool.conf", "connect_timeout = 10"), 20000);
+  EXPECT_EQ(limit("/c/pgpool.conf", "connect_timeout = 10\nhealth_check_timeout0 = 5"), 5000);
+  EXPECT_EQ(limit("/c/pgpool.conf", "connect_timeout = 0\nhealth_check_timeout = 0"), 20000);
+  EXPECT_EQ(limit("/c/pgpool.conf", "connect_timeout = 60000"), 60000);
 }
 
 } // namespace
