@@ -15,6 +15,7 @@
 #include "common/base/journal.h"
 #include "common/base/log.h"
 #include "common/base/log_file.h"
+#include "common/config/differences.h"
 #include "common/config/environment.h"
 #include "common/config/loader.h"
 #include "common/config/log_settings.h"
@@ -136,6 +137,7 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
   if (outcome.config->use_watchdog && !obstacle.empty())
     fmt::print(stderr, "warning: {}\n",
                weir::findings::finding<weir::findings::Kind::VipUnusable>(obstacle).clause());
+  fmt::print(stderr, "{}", weir::config::differences_report(*outcome.config));
   return 0;
 }
 

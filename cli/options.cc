@@ -67,8 +67,9 @@ void declare(CLI::App& app, Options& options, Words& words) {
                  "shutdown mode for stop: smart (wait for clients; the default), fast or immediate")
       ->check(CLI::IsMember({"s", "smart", "f", "fast", "i", "immediate"}))
       ->type_name("MODE");
-  app.add_option("--check-config", words.check,
-                 "check the configuration in FILE, report errors and exit")
+  app.add_option(
+         "--check-config", words.check,
+         "check FILE, list its errors and its differences from Pgpool-II or PgBouncer, and exit")
       ->type_name("FILE");
   app.add_option("--show-config", words.show,
                  "print every parameter with its value and source, and exit")

@@ -1,6 +1,8 @@
 // Files that PgBouncer or Pgpool-II starts with.
 #include <gtest/gtest.h>
 
+#include <list>
+
 #include "test/support/ini_fixture.h"
 
 namespace weir::test {
@@ -34,6 +36,50 @@ TEST(ExistingFilesTest, a_pgbouncer_ini_reloads_rules_that_pgbouncer_skips) {
     return std::stoi("0" + weir.cell("STATS", "database", "app", "total_query_count")) > 0;
   }));
   EXPECT_FALSE(weir.logged("stats:"));
+}
+
+TEST(ExistingFilesTest, a_renamed_pgpool_conf_keeps_its_routing_and_lists_its_differences) {
+  Pgweir weir(Cluster::shared(),
+              {{"dialect", "pgpool"}, {"log_statement", "'ddl'"}, {"auto_promote", ""}});
+  Connection client(weir.conninfo());
+  ASSERT_TRUE(weir.reaches_standby(client, "SELECT 1"));
+  EXPECT_EQ(weir.node_of(client, "/* current */ SELECT 1"), 0);
+
+  weir.add_file("pcp.conf", "op:'5ebe2294ecd0e0f08eab7690d2a6ee69'\n");
+  give_to_server_user(weir.folder() + "/pcp.conf");
+  SpawnOptions check;
+  check.argv = {weir.binary(), "--check-config", weir.config_file()};
+  const Output output = run(check);
+  EXPECT_EQ(output.code, 0);
+  for (const char* part : {"log_statement: \"ddl\" is not a Boolean value; use on or off; using on",
+                           "pcp.conf:1: no PCP login can use this line", " 1. pgweir promotes",
+                           "Closest to Pgpool-II: auto_promote = off"})
+    EXPECT_TRUE(contains(output.out, part)) << part << '\n' << output.out;
+}
+
+TEST(ExistingFilesTest, pgpools_connect_timeout_does_not_limit_a_login) {
+  const Cluster cluster;
+  Connection admin(cluster.conninfo(0, "postgres"));
+  admin.must("ALTER SYSTEM SET pre_auth_delay = 1");
+  admin.must("SELECT pg_reload_conf()");
+  Pgweir weir(cluster,
+              {{"dialect", "pgpool"}, {"connect_timeout", "10"}, {"health_check_timeout", "20"}});
+  Connection client(weir.conninfo());
+  EXPECT_EQ(client.value("/*pgweir: primary*/ SHOW pre_auth_delay"), "1s");
+  EXPECT_FALSE(weir.logged("no response")) << weir.log();
+}
+
+TEST(ExistingFilesTest, the_log_names_listeners_as_soon_as_they_fill_a_pool) {
+  const IniPgweir weir(Cluster::shared(), "app = @0", "default_pool_size = 3");
+  const std::string warning = "clients that have run LISTEN hold all 3 server connections of user "
+                              "\"app\" to database \"app\", so other clients must wait; set "
+                              "shared_listen = on";
+  std::list<Connection> listeners;
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_FALSE(weir.logged("have run LISTEN"));
+    listeners.emplace_back(weir.conninfo()).must("LISTEN jobs");
+  }
+  expect_soon("the warning", [&] { return weir.logged(warning); });
 }
 
 } // namespace

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/wrap_text.h"
 #include "common/config/indexed.h"
 #include "common/config/loader.h"
 #include "common/config/parameter.h"
@@ -127,17 +128,7 @@ std::string aliases_of(const Parameter& parameter) {
 
 // TEXT as comment lines of at most 100 columns.
 std::string comment(std::string_view text) {
-  std::string out;
-  while (!text.empty()) {
-    std::size_t end = text.size();
-    if (end > 98) {
-      end = text.rfind(' ', 98);
-      if (end == std::string_view::npos || end == 0) end = text.size();
-    }
-    out += fmt::format("# {}\n", text.substr(0, end));
-    text.remove_prefix(std::min(text.size(), end + 1));
-  }
-  return out;
+  return wrap_text(text, "# ", 98);
 }
 
 std::string default_of(const NumberedParameter& numbered) {
