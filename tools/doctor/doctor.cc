@@ -263,8 +263,13 @@ private:
   }
 
   // A newer server is no problem: few statements use the syntax that a version adds.
-  static void check_grammar(int id, const SetupConnection& server) {
+  void check_grammar(int id, const SetupConnection& server) {
+    constexpr int kOldestSupported = 14;
     const int version = PQserverVersion(server.get()) / 10000;
+    if (version < kOldestSupported)
+      return warn(
+          fmt::format("node {} runs PostgreSQL {}, but pgweir is tested only with {} and later", id,
+                      version, kOldestSupported));
     DoctorReport::ok(fmt::format(
         "node {} runs PostgreSQL {}, and pgweir has the SQL grammar of {}{}", id, version,
         parser::kGrammarVersion,

@@ -172,7 +172,7 @@ Status run_init(const InitOptions& options) {
   if (options.apply) WEIR_TRY(apply_sql(primary, sql, files));
   print_nodes(*plan);
   fmt::print(stderr, "Wrote {}.\n",
-             fmt::join(paths_of(files), files.size() > 3 ? ",\n      " : " and "));
+             fmt::join(paths_of(files), files.size() > 2 ? ",\n      " : " and "));
   for (const std::string& note : init_notes(*plan)) fmt::print(stderr, "{}\n", note);
   print_existing_roles(*plan, passwords);
   const std::string option = file == "/etc/pgweir/pgweir.conf" ? "" : " -f " + file.string();
