@@ -85,7 +85,7 @@ bool is_witness(const weir::config::Config& config) {
 
 std::shared_ptr<const weir::config::Config> with_local_paths(weir::config::Config config,
                                                              bool starts) {
-  if (starts) weir::console_command::add_private_socket(config);
+  if (starts) weir::console_client::add_private_socket(config);
   weir::cli::use_debian_paths(
       config, [](const std::string& path) { return ::access(path.c_str(), W_OK) == 0; });
   return std::make_shared<const weir::config::Config>(std::move(config));
@@ -144,7 +144,7 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
 int doctor(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
            const Options& options) {
   const auto accepted = load_security(outcome, inputs, options);
-  return accepted ? weir::cli::run_doctor(*accepted) : exit_status(weir::fail(accepted.error()));
+  return accepted ? weir::tools::run_doctor(*accepted) : exit_status(weir::fail(accepted.error()));
 }
 
 // Nobody reads the standard error of a daemon.
@@ -236,13 +236,13 @@ int main(int argc, char** argv, char** envp) {
     setproctitle("rejoin"); // an argument may hold a password
     return weir::rejoin::run_rejoin({arguments.begin() + 1, arguments.end()});
   }
-  if (argc > 1 && weir::setup::is_setup_command(arguments.front())) {
+  if (argc > 1 && weir::deploy::is_setup_command(arguments.front())) {
     setproctitle("%s", arguments.front().c_str()); // likewise
-    return weir::setup::run_setup_command(arguments);
+    return weir::deploy::run_setup_command(arguments);
   }
-  if (weir::console_command::is_console_command(arguments)) {
+  if (weir::console_client::is_console_command(arguments)) {
     setproctitle("console"); // SET may hold a password
-    return weir::console_command::run_console(arguments);
+    return weir::console_client::run_console(arguments);
   }
   const auto parsed = weir::cli::parse_options(arguments, argv[0]);
   if (!parsed.error.empty()) {
@@ -256,7 +256,7 @@ int main(int argc, char** argv, char** envp) {
     std::fputs(parsed.note.c_str(), stderr);
     return 0;
   }
-  if (options.action == Options::Action::Init) return exit_status(weir::cli::run_init(options));
+  if (options.action == Options::Action::Init) return exit_status(weir::tools::run_init(options));
   weir::security::Inputs inputs;
   auto outcome = weir::config::load_with(load_request(options), inputs.reader());
   if (outcome.config == nullptr) {
@@ -283,6 +283,6 @@ int main(int argc, char** argv, char** envp) {
   }
   const int status = is_witness(*outcome.config) ? run_witness(*outcome.config, options)
                                                  : run(outcome, inputs, options);
-  weir::console_command::remove_private_socket(*outcome.config);
+  weir::console_client::remove_private_socket(*outcome.config);
   return status;
 }

@@ -153,7 +153,7 @@ std::string options_manual() {
       ".SH DESCRIPTION\npgweir pools connections, balances reads over the standbys by weight, and sends all other statements to the primary.\n"
       "Without a command, pgweir starts in the background and returns when clients can connect. With \\-n it stays in the foreground.\n"
       "If it cannot start, it prints the reason and exits with status 1.\n.SH OPTIONS\n";
-  out += manual_entries(app);
+  out += tools::manual_entries(app);
   out +=
       ".SH COMMANDS\n.TP\n.B stop\nStops the instance that uses this configuration, and waits until it has exited.\n.TP\n.B reload\n"
       "Reloads the configuration of that instance. If a file has an error, nothing is changed and the exit status is 1.\n"
@@ -193,7 +193,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
   Words given;
   CLI::App app = new_app();
   declare(app, options, given);
-  if (!read_arguments(app, arguments, parsed.text, parsed.error)) {
+  if (!tools::read_arguments(app, arguments, parsed.text, parsed.error)) {
     if (parsed.error.empty()) options.action = Options::Action::Help;
     return parsed;
   }
@@ -227,7 +227,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
       parsed.error = "init needs one connection string for the primary";
     if (app.get_option("-f")->count() == 0 && ::access("/etc/pgweir", F_OK) != 0)
       options.config_file = "pgweir.conf";
-  } else if (command == "rejoin" || setup::is_setup_command(command)) {
+  } else if (command == "rejoin" || deploy::is_setup_command(command)) {
     parsed.error = command + " must be the first argument";
   } else if (command == "console") {
     parsed.error = "only -f FILE may precede console";

@@ -10,7 +10,7 @@
 
 namespace weir::cli {
 
-struct Options : InitOptions {
+struct Options : tools::InitOptions {
   enum class Action {
     Run,
     Stop,

@@ -71,7 +71,7 @@ ParsedOptions parse_pgbouncer_options(const std::vector<std::string>& arguments)
   app.add_flag("-V,--version", version, "print the version");
   app.add_option("--dialect")->group("");
   app.add_option("file", options.config_file, "configuration file")->type_name("");
-  if (!read_arguments(app, arguments, parsed.text, parsed.error)) {
+  if (!tools::read_arguments(app, arguments, parsed.text, parsed.error)) {
     if (parsed.error.empty()) options.action = Options::Action::Help;
     return parsed;
   }

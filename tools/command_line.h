@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace weir::cli {
+namespace weir::tools {
 
 // False if the command must not run. It has then set `help` or `error`.
 inline bool read_arguments(CLI::App& app, const std::vector<std::string>& arguments,
@@ -34,4 +34,4 @@ inline std::string manual_entries(const CLI::App& app) {
   return boost::replace_all_copy(out, "-", "\\-");
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -1,6 +1,6 @@
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 SetupConnection::SetupConnection(const std::string& conninfo,
                                  const std::map<std::string, std::string>& overrides,
@@ -53,4 +53,4 @@ Result<bool> SetupConnection::is_standby() const {
   return *answer == "t";
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -6,7 +6,7 @@
 #include "common/base/service_settings.h"
 #include "common/pgclient/server_query.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 class SetupConnection : public BlockingConnection {
 public:
@@ -35,4 +35,4 @@ private:
   bool set_up_ = false; // service_settings_sql() has succeeded
 };
 
-} // namespace weir::cli
+} // namespace weir::tools

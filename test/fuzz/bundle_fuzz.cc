@@ -7,7 +7,7 @@
 #include "tools/deploy/bundle.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace weir::setup;
+  using namespace weir::deploy;
   const auto bundle = read_bundle({reinterpret_cast<const char*>(data), size});
   if (!bundle) return 0;
   WEIR_CHECK(read_bundle(bundle_text(*bundle)).value() == *bundle);

@@ -22,7 +22,7 @@
 #include "tools/console_client/options.h"
 #include "tools/console_client/output.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 namespace {
 
 enum class ExitStatus : std::uint8_t { Success = 0, CommandFailed = 1, NoConnection = 2 };
@@ -245,4 +245,4 @@ int run_console(const std::vector<std::string>& arguments) {
   return static_cast<int>(status);
 }
 
-} // namespace weir::console_command
+} // namespace weir::console_client

@@ -7,7 +7,7 @@
 #include "common/base/result.h"
 #include "tools/console_client/output.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 
 // `arguments` are all of the program's, with the word "console". Returns the exit status: 0, 1 if
 // a command has failed, or 2 if there is no connection.
@@ -17,4 +17,4 @@ int run_console(const std::vector<std::string>& arguments);
 // instance's user.
 Result<Table> query_console(const std::string& config_file, const std::string& command);
 
-} // namespace weir::console_command
+} // namespace weir::console_client

@@ -22,7 +22,7 @@
 #include "common/process/socket_options.h"
 #include "parent/pgpool_paths.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 namespace {
 
 constexpr const char* kPackageFile = "/etc/pgweir/pgweir.conf";
@@ -250,4 +250,4 @@ void remove_private_socket(const config::Config& config) {
   for (const std::string& directory : config.unix_socket_directories) ::rmdir(directory.c_str());
 }
 
-} // namespace weir::console_command
+} // namespace weir::console_client

@@ -10,7 +10,7 @@
 #include "common/base/result.h"
 #include "tools/console_client/options.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 
 struct Instance {
   std::string directory; // of the socket; '@' begins an abstract name
@@ -32,4 +32,4 @@ void add_private_socket(config::Config& config);
 // Removes that directory if it is empty.
 void remove_private_socket(const config::Config& config);
 
-} // namespace weir::console_command
+} // namespace weir::console_client

@@ -9,7 +9,7 @@
 
 #include "tools/command_line.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 namespace {
 
 bool is_config_file_name(const std::string& word) {
@@ -54,7 +54,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
       ->type_name("");
   app.footer("Run it as root, or as the user that runs pgweir.\n"
              "Exit status: 0 on success, 1 if a command fails, 2 if there is no connection.");
-  if (!cli::read_arguments(app, arguments, parsed.help, parsed.error)) return parsed;
+  if (!tools::read_arguments(app, arguments, parsed.help, parsed.error)) return parsed;
   if (!dialect.empty())
     options.dialect = dialect == "pgpool" ? config::Dialect::Native : config::Dialect::PgBouncer;
   if (const auto name = std::ranges::find(words, "console"); name != words.end()) words.erase(name);
@@ -92,4 +92,4 @@ std::vector<std::string> split_commands(std::string_view text) {
   return commands;
 }
 
-} // namespace weir::console_command
+} // namespace weir::console_client

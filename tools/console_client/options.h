@@ -9,7 +9,7 @@
 #include "common/config/config.h"
 #include "tools/console_client/output.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 
 struct Options {
   std::string config_file; // empty: search the usual places
@@ -32,4 +32,4 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments);
 // removed. Neither applies inside quotes.
 std::vector<std::string> split_commands(std::string_view text);
 
-} // namespace weir::console_command
+} // namespace weir::console_client

@@ -8,7 +8,7 @@
 #include "common/base/utf8.h"
 #include "common/pgclient/libpq.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 namespace {
 
 using Utf8 = boost::locale::utf::utf_traits<char>;
@@ -142,4 +142,4 @@ std::string format_table(Table table, Format format, std::optional<std::size_t> 
   return expands ? expanded_table(table, available) : aligned_table(table, widths);
 }
 
-} // namespace weir::console_command
+} // namespace weir::console_client

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace weir::console_command {
+namespace weir::console_client {
 
 enum class Format : std::uint8_t { Automatic, Table, Expanded, Csv };
 
@@ -29,4 +29,4 @@ std::string printable(std::string_view text, std::string_view allowed = {});
 // CSV that does not go to a terminal.
 std::string format_table(Table table, Format format, std::optional<std::size_t> terminal_width);
 
-} // namespace weir::console_command
+} // namespace weir::console_client

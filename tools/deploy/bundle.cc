@@ -9,7 +9,7 @@
 #include "common/etcd/etcd_answers.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 namespace json = boost::json;
@@ -70,4 +70,4 @@ Result<Bundle> read_bundle(std::string_view text) {
   }
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

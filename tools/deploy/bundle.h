@@ -10,7 +10,7 @@
 
 #include "common/base/result.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 struct Bundle {
   enum class For : std::uint8_t { Proxy, Server };
@@ -27,4 +27,4 @@ std::string bundle_text(const Bundle& bundle);
 // Refuses a path that could lead out of the directory.
 Result<Bundle> read_bundle(std::string_view text);
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -10,7 +10,7 @@
 
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 constexpr std::array<std::string_view, 7> kSetupCommands{
@@ -134,4 +134,4 @@ int run_setup_command(const std::vector<std::string>& arguments) {
   return 1;
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -11,7 +11,7 @@
 #include "tools/deploy/file_changes.h"
 #include "tools/rejoin/options.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 struct Options {
   std::string config_file = std::string(kPackageDirectory) + "/pgweir.conf";
@@ -56,4 +56,4 @@ Status replace_member(const Options& options);
 // The text of the status file. Empty if there is none.
 std::string stored_status(const config::Config& config);
 
-} // namespace weir::setup
+} // namespace weir::deploy

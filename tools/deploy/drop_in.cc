@@ -5,7 +5,7 @@
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 constexpr const char* kUnitDirectory = "/etc/systemd/system";
@@ -68,4 +68,4 @@ Status reload_units() {
   return {};
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -4,7 +4,7 @@
 
 #include "tools/deploy/file_changes.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 struct DropIn {
   fs::path link;
@@ -23,4 +23,4 @@ std::string installed_drop_ins_sql();
 // Does nothing without systemd.
 Status reload_units();
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -11,7 +11,7 @@
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 [[noreturn]] void throw_errno(const char* what, const fs::path& path, int number) {
@@ -96,4 +96,4 @@ Status review(const std::vector<FileChange>& changes, bool overwrite) {
       "Run the command again with --overwrite. The old file is kept as NAME.old.");
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

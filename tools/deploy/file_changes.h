@@ -10,7 +10,7 @@
 
 #include "common/base/result.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 namespace fs = std::filesystem;
 
@@ -51,4 +51,4 @@ Status as_real_user(const std::function<void()>& action);
 // Unlike rejoin::read_text(), it throws if the file cannot be read.
 std::string read_existing(const fs::path& file);
 
-} // namespace weir::setup
+} // namespace weir::deploy

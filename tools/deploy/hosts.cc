@@ -5,7 +5,7 @@
 #include "common/base/address.h"
 #include "common/base/io/inet_address.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 std::vector<std::string> addresses_of(const std::string& host) {
   if (host.empty()) return {};
@@ -25,4 +25,4 @@ std::optional<std::size_t> own_host(const std::vector<std::string>& hosts) {
   return own.size() == 1 ? std::optional(own.front()) : std::nullopt;
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-namespace weir::setup {
+namespace weir::deploy {
 
 // Numeric. Empty if the name is unknown.
 std::vector<std::string> addresses_of(const std::string& host);
@@ -13,4 +13,4 @@ std::vector<std::string> addresses_of(const std::string& host);
 // The index of the only host that has an address of this machine.
 std::optional<std::size_t> own_host(const std::vector<std::string>& hosts);
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -11,7 +11,7 @@
 #include "tools/init/init_files.h"
 #include "tools/rejoin/machine.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 using X509Ptr = OpensslPtr<X509, X509_free>;
@@ -60,7 +60,7 @@ std::vector<FileChange> reissue_certificate(const config::Config& config,
                                             const std::string& old_host,
                                             const std::string& new_host) {
   const X509Ptr present = certificate_for_clients(config);
-  const std::string seed = rejoin::read_text(config.resolve_path(cli::kClientCaSeedFile));
+  const std::string seed = rejoin::read_text(config.resolve_path(tools::kClientCaSeedFile));
   if (!present || seed.empty()) return {};
   const auto authority = etcd::Authority::derive(seed.substr(0, seed.find_first_of("\r\n")));
   const auto sample = authority ? authority->sign({}) : fail(authority.error());
@@ -78,4 +78,4 @@ std::vector<FileChange> reissue_certificate(const config::Config& config,
           {key, issued->key, private_permissions(key)}};
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -7,7 +7,7 @@
 #include "common/config/config.h"
 #include "tools/deploy/file_changes.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 // The members that it does not name, although it names others. It may name only the VIP on purpose.
 std::vector<std::string> members_missing_in_certificate(const config::Config& config);
@@ -18,4 +18,4 @@ std::vector<FileChange> reissue_certificate(const config::Config& config,
                                             const std::string& old_host,
                                             const std::string& new_host);
 
-} // namespace weir::setup
+} // namespace weir::deploy

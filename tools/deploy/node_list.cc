@@ -19,7 +19,7 @@
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 using rejoin::Address;
@@ -121,7 +121,7 @@ enum class Edit : std::uint8_t { Add, Remove };
 // Writes `text` as the configuration, and makes the same edit in rejoin.conf.
 Status write_nodes(const fs::path& file, const std::string& text, const Address& node, Edit edit) {
   std::vector<FileChange> changes{{file, text, private_permissions(file)}};
-  if (const fs::path path = file.parent_path() / cli::kRejoinFile; fs::exists(path)) {
+  if (const fs::path path = file.parent_path() / tools::kRejoinFile; fs::exists(path)) {
     const std::string old_text = read_existing(path);
     const auto conninfo = rejoin::parse_conninfo(old_text);
     auto servers = conninfo ? rejoin::addresses_in(*conninfo) : fail(conninfo.error());
@@ -242,4 +242,4 @@ Status replace_member(const Options& options) {
   return {};
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -14,7 +14,7 @@
 #include "tools/rejoin/local_server.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 using rejoin::LocalServer;
@@ -48,8 +48,8 @@ Result<std::vector<std::string>> wanted_rules(const Settings& conninfo, const Bu
     for (const std::string& network : *networks) {
       if (i < bundle.members.size())
         rules.push_back(fmt::format("{} all all {} scram-sha-256", type, network));
-      rules.push_back(cli::rejoin_hba_line(value_of(conninfo, "user"), value_of(conninfo, "dbname"),
-                                           type, network));
+      rules.push_back(tools::rejoin_hba_line(value_of(conninfo, "user"),
+                                             value_of(conninfo, "dbname"), type, network));
     }
   }
   return rules;
@@ -82,7 +82,7 @@ std::string with_server_paths(std::string text, const Bundle& bundle) {
     const std::string path = value_of(conninfo, keyword);
     if (::getuid() != 0 || !bundle.files.contains(keyword) || !path.starts_with('/')) continue;
     if (const std::size_t at = text.find(path, text.rfind(keyword)); at != std::string::npos)
-      text.replace(at, path.size(), cli::on_database_machine(keyword, path));
+      text.replace(at, path.size(), tools::on_database_machine(keyword, path));
   }
   return text;
 }
@@ -100,8 +100,8 @@ std::vector<FileChange> tls_files(const Settings& conninfo, const Bundle& bundle
 
 // Root creates only this fixed directory, never one that the input names.
 bool needs_tls_directory(const FileChange& change) {
-  return ::getuid() == 0 && change.path().parent_path() == cli::kRejoinTlsDirectory &&
-         !fs::exists(cli::kRejoinTlsDirectory);
+  return ::getuid() == 0 && change.path().parent_path() == tools::kRejoinTlsDirectory &&
+         !fs::exists(tools::kRejoinTlsDirectory);
 }
 
 Status create_tls_directory() {
@@ -109,11 +109,11 @@ Status create_tls_directory() {
   const gid_t group = ::getegid();
   bool created = false;
   WEIR_TRY(as_real_user([&] {
-    created = ::mkdir(cli::kRejoinTlsDirectory, S_IRWXU) == 0 &&
-              ::chown(cli::kRejoinTlsDirectory, user, group) == 0;
+    created = ::mkdir(tools::kRejoinTlsDirectory, S_IRWXU) == 0 &&
+              ::chown(tools::kRejoinTlsDirectory, user, group) == 0;
   }));
   if (!created)
-    return rejoin::failure(fmt::format("could not create {}", cli::kRejoinTlsDirectory));
+    return rejoin::failure(fmt::format("could not create {}", tools::kRejoinTlsDirectory));
   return {};
 }
 
@@ -168,7 +168,7 @@ Status install_units(const std::optional<DropIn>& drop_in,
 } // namespace
 
 Status prepare_server(const Options& options, const Bundle& bundle) {
-  const auto servers = bundle.files.find(cli::kRejoinFile);
+  const auto servers = bundle.files.find(tools::kRejoinFile);
   if (servers == bundle.files.end()) return rejoin::refusal("the input has no rejoin.conf");
   const std::string servers_text = with_server_paths(servers->second, bundle);
   const auto conninfo = rejoin::parse_conninfo(servers_text);
@@ -217,4 +217,4 @@ Status prepare_server(const Options& options, const Bundle& bundle) {
   return {};
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -11,19 +11,19 @@
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 constexpr const char* kMemberFile = "pgpool_node_id";
 
 Status add_server_files(const config::Config& config, Bundle& bundle) {
-  const fs::path servers = config.resolve_path(cli::kRejoinFile);
+  const fs::path servers = config.resolve_path(tools::kRejoinFile);
   if (!fs::exists(servers))
     return rejoin::refusal(
         fmt::format("{} does not exist", servers.string()),
         "pgweir init --auto-promote writes it when it creates the role pgweir_rejoin. See \"An existing installation\" in doc/installation.md.");
   const auto conninfo =
-      rejoin::parse_conninfo(bundle.files[cli::kRejoinFile] = read_existing(servers));
+      rejoin::parse_conninfo(bundle.files[tools::kRejoinFile] = read_existing(servers));
   if (!conninfo) return fail(conninfo.error());
   for (const auto& [keyword, file] : {std::pair{"sslrootcert", config.server_tls_ca_file},
                                       {"sslcert", config.server_tls_cert_file},
@@ -43,8 +43,8 @@ Status add_proxy_files(const config::Config& config, security::Inputs& inputs, B
   WEIR_TRY(security::load(config, inputs, *key, nullptr));
   std::map<std::string, std::string> files = inputs.files();
   for (const std::string& name :
-       {std::string(cli::kRejoinFile), std::string(cli::kClientCaFile),
-        std::string(cli::kClientCaSeedFile), config.pcp_conf_file, config.wd_etcd_ca_file,
+       {std::string(tools::kRejoinFile), std::string(tools::kClientCaFile),
+        std::string(tools::kClientCaSeedFile), config.pcp_conf_file, config.wd_etcd_ca_file,
         config.wd_etcd_cert_file, config.wd_etcd_key_file}) {
     const std::string path = config.resolve_path(name);
     if (!name.empty() && fs::is_regular_file(path)) files[path] = read_existing(path);
@@ -117,4 +117,4 @@ Status install_files(const Options& options, const Bundle& bundle) {
   return {};
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -5,7 +5,7 @@
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 constexpr const char* kTimerTemplate = "pgweir-rejoin@.timer";
@@ -48,4 +48,4 @@ Status RejoinTimer::disable() const {
   return switch_timer("disable", unit);
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

@@ -7,7 +7,7 @@
 
 #include "tools/deploy/file_changes.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 
 struct RejoinTimer {
   std::string unit;
@@ -22,4 +22,4 @@ struct RejoinTimer {
   Status disable() const;
 };
 
-} // namespace weir::setup
+} // namespace weir::deploy

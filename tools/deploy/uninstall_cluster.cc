@@ -13,10 +13,10 @@
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
-using cli::SetupConnection;
+using tools::SetupConnection;
 
 constexpr const char* kProxySessions =
     "SELECT coalesce(host(client_addr), 'its own machine') || ', with process ' || pid FROM pg_stat_activity "
@@ -39,7 +39,7 @@ constexpr const char* kAbsentStandbys =
 class ClusterRemoval {
 public:
   // `nodes`: how many servers the configuration has, or 0.
-  ClusterRemoval(const cli::InitConninfo& conninfo, std::ptrdiff_t nodes)
+  ClusterRemoval(const tools::InitConninfo& conninfo, std::ptrdiff_t nodes)
       : conninfo_(conninfo), nodes_(nodes) {}
 
   // Changes nothing. `own_list` is the operator's synchronous_standby_names, if pgweir has stored
@@ -131,7 +131,7 @@ private:
   const Server& primary() const { return *std::ranges::find_if(servers_, &Server::is_primary); }
 
   Status connect_all() {
-    for (const cli::InitNode& host : conninfo_.listed_hosts())
+    for (const tools::InitNode& host : conninfo_.listed_hosts())
       servers_.push_back({connect({{"host", host.host}, {"port", std::to_string(host.port)}})});
     if (servers_.empty()) servers_.push_back({connect({})});
     std::size_t streaming = 0;
@@ -251,7 +251,7 @@ private:
     return {};
   }
 
-  const cli::InitConninfo& conninfo_;
+  const tools::InitConninfo& conninfo_;
   const std::ptrdiff_t nodes_;
   std::vector<Server> servers_;
   std::vector<Step> steps_;
@@ -262,7 +262,7 @@ private:
 } // namespace
 
 Status uninstall_from_cluster(const Options& options) {
-  const auto conninfo = cli::InitConninfo::create(options.target);
+  const auto conninfo = tools::InitConninfo::create(options.target);
   if (!conninfo) return fail(conninfo.error());
   const config::LoadRequest request{fs::absolute(options.config_file), {}, {}};
   const auto config = config::load(request).config;
@@ -283,4 +283,4 @@ void say_uninstall_result(const Options& options, bool plan_is_empty) {
   rejoin::say("{}", plan_is_empty ? "There is nothing to remove." : result);
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

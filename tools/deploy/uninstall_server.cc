@@ -16,7 +16,7 @@
 #include "tools/rejoin/report.h"
 #include "tools/setup_connection.h"
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 // Nothing if the server does not admit its own user on its Unix socket.
@@ -24,8 +24,9 @@ std::optional<bool> ask_locally(const rejoin::LocalServer& server, const std::st
   constexpr std::size_t kPortLine = 4;
   constexpr std::size_t kSocketLine = 5;
   if (server.pid() == 0) return std::nullopt;
-  const cli::SetupConnection local("dbname=postgres", {{"host", server.pid_file_line(kSocketLine)},
-                                                       {"port", server.pid_file_line(kPortLine)}});
+  const tools::SetupConnection local(
+      "dbname=postgres",
+      {{"host", server.pid_file_line(kSocketLine)}, {"port", server.pid_file_line(kPortLine)}});
   const auto answer = local.value("SELECT " + condition);
   return answer ? std::optional(*answer == "t") : std::nullopt;
 }
@@ -52,7 +53,7 @@ Status check_unused(const rejoin::LocalServer& server, const std::string& addres
 Result<std::string> without_prepared_rules(const rejoin::LocalServer& server, const fs::path& file,
                                            bool role_is_dropped) {
   static const RE2 for_rejoin(fmt::format(
-      R"((host\w*) replication,.* {} ((\S+)/(?:32|128)) scram-sha-256)", cli::kRejoinRole));
+      R"((host\w*) replication,.* {} ((\S+)/(?:32|128)) scram-sha-256)", tools::kRejoinRole));
   const std::string old_text = read_existing(file);
   const auto lines = text_lines(old_text);
   std::string text;
@@ -91,7 +92,7 @@ std::vector<fs::path> unused_login_files(const rejoin::LocalServer& server, bool
       fs::exists(server.directory() / "standby.signal") ? server.setting("primary_conninfo") : "";
   std::vector<fs::path> candidates{server.directory() / "pgweir_rejoin.pgpass"};
   for (const char* keyword : rejoin::kTlsFileKeywords) {
-    if (is_only_server) candidates.emplace_back(cli::on_database_machine(keyword, "relative"));
+    if (is_only_server) candidates.emplace_back(tools::on_database_machine(keyword, "relative"));
   }
   std::vector<fs::path> files;
   for (const fs::path& file : candidates) {
@@ -137,7 +138,7 @@ Status uninstall_from_server(const Options& options) {
   const fs::path hba_file = server->setting("hba_file");
   if (hba_file.empty()) return rejoin::failure("could not read the server's configuration");
   const bool role_is_dropped =
-      ask_locally(*server, fmt::format("to_regrole('{}') IS NULL", cli::kRejoinRole))
+      ask_locally(*server, fmt::format("to_regrole('{}') IS NULL", tools::kRejoinRole))
           .value_or(false);
   const auto rules = without_prepared_rules(*server, hba_file, role_is_dropped);
   if (!rules) return fail(rules.error());
@@ -153,7 +154,7 @@ Status uninstall_from_server(const Options& options) {
   for (const fs::path& file : server_files) rejoin::say("remove  {}", file.string());
   if (!role_is_dropped)
     rejoin::say("The rules and login files of {} stay while that role may exist.",
-                cli::kRejoinRole);
+                tools::kRejoinRole);
 
   if (options.apply) {
     WEIR_TRY(disable_timers(*timers));
@@ -168,4 +169,4 @@ Status uninstall_from_server(const Options& options) {
   return {};
 }
 
-} // namespace weir::setup
+} // namespace weir::deploy

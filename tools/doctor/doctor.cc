@@ -34,7 +34,7 @@
 #include "tools/setup_connection.h"
 #include "watchdog/settings.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 bool has_program(const std::string& name) {
@@ -75,7 +75,7 @@ public:
       DoctorReport::warn(
           text,
           "set causal_reads = strict on all proxies, or global if all writes pass through one");
-    for (const std::string& text : failover_warnings(config_)) warn(text);
+    for (const std::string& text : cli::failover_warnings(config_)) warn(text);
     for (int id = 0; id < std::ssize(config_.backends); ++id) {
       if (config_.backends[static_cast<std::size_t>(id)].port != 0) check_node(id);
     }
@@ -170,7 +170,7 @@ private:
   void check_watchdog() {
     // The others may be witnesses, which have no clients.
     const auto self = static_cast<std::size_t>(config::read_own_id(config_).value_or(0));
-    for (const std::string& host : setup::members_missing_in_certificate(config_)) {
+    for (const std::string& host : deploy::members_missing_in_certificate(config_)) {
       if (host == config_.pgweirs.at(self).hostname)
         DoctorReport::warn("the certificate for clients does not name this member, " + host,
                            "replace it if clients connect to that address with verify-full");
@@ -497,4 +497,4 @@ int run_doctor(const parent::Accepted& accepted) {
   return Doctor(accepted).run();
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -4,9 +4,9 @@
 
 #include "parent/reloader.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 // The exit status: 1 if there is a problem, else 0.
 int run_doctor(const parent::Accepted& accepted);
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -7,7 +7,7 @@
 #include "common/base/sqlstate.h"
 #include "common/security/policy.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 std::string login_fix(std::string_view error, const std::string& user) {
   const auto mentions = [&](std::string_view text) { return error.find(text) != error.npos; };
@@ -121,4 +121,4 @@ bool exposes_passwords(const config::Config& config) {
          !std::ranges::all_of(config.listen_addresses, is_loopback);
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

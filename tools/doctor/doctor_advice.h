@@ -7,7 +7,7 @@
 #include "common/base/result.h"
 #include "common/config/config.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 // For libpq's message about a failed login as `user`.
 std::string login_fix(std::string_view error, const std::string& user);
@@ -39,4 +39,4 @@ std::string stale_reads_warning(const config::Config& config);
 // Whether pgweir requests clear-text passwords on an unencrypted listener that is not local.
 bool exposes_passwords(const config::Config& config);
 
-} // namespace weir::cli
+} // namespace weir::tools

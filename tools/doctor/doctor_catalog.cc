@@ -5,7 +5,7 @@
 #include "analysis/catalog/catalog_query.h"
 #include "tools/doctor/doctor_report.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 // The system catalogs that the SQL text in $1 names, and that the role may not read.
@@ -44,4 +44,4 @@ std::vector<std::string> application_databases(const SetupConnection& server) {
   return names;
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -7,7 +7,7 @@
 
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 // Runs the lookups as the connection's role, in its database. Prints nothing if they work.
 // `consequence` says what pgweir does without them.
@@ -17,4 +17,4 @@ void check_catalog(const std::string& label, const SetupConnection& server,
 // The first databases of the server that clients may use, without those of a service's provider.
 std::vector<std::string> application_databases(const SetupConnection& server);
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -12,7 +12,7 @@
 #include "common/security/token_source.h"
 #include "parent/token_command.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 using process::is_socket_directory;
@@ -100,4 +100,4 @@ DoctorConnector::Servers DoctorConnector::servers_behind(const security::Service
   return servers;
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -11,7 +11,7 @@
 #include "common/security/libpq_tls.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 // In each call, `login.address` is the host as it is configured.
 class DoctorConnector {
@@ -45,4 +45,4 @@ private:
   std::map<std::tuple<std::string, int, std::string>, Result<std::string>> tokens_;
 };
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -11,7 +11,7 @@
 #include "health/check_queries.h"
 #include "health/replay_obstacle.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 namespace {
 
@@ -170,4 +170,4 @@ void DoctorFailover::conclude() {
   if (!cause.empty()) DoctorReport::warn("a failover can lose acknowledged commits: " + cause);
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

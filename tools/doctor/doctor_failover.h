@@ -6,7 +6,7 @@
 #include "tools/doctor/doctor_report.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 class DoctorFailover {
 public:
@@ -30,4 +30,4 @@ private:
   cluster::ReplicationLayout layout_;
 };
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -4,7 +4,7 @@
 #include "parent/warning_reporter.h"
 #include "tools/console_client/console.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 void check_inactive_slots(const config::Config& config, int id, const SetupConnection& server,
                           bool standby) {
@@ -28,7 +28,7 @@ void check_instance(const config::Config& config, DoctorReport& report) {
     const auto shortage = disk->shortage();
     shortage ? report.add(*shortage) : DoctorReport::ok("free space in " + disk->directory);
   }
-  const auto warnings = console_command::query_console(config.file, "SHOW WARNINGS");
+  const auto warnings = console_client::query_console(config.file, "SHOW WARNINGS");
   if (!warnings) {
     if (config.use_watchdog)
       fmt::print("skipped  the state of etcd and the virtual IP: {}\n", warnings.error().message);
@@ -44,4 +44,4 @@ void check_instance(const config::Config& config, DoctorReport& report) {
   }
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -5,7 +5,7 @@
 #include "tools/doctor/doctor_report.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 // Warns about each inactive slot that retains inactive_slot_warning_size of WAL, or more.
 void check_inactive_slots(const config::Config& config, int id, const SetupConnection& server,
@@ -15,4 +15,4 @@ void check_inactive_slots(const config::Config& config, int id, const SetupConne
 // root becomes that instance's user.
 void check_instance(const config::Config& config, DoctorReport& report);
 
-} // namespace weir::cli
+} // namespace weir::tools

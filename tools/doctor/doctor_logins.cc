@@ -6,7 +6,7 @@
 #include "tools/doctor/doctor_advice.h"
 #include "tools/doctor/doctor_catalog.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 bool names_unknown_object(const Error& error) {
@@ -225,4 +225,4 @@ void DoctorLogins::check_token_command() {
                 kTokenCommandFix);
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -14,7 +14,7 @@
 #include "tools/doctor/doctor_report.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 class DoctorLogins {
 public:
@@ -65,4 +65,4 @@ private:
   bool token_tested_ = false;
 };
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -14,7 +14,7 @@
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/formats.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 constexpr const char* kRejoinSetupFix =
@@ -188,4 +188,4 @@ void DoctorRejoin::check_logins(int id, security::ServiceLogin login) {
           rejoin_hba_line(role(), database())));
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

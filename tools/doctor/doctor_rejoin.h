@@ -10,7 +10,7 @@
 #include "tools/doctor/doctor_connector.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 class DoctorRejoin {
 public:
@@ -39,4 +39,4 @@ private:
   std::map<std::string, std::string> options_; // of rejoin.conf, or their defaults
 };
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -8,7 +8,7 @@
 #include "common/base/error.h"
 #include "common/base/findings.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 class DoctorReport {
 public:
@@ -40,4 +40,4 @@ private:
   int problems_ = 0;
 };
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -19,7 +19,7 @@
 #include "tools/init/init_servers.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& primary,
@@ -190,4 +190,4 @@ Status run_init(const InitOptions& options) {
   return {};
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

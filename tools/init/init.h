@@ -9,7 +9,7 @@
 
 #include "common/base/result.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 struct InitOptions {
   std::string config_file;
@@ -24,4 +24,4 @@ struct InitOptions {
 
 Status run_init(const InitOptions& options);
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -12,7 +12,7 @@ namespace weir {
 std::string_view auth_query_sql(); // etc/auth_query.sql, embedded by the build
 }
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 // Names come from a server, and must not end their line.
@@ -284,4 +284,4 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
   return notes;
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-namespace weir::cli {
+namespace weir::tools {
 
 struct InitNode {
   std::string host;
@@ -110,4 +110,4 @@ std::string promotion_sql(int server_version, std::string_view role);
 // One paragraph for each way in which the plan differs from that for a superuser.
 std::vector<std::string> init_notes(const InitPlan& plan);
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -11,7 +11,7 @@
 #include "tools/deploy/hosts.h"
 #include "tools/rejoin/report.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 std::string random_key() {
@@ -45,7 +45,7 @@ Status check_member_options(const InitOptions& options) {
   if (!is_ip_literal(options.vip) || std::ranges::count(hosts, options.vip) > 0)
     return rejoin::refusal(
         "--vip needs an unused IP address in the members' network, without a prefix length");
-  if (!setup::own_host(hosts))
+  if (!deploy::own_host(hosts))
     return rejoin::refusal(
         "exactly one of --members must have an address of this machine; give the hosts without ports");
   return {};
@@ -69,7 +69,7 @@ Result<NewFiles> add_members(const InitOptions& options, const std::filesystem::
   const auto own = authority ? authority->sign(names) : fail(authority.error());
   if (!own) return fail(own.error());
   NewFiles files{{directory / "pgpool_node_id",
-                  fmt::format("{}\n", setup::own_host(options.members).value_or(0))},
+                  fmt::format("{}\n", deploy::own_host(options.members).value_or(0))},
                  {directory / kCertificateFile, own->certificate},
                  {directory / kKeyFile, own->key},
                  {directory / kClientCaFile, own->authority},
@@ -84,7 +84,7 @@ std::string member_steps(const InitPlan& plan, const std::filesystem::path& dire
                          std::string_view config_option) {
   std::string steps =
       "Install pgweir and etcd-server on the other proxies, and copy the files there:\n";
-  const auto own = setup::own_host(plan.members.hosts);
+  const auto own = deploy::own_host(plan.members.hosts);
   for (std::size_t id = 0; id < plan.members.hosts.size(); ++id) {
     if (id != own)
       steps += fmt::format("    pgweir export{} | ssh root@{} pgweir install\n", config_option,
@@ -95,4 +95,4 @@ std::string member_steps(const InitPlan& plan, const std::filesystem::path& dire
                              (directory / kClientCaFile).string(), plan.members.vip, kClientCaFile);
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

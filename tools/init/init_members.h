@@ -10,7 +10,7 @@
 #include "tools/init/init.h"
 #include "tools/init/init_files.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 using NewFiles = std::vector<std::pair<std::string, std::string>>; // path and text
 
@@ -26,4 +26,4 @@ Result<NewFiles> add_members(const InitOptions& options, const std::filesystem::
 std::string member_steps(const InitPlan& plan, const std::filesystem::path& directory,
                          std::string_view config_option);
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -8,7 +8,7 @@
 #include "common/base/sqlstate.h"
 #include "tools/init/init_rejoin.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 // Runs `statements` and then `query`, and keeps nothing.
@@ -98,4 +98,4 @@ Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool prom
   return may;
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

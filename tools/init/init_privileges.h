@@ -4,7 +4,7 @@
 #include "tools/init/init_files.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 Result<ExistingObjects> find_existing_objects(const SetupConnection& primary);
 
@@ -17,4 +17,4 @@ Result<InitPrivileges> test_privileges(const SetupConnection& primary, bool prom
 std::string new_role_password();
 std::string scram_verifier_of(const SetupConnection& server, const std::string& password);
 
-} // namespace weir::cli
+} // namespace weir::tools

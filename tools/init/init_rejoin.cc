@@ -10,7 +10,7 @@
 #include "cluster/standbys/conninfo.h"
 #include "common/base/sql_literal.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 // Names come from a server, and must not end their line.
@@ -131,4 +131,4 @@ With --rejoin-at-start, a replaced primary boots as a standby. Add --auto-rejoin
       config_option);
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -8,7 +8,7 @@
 
 #include "tools/init/init_files.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 inline constexpr const char* kRejoinRole = "pgweir_rejoin";
 inline constexpr const char* kRejoinFile = "rejoin.conf"; // beside the configuration
@@ -39,4 +39,4 @@ std::string rejoin_file(const InitPlan& plan, std::string_view password);
 std::string rejoin_steps(const InitPlan& plan, const std::string& path,
                          std::string_view config_option = {});
 
-} // namespace weir::cli
+} // namespace weir::tools

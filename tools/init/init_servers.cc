@@ -9,7 +9,7 @@
 #include "common/pgclient/server_conninfo.h"
 #include "common/security/system_authorities.h"
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 // As in libpq, a single port applies to all hosts.
@@ -197,4 +197,4 @@ std::vector<InitNode> find_nodes(const InitConninfo& conninfo, const SetupConnec
   return nodes;
 }
 
-} // namespace weir::cli
+} // namespace weir::tools

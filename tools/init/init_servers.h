@@ -10,7 +10,7 @@
 #include "tools/init/init_files.h"
 #include "tools/setup_connection.h"
 
-namespace weir::cli {
+namespace weir::tools {
 
 // The user's connection string. It may list several hosts, of which one is the primary. It may have
 // sslrootcert=system with every version of libpq.
@@ -37,4 +37,4 @@ std::vector<InitNode> find_nodes(const InitConninfo& conninfo, const SetupConnec
 
 bool uses_unix_socket(const InitNode& node);
 
-} // namespace weir::cli
+} // namespace weir::tools

@@ -101,7 +101,7 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments) {
   CLI::App app("Makes the PostgreSQL server on this machine a standby of the current primary.",
                "pgweir rejoin");
   declare_rejoin(app, options, words);
-  if (!cli::read_arguments(app, arguments, parsed.help, parsed.error)) return parsed;
+  if (!tools::read_arguments(app, arguments, parsed.help, parsed.error)) return parsed;
   if (words.before_start) options.mode = Mode::BeforeStart;
   if (words.no_start) options.mode = Mode::NoStart;
   if (words.start_only) options.mode = Mode::StartOnly;
@@ -118,7 +118,7 @@ std::string options_manual() {
   RejoinWords words;
   CLI::App app;
   declare_rejoin(app, options, words);
-  return cli::manual_entries(app);
+  return tools::manual_entries(app);
 }
 
 } // namespace weir::rejoin

@@ -8,7 +8,7 @@
 
 namespace weir::rejoin {
 
-using cli::SetupConnection;
+using tools::SetupConnection;
 
 // A physical replication connection.
 class ReplicationLink {

@@ -63,7 +63,7 @@ std::string Primary::rewind_obstacle() const {
   if (setting("full_page_writes") != "on") return "pg_rewind needs full_page_writes on the primary";
   const auto missing = server_->value(fmt::format(
       "SELECT string_agg(f, ', ') FROM unnest(ARRAY['{}']) f WHERE NOT has_function_privilege(f, 'EXECUTE')",
-      fmt::join(cli::kRewindFunctions, "', '")));
+      fmt::join(tools::kRewindFunctions, "', '")));
   if (!missing) return missing.error().message;
   return missing->empty() ? "" : "pg_rewind needs the EXECUTE privilege on " + *missing;
 }

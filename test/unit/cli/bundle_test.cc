@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace weir::setup {
+namespace weir::deploy {
 namespace {
 
 TEST(Bundle, KeepsAnyBytes) {
@@ -23,4 +23,4 @@ TEST(Bundle, RefusesATruncatedOrForeignInput) {
 }
 
 } // namespace
-} // namespace weir::setup
+} // namespace weir::deploy

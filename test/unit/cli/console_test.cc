@@ -3,7 +3,7 @@
 #include "tools/console_client/options.h"
 #include "tools/console_client/output.h"
 
-namespace weir::console_command {
+namespace weir::console_client {
 namespace {
 
 using Words = std::vector<std::string>;
@@ -59,4 +59,4 @@ TEST(console_command, control_characters_do_not_reach_a_terminal) {
 }
 
 } // namespace
-} // namespace weir::console_command
+} // namespace weir::console_client

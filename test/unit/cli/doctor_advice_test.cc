@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 config::Config one_proxy(const char* causal_reads) {
@@ -55,4 +55,4 @@ TEST(DoctorAdviceTest, the_default_mode_is_explained_until_one_is_chosen) {
 }
 
 } // namespace
-} // namespace weir::cli
+} // namespace weir::tools

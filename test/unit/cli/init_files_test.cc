@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace weir::cli {
+namespace weir::tools {
 namespace {
 
 constexpr InitPrivileges kSuperuser{true, true, true, true, true, true, true};
@@ -68,4 +68,4 @@ TEST(InitFilesTest, promotion_needs_wal_positions) {
 }
 
 } // namespace
-} // namespace weir::cli
+} // namespace weir::tools

@@ -86,10 +86,10 @@ TEST(RejoinRulesTest, RecoveryTargetsAreNotPassedToTheNextStart) {
 }
 
 TEST(RejoinRulesTest, InitWritesOnePortAndReadableTlsFiles) {
-  cli::InitPlan plan;
+  tools::InitPlan plan;
   plan.nodes = {{"a", 5433, "", true}, {"b", 5433, "", true}};
   plan.tls = {"verify-full", "/etc/pgweir/ca.crt", "/etc/ssl/own.crt", ""};
-  const Settings file = parse_conninfo(cli::rejoin_file(plan, "x")).value_or(Settings{});
+  const Settings file = parse_conninfo(tools::rejoin_file(plan, "x")).value_or(Settings{});
   EXPECT_EQ(value_of(file, "port"), "5433");
   EXPECT_EQ(value_of(file, "sslcert"), "/etc/ssl/own.crt");
   EXPECT_EQ(value_of(file, "sslrootcert"), "/etc/postgresql/pgweir-rejoin-ca.crt");
