@@ -1,5 +1,5 @@
 #!/bin/bash
-# Follows the README in a fresh Debian root: clone, ./quickstart, build and install the package, remove the checkout,
+# Follows the manual in a fresh Debian root: clone, ./quickstart, build and install the package, remove the checkout,
 # then init, doctor and a read/write split with the installed program. Tests the committed HEAD. Needs root.
 #   test/install/fresh_root.sh bookworm|trixie [--check]     --check also runs ./check in the root
 # Environment: WEIR_ROOTS /var/tmp/pgweir-roots, WEIR_DEBIAN_MIRROR (debootstrap's default). A failed run keeps its root.
