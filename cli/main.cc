@@ -261,6 +261,9 @@ int main(int argc, char** argv, char** envp) {
   auto outcome = weir::config::load_with(load_request(options), inputs.reader());
   if (outcome.config == nullptr) {
     for (const auto& error : outcome.errors) print_error(weir::config::conf_error_text(error));
+    if (options.action == Options::Action::CheckConfig &&
+        weir::config::loads_as_pgpool_file(load_request(options), inputs.reader()))
+      print_error(fmt::format("{}: {}", options.config_file, weir::config::kPgpoolDialectHint));
     return 1;
   }
   const bool starts = options.action == Options::Action::Run;

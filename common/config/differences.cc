@@ -13,6 +13,9 @@
 namespace weir::config {
 namespace {
 
+constexpr std::string_view kIndent = "    "; // a number takes its place in the first line
+constexpr std::size_t kWidth = 76;
+
 class DifferenceList {
 public:
   explicit DifferenceList(const Config& config) : config_(config) {}
@@ -39,6 +42,11 @@ bool any_node_has_zero(const Config& config, std::int64_t BackendConfig::*settin
   });
 }
 
+bool balances(const Config& config) {
+  return config.load_balance_mode && config.backend_clustering_mode != "raw" &&
+         configured_nodes(config) > 1;
+}
+
 void add_listeners(const Config& config, DifferenceList& list) {
   const std::int32_t pool = smallest_pool(config);
   if (!lends_connections(config) || pool == kNoLimit) return;
@@ -49,16 +57,23 @@ void add_listeners(const Config& config, DifferenceList& list) {
                   pool));
 }
 
-void add_pgpool_failover(const Config& config, DifferenceList& list) {
-  const bool has_standbys = configured_nodes(config) > 1;
-  const bool has_command =
-      !config.failover_command.empty() || !config.primary_failover_command.empty();
-  if (has_standbys && knows_roles(config) && !has_command)
+// These can lose data or give a wrong result.
+void add_pgpool_hazards(const Config& config, DifferenceList& list) {
+  if (configured_nodes(config) > 1 && knows_roles(config) && !has_failover_command(config))
     list.add_default(
         "auto_promote", "off",
         "pgweir promotes a standby when the primary fails, also a standby with "
         "DISALLOW_TO_FAILOVER. Pgpool-II promotes nothing without a failover_command.");
-  if (has_command || !config.failback_command.empty())
+  if (balances(config))
+    list.add_default("causal_reads", "global",
+                     "Reads of system catalogs, and VOLATILE functions that only read, run on "
+                     "standbys. Pgpool-II runs them on the primary, so they never miss another "
+                     "connection's write. The line below prevents stale reads, at the cost of "
+                     "waiting for a standby; use strict with several proxies.");
+}
+
+void add_pgpool_failover(const Config& config, DifferenceList& list) {
+  if (has_failover_command(config) || !config.failback_command.empty())
     list.add_default("failover_command_timeout", "0",
                      fmt::format("A failover or failback command is killed after {} s. Pgpool-II "
                                  "waits for it without a limit.",
@@ -110,9 +125,10 @@ void add_pgpool_clients(const Config& config, DifferenceList& list) {
 
 void add_pgpool_tools(const Config& config, DifferenceList& list) {
   if (!config.pcp_listen_addresses.empty() || !config.pcp_socket_dir.empty())
-    list.add_default("pcp_compat_version", "4.7",
-                     "PCP replies have the format of Pgpool-II 4.3, so pcp_node_info of 4.4 or "
-                     "later prints wrong values. Name the version of your pcp_* programs.");
+    list.add_default(
+        "pcp_compat_version", "4.7  # put the version of your programs here",
+        "PCP replies have the format of Pgpool-II 4.3, so pcp_node_info of 4.4 or "
+        "later prints wrong values. With the pcp_* programs of 4.3 or of pgweir, set 4.3.");
   list.add_default("exact_show_columns", "on",
                    "SHOW POOL_NODES and related commands have more columns, which breaks tools "
                    "that count them.");
@@ -127,21 +143,17 @@ void add_pgpool_reads(const Config& config, DifferenceList& list) {
         "memqcache_max_staleness", "0",
         "On a busy primary, a cached result lasts one second, so that it cannot miss "
         "a direct write for longer. Pgpool-II keeps it, and does not see such writes.");
-  const bool balances = config.load_balance_mode && config.backend_clustering_mode != "raw" &&
-                        configured_nodes(config) > 1;
-  if (!balances) return;
+  if (!balances(config)) return;
   list.add_default("load_balance_repeatable_read", "on",
                    "Transactions at REPEATABLE READ run on the primary. Pgpool-II balances their "
                    "reads; the line below does so for those that are READ ONLY.");
-  list.add_default("causal_reads", "off",
-                   "After a client's write, its reads wait for a standby or run on the primary. In "
-                   "Pgpool-II they can be stale.");
   list.add_default("load_balance_algorithm", "weighted",
                    "A session can move to another node between transactions, for example away from "
                    "a slow one. Pgpool-II chooses only by weight.");
 }
 
 void add_pgpool(const Config& config, DifferenceList& list) {
+  add_pgpool_hazards(config, list);
   add_pgpool_failover(config, list);
   add_pgpool_watchdog(config, list);
   add_pgpool_clients(config, list);
@@ -193,9 +205,11 @@ std::string dialect_hint(const Config& config) {
   };
   if (config.stated_dialect || std::ranges::none_of(parameters(), suggests_pgpool)) return {};
   return fmt::format(
-      "{}: if this file was written for Pgpool-II, add the line \"dialect = pgpool\". Without it, a "
-      "read that begins with a comment can run on a standby. \"dialect = pgweir\" removes this hint.\n",
-      config.file);
+      "{}: {}\n{}", config.file, kPgpoolDialectHint,
+      wrap_text("Without it, a read that begins with a comment can run on a standby, "
+                "and connect_timeout also limits logins. The line \"dialect = "
+                "pgweir\" removes this hint.",
+                kIndent, kWidth));
 }
 
 } // namespace
@@ -214,8 +228,6 @@ std::string differences_report(const Config& config) {
   const std::string_view rival = is_pgpool_file(config) ? "Pgpool-II" : "PgBouncer";
   std::string report =
       fmt::format("{}: differences from {}, the most dangerous first:\n", config.file, rival);
-  constexpr std::string_view kIndent = "    "; // the number takes its place in the first line
-  constexpr std::size_t kWidth = 76;
   int number = 0;
   for (const auto& [text, line] : differences) {
     report += fmt::format("\n{:2}. {}", ++number,

@@ -3,11 +3,15 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/config/config.h"
 
 namespace weir::config {
+
+inline constexpr std::string_view kPgpoolDialectHint =
+    "if this file was written for Pgpool-II, add the line \"dialect = pgpool\".";
 
 struct Difference {
   std::string text;

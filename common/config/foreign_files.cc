@@ -9,6 +9,7 @@
 #include "common/base/ascii.h"
 #include "common/config/pgbouncer.h"
 #include "common/config/syntax/conf_lexer.h"
+#include "common/config/topology.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -123,9 +124,7 @@ void honor_disabled_failover(Config& config) {
       config.backends, [](const BackendConfig& node) { return node.health_check_period > 0; });
   const bool has_trigger =
       checks_health || config.failover_on_backend_error || config.failover_on_backend_shutdown;
-  const bool has_command =
-      !config.failover_command.empty() || !config.primary_failover_command.empty();
-  if (has_trigger || has_command || !config.auto_promote) return;
+  if (has_trigger || has_failover_command(config) || !config.auto_promote) return;
   if (config.sources.emplace("auto_promote", "failover_on_backend_error").second)
     config.auto_promote = false;
 }

@@ -14,6 +14,10 @@ int configured_nodes(const Config& config) {
   return static_cast<int>(std::ranges::count_if(config.backends, &BackendConfig::is_configured));
 }
 
+bool has_failover_command(const Config& config) {
+  return !config.failover_command.empty() || !config.primary_failover_command.empty();
+}
+
 bool knows_roles(const Config& config) {
   return config.backend_clustering_mode == "streaming_replication" &&
          (!config.sr_check_user.empty() || !config.health_check_user.empty());

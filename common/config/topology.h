@@ -15,6 +15,9 @@ int configured_nodes(const Config& config);
 // Streaming replication, with a user that can tell the primary from the standbys.
 bool knows_roles(const Config& config);
 
+// A script of the operator replaces a lost primary.
+bool has_failover_command(const Config& config);
+
 // How long the addresses of a server's host name are used before it is resolved again.
 std::chrono::seconds server_name_ttl(const Config& config);
 

@@ -36,6 +36,7 @@ TEST(Differences, depend_on_the_file) {
     const char* line;
     bool is_listed;
   };
+  const char* const pcp = "pcp_compat_version = 4.7  # put the version of your programs here";
   const Case cases[] = {
       {kPgpool, "auto_promote = off", true},
       {kPgpool + "auto_promote = on", "auto_promote = off", false},
@@ -43,12 +44,12 @@ TEST(Differences, depend_on_the_file) {
       {kPgpool + "backend_clustering_mode = raw", "auto_promote = off", false},
       {kPgpool + "failover_command = 'x'", "failover_command_timeout = 0", true},
       {kPgpool, "failover_command_timeout = 0", false},
-      {kPgpool, "pcp_compat_version = 4.7", true},
-      {kPgpool + "pcp_listen_addresses = ''\npcp_socket_dir = ''", "pcp_compat_version = 4.7",
-       false},
+      {kPgpool, pcp, true},
+      {kPgpool + "pcp_listen_addresses = ''\npcp_socket_dir = ''", pcp, false},
       {kPgpool + "num_init_children = 7", "default_pool_size = 7", true},
       {kPgpool + "max_client_conn = 50", "default_pool_size = 32", false},
-      {kPgpool + "load_balance_mode = off", "causal_reads = off", false},
+      {kPgpool + "load_balance_mode = off", "causal_reads = global", false},
+      {kPgpool, "causal_reads = global", true},
       {kPgpool + "statement_level_load_balance = off", "load_balance_algorithm = weighted", false},
       {kPgpool, "shared_listen = on", false},
       {kPgpool + "pool_mode = transaction\ndefault_pool_size = 2", "shared_listen = on", true},

@@ -147,5 +147,16 @@ TEST(ForeignFiles, connect_timeout_limits_a_login_only_in_pgweirs_own_file) {
   EXPECT_EQ(limit("/c/pgpool.conf", "connect_timeout = 60000"), 60000);
 }
 
+TEST(ForeignFiles, the_dialect_is_suggested_only_where_it_would_help) {
+  const std::pair<const char*, bool> cases[] = {{"log_statement = 'ddl'", true},
+                                                {"log_statement = 'ddl'\ndialect = pgweir", false},
+                                                {"port = none", false},
+                                                {"[pgbouncer]\ninvented = 1", false}};
+  for (const auto& [text, helps] : cases) {
+    const auto read = [file = std::string(text)](const std::string&) { return file; };
+    EXPECT_EQ(loads_as_pgpool_file({"/c/pgweir.conf", {}, {}}, read), helps) << text;
+  }
+}
+
 } // namespace
 } // namespace weir::config
