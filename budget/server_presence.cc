@@ -79,7 +79,7 @@ void ServerPresence::on_answer(const Result<SqlRows>& rows, std::int32_t cap) {
   query_->close();
   if (!std::exchange(failing_, true))
     log::warning("budget: no new connections to node {} until its claim is renewed: {}", node_,
-                 rows ? "unexpected result" : rows.error().one_line());
+                 rows ? "the query returned no valid row" : rows.error().one_line());
 }
 
 } // namespace weir::budget

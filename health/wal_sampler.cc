@@ -286,7 +286,7 @@ void WalSampler::on_failure(int id, const Result<SqlRows>& rows) {
     log::info("node {}: cannot read the WAL position, so {}: {}", id,
               node.primary ? "causal reads may use the primary or wait for it"
                            : "causal reads avoid this standby",
-              rows ? "unexpected result" : rows.error().one_line());
+              rows ? "the query returned no valid row" : rows.error().one_line());
   // A server that rejects the query will do so again, and logs each attempt. Class 57 is a shutdown
   // or a canceled query.
   const bool rejected = !rows && rows.error().sqlstate != sqlstate::kConnectionFailure &&

@@ -60,7 +60,7 @@ void StaleSessions::terminate(const Holder& holder) {
     query_->close();
     if (!rows || rows->size() != 1 || rows->front().size() != 2)
       return log::warning("watchdog: could not end the sessions of member {}: {}", member,
-                          rows ? "unexpected result" : rows.error().one_line());
+                          rows ? "the query returned no valid row" : rows.error().one_line());
     const std::string found = rows->front()[0].value_or("0");
     const std::string ended = rows->front()[1].value_or("0");
     if (found == "0") return;

@@ -88,7 +88,7 @@ void ClientSampler::serve_requests() {
 void ClientSampler::on_answer(const Result<QueryRows>& rows) {
   if (!rows) return on_failure(rows.error().one_line());
   const auto position = position_in(*rows, sent_at_us_);
-  if (!position) return on_failure("unexpected result");
+  if (!position) return on_failure("the query returned no valid row");
   samples_.commits_before_flush = rows->front().back() == "off";
   if (is_sampling_child()) samples_.by_child.publish(*position);
   samples_.child_has_sampled = true;

@@ -113,7 +113,7 @@ void RoleFinder::on_answer(int node, const Result<QueryRows>& rows, Monotonic as
   if (!services_.cluster.node_accepts(node)) return; // the health check reports that
   if (retry_at_.insert_or_assign(node, services_.runtime.loop().now() + kRoleRetry).second)
     log::warning("node {}: cannot query its role with a client's login: {}", node,
-                 rows ? "unexpected result" : rows.error().one_line());
+                 rows ? "the query returned no valid row" : rows.error().one_line());
 }
 
 void RoleFinder::report(int node, ServerId server, bool in_recovery, Monotonic asked_at) {

@@ -253,7 +253,7 @@ void PoolShares::report_listeners(BackendGroup& group) {
                listeners, group.key.target.user, group.key.target.database,
                services_.runtime.config().shared_listen
                    ? "shared_listen does not cover these listeners, so enlarge the pool"
-                   : "set shared_listen = on, or enlarge the pool");
+                   : "set shared_listen = on and let the listeners reconnect, or enlarge the pool");
 }
 
 } // namespace weir::child

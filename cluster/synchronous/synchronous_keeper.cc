@@ -73,7 +73,7 @@ void SynchronousKeeper::remove_list(int id) {
       return log::info("node {}: reset synchronous_standby_names, because synchronous_mode is off",
                        id);
     log::warning(
-        "synchronous_mode is off, but node {} may keep its list. Run ALTER SYSTEM RESET synchronous_standby_names there: {}",
+        "synchronous_mode is off, but commits on node {} may still wait for standbys. Run ALTER SYSTEM RESET synchronous_standby_names there: {}",
         id, reset.error().one_line());
   };
   const std::string own = id == cluster_.view().primary ? cluster_.stored.own_list() : "";
