@@ -85,7 +85,7 @@ bool AddressWatch::is_known_to_be_direct(const ServerAddress& server) {
   return last.server.id != 0 && !last.forwarded;
 }
 
-void AddressWatch::on_answer(Backend& backend, const InternalResult& result,
+void AddressWatch::on_answer(Backend& backend, std::string_view query, const InternalResult& result,
                              const std::optional<auth::Secret>& secret) {
   KnownEndpoint& known = *backend.endpoint();
   const ServerEndpoint found = endpoint_in(result.rows, backend.server);
@@ -94,15 +94,19 @@ void AddressWatch::on_answer(Backend& backend, const InternalResult& result,
     if (shmem::EndpointRow* row = known.by_health ? nullptr : row_of(backend.server))
       record(*row, found, known, backend.server);
   } else if (!result.error || !is_transient(result.error->sqlstate)) {
-    on_rejected(known, backend.server, result.error ? result.error->one_line() : "no valid row");
+    on_rejected(known, backend.server, query,
+                result.error ? result.error->one_line() : "no valid row");
   }
   watch(backend, secret);
 }
 
 // A check then tries the simpler query.
 void AddressWatch::on_rejected(KnownEndpoint& known, const ServerAddress& server,
-                               std::string_view cause) const {
-  if (!known.limit.on_rejected(now_ms())) return;
+                               std::string_view query, std::string_view cause) const {
+  // Connections that were opened together all fail, which says nothing about the simpler query.
+  const bool is_known = query == sighting_query(SightingDetail::Full) &&
+                        known.limit.detail(now_ms()) != SightingDetail::Full;
+  if (is_known || !known.limit.on_rejected(now_ms())) return;
   log::info("{}:{} has rejected an identity query, so {}: {}", server.host, server.port,
             consequence_of(known.limit.detail(now_ms())), cause);
 }
@@ -203,23 +207,22 @@ void AddressWatch::tick() {
 void AddressWatch::check(Watched& watched) {
   const KnownEndpoint* key = watched.known.get();
   watched.checking = true;
-  ServiceQuery query{watched.login,
-                     std::string(sighting_query(watched.known->limit.detail(now_ms()))),
-                     {},
-                     ledger::ServiceUse::Lookup};
+  const std::string_view sql = sighting_query(watched.known->limit.detail(now_ms()));
+  ServiceQuery query{watched.login, std::string(sql), {}, ledger::ServiceUse::Lookup};
   query.as_client = {.node = watched.node,
                      .secret =
                          services_.credentials.for_server(watched.login.target(), watched.secret),
                      .server = watched.server,
                      .one_query = true};
   query.still_needed = [this, key] { return watched_.contains(key); };
-  client_.run(std::move(query), guard_, [this, key](const Result<QueryRows>& rows) {
+  client_.run(std::move(query), guard_, [this, key, sql](const Result<QueryRows>& rows) {
     if (const auto found = watched_.find(key); found != watched_.end())
-      on_checked(found->second, rows);
+      on_checked(found->second, sql, rows);
   });
 }
 
-void AddressWatch::on_checked(Watched& watched, const Result<QueryRows>& rows) {
+void AddressWatch::on_checked(Watched& watched, std::string_view query,
+                              const Result<QueryRows>& rows) {
   watched.checking = false;
   const ServerEndpoint found = rows ? endpoint_in(*rows, watched.server) : ServerEndpoint{};
   if (shmem::EndpointRow* row = found.server.id != 0 ? row_of(watched.server) : nullptr) {
@@ -231,7 +234,7 @@ void AddressWatch::on_checked(Watched& watched, const Result<QueryRows>& rows) {
   const Error& error = rows.error();
   if (error.severity != Severity::Fatal) {
     if (!is_transient(error.sqlstate))
-      on_rejected(*watched.known, watched.server, error.one_line());
+      on_rejected(*watched.known, watched.server, query, error.one_line());
     return;
   }
   if (watched.retry_at == Monotonic{})

@@ -24,10 +24,10 @@ public:
   AddressWatch(const BackendServices& services, ServiceClient& client,
                std::function<void(bool replaced)> on_change);
 
-  // What a new connection must run; empty if nothing. It extends kIdentityQuery.
+  // What a new connection must run; empty if nothing. It extends kIdentityQuery, and stays valid.
   std::string_view query_for(const Backend& backend);
   // Takes the result of that query, and sets the connection's `sighting`.
-  void on_answer(Backend& backend, const InternalResult& result,
+  void on_answer(Backend& backend, std::string_view query, const InternalResult& result,
                  const std::optional<auth::Secret>& secret);
   // Keeps the endpoint of a pooled connection up to date, also of one from another child.
   void watch(const Backend& backend, const std::optional<auth::Secret>& secret);
@@ -57,14 +57,15 @@ private:
   template <typename Visit> void for_each_connection(Visit visit) const;
   shmem::EndpointRow* row_of(const ServerAddress& server);
   bool is_known_to_be_direct(const ServerAddress& server);
-  void on_rejected(KnownEndpoint& known, const ServerAddress& server, std::string_view cause) const;
+  void on_rejected(KnownEndpoint& known, const ServerAddress& server, std::string_view query,
+                   std::string_view cause) const;
   bool needs_watch(const KnownEndpoint& known, int node, const ServerAddress& server) const;
   void record(shmem::EndpointRow& row, const ServerEndpoint& found, const KnownEndpoint& known,
               const ServerAddress& address);
   void adopt(const shmem::EndpointRow& row, KnownEndpoint& known);
   void tick();
   void check(Watched& watched);
-  void on_checked(Watched& watched, const Result<QueryRows>& rows);
+  void on_checked(Watched& watched, std::string_view query, const Result<QueryRows>& rows);
   std::int64_t now_ms() const { return monotonic_milliseconds(services_.runtime.loop().now()); }
 
   const BackendServices& services_;

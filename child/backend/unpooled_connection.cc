@@ -62,12 +62,12 @@ void UnpooledConnection::identify(const std::optional<auth::Secret>& secret,
   const std::string_view sql =
       backend_->endpoint()->by_health ? "" : services_.addresses.query_for(*backend_);
   if (sql.empty()) return done(nullptr);
-  query(sql, {}, [this, secret, done = std::move(done)](InternalResult& result) {
+  query(sql, {}, [this, sql, secret, done = std::move(done)](InternalResult& result) {
     if (result.lost) {
       const LoginFailure failure{.kind = LoginFailure::Kind::Unreachable, .error = *result.error};
       return done(&failure);
     }
-    services_.addresses.on_answer(*backend_, result, secret);
+    services_.addresses.on_answer(*backend_, sql, result, secret);
     if (backend_->standing() == Standing::Current) return done(nullptr);
     const LoginFailure failure{.kind = LoginFailure::Kind::NotUsable,
                                .error = other_server_error(*backend_)};

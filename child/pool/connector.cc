@@ -62,12 +62,13 @@ void Connector::identify(Attempt& attempt) {
   const std::string_view sighting = services_.addresses.query_for(*attempt.backend);
   if (sighting.empty() && !services_.roles.must_identify(*attempt.backend))
     return run_connect_query(attempt);
-  auto identified = [this, &attempt, reads_sighting = !sighting.empty(),
+  auto identified = [this, &attempt, sighting,
                      asked_at = monotonic_now()](const InternalResult& result) {
     Backend& backend = *attempt.backend;
     if (result.lost) return query_lost(attempt, result, "the server identity query");
     if (backend.servers()->knows_roles()) services_.roles.on_identified(backend, result, asked_at);
-    if (reads_sighting) services_.addresses.on_answer(backend, result, attempt.waiting.secret);
+    if (!sighting.empty())
+      services_.addresses.on_answer(backend, sighting, result, attempt.waiting.secret);
     if (backend.standing() == Standing::Superseded || is_ahead_of_health(backend))
       return refuse_other_server(attempt);
     run_connect_query(attempt);

@@ -2,6 +2,8 @@
 // Service does (rule 60).
 #include <gtest/gtest.h>
 
+#include <thread>
+
 #include "test/support/meddler.h"
 #include "test/support/node_fixture.h"
 #include "test/support/replay.h"
@@ -298,6 +300,24 @@ TEST_F(MovingAddressTest, the_role_decides_where_the_timeline_cannot_be_read) {
   writer_.lead_to(cluster_.port(1));
   expect_writes_on(1);
   EXPECT_TRUE(weir_->logged("cannot tell which of two primaries at this address is the later one"));
+}
+
+TEST_F(MovingAddressTest, logins_that_are_rejected_together_do_not_end_the_checks) {
+  sql(0, "REVOKE EXECUTE ON FUNCTION pg_walfile_name, pg_control_system FROM PUBLIC");
+  cluster_.wait_replayed();
+  start_as(Writer::HostEntry, {{"num_init_children", "1"}});
+  {
+    std::vector<std::jthread> clients;
+    Connection locker(cluster_.conninfo(0, "postgres", "app")); // it ends first
+    locker.must("BEGIN; LOCK pg_catalog.pg_stat_wal_receiver");
+    for (const char* user : {"app", "weir_check"})
+      clients.emplace_back(
+          [=, this] { EXPECT_TRUE(Connection(weir_->conninfo(user)).exec("SELECT 1").ok()); });
+    expect_soon("two identity queries",
+                [&] { return sql(0, "SELECT count(*) FROM pg_locks WHERE NOT granted") == "2"; });
+  }
+  EXPECT_TRUE(weir_->logged("cannot tell which of two primaries"));
+  EXPECT_FALSE(weir_->logged("cannot notice if the address moves"));
 }
 
 // Another pooler would pass the connection on to an application.
