@@ -8,7 +8,7 @@
 #include "common/base/ascii.h"
 #include "common/base/text.h"
 
-namespace weir::describe {
+namespace weir::tools {
 namespace {
 
 enum class Kind : std::uint8_t { Section, Result, Column, Same, Row };
@@ -107,4 +107,4 @@ std::string columns_page() {
       link_to("SHOW POOLS"), contents, body);
 }
 
-} // namespace weir::describe
+} // namespace weir::tools

@@ -3,8 +3,8 @@
 
 #include <string>
 
-namespace weir::describe {
+namespace weir::tools {
 
 std::string columns_page();
 
-} // namespace weir::describe
+} // namespace weir::tools

@@ -15,7 +15,7 @@ int main(int argc, char** argv) {
   const std::pair<const char*, std::string> files[] = {
       {"etc/pgweir.conf.sample", config::sample_conf()},
       {"doc/parameters.md", config::parameters_page()},
-      {"doc/console-columns.md", weir::describe::columns_page()},
+      {"doc/console-columns.md", weir::tools::columns_page()},
       {"doc/man/pgweir.conf.5", config::manual_page()}};
   for (const auto& [name, text] : files) {
     const std::filesystem::path path = tree / name;

@@ -34,7 +34,7 @@ std::string committed(const std::string& name) {
 TEST(generated, files_are_those_of_the_table) {
   EXPECT_TRUE(committed("etc/pgweir.conf.sample") == sample_conf());
   EXPECT_TRUE(committed("doc/parameters.md") == parameters_page());
-  EXPECT_TRUE(committed("doc/console-columns.md") == weir::describe::columns_page());
+  EXPECT_TRUE(committed("doc/console-columns.md") == weir::tools::columns_page());
   EXPECT_TRUE(committed("doc/man/pgweir.conf.5") == manual_page());
 }
 
