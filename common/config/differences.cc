@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/text_lines.h"
 #include "common/base/wrap_text.h"
 #include "common/config/effective.h"
 #include "common/config/foreign_files.h"
@@ -219,6 +220,17 @@ std::vector<Difference> find_differences(const Config& config) {
   if (is_pgpool_file(config)) add_pgpool(config, list);
   if (config.dialect == Dialect::PgBouncer) add_pgbouncer(config, list);
   return list.take();
+}
+
+bool loads_as_pgpool_file(const LoadRequest& request, const ReadFile& read) {
+  // A line of the file's own comes later, and wins.
+  const auto with_line = [&](const std::string& path) {
+    Result<std::string> text = read(path);
+    if (text && path == request.path)
+      *text = "dialect = pgpool\n" + std::string(without_bom(*text));
+    return text;
+  };
+  return load_with(request, with_line).config != nullptr;
 }
 
 std::string differences_report(const Config& config) {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/config/config.h"
+#include "common/config/loader.h"
 
 namespace weir::config {
 
@@ -22,6 +22,9 @@ struct Difference {
 // Those that apply to this configuration, the most dangerous first. One that has a restoring line
 // is left out if the file already chooses a value for that parameter. Empty for pgweir's own files.
 std::vector<Difference> find_differences(const Config& config);
+
+// For a configuration with errors: whether it would load with the line `dialect = pgpool`.
+bool loads_as_pgpool_file(const LoadRequest& request, const ReadFile& read);
 
 // The list for a terminal. For a file of pgweir's own it is empty, or a hint at `dialect` if the
 // file sets parameters that only Pgpool-II uses.

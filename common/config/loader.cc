@@ -16,7 +16,6 @@
 
 #include "common/base/ascii.h"
 #include "common/base/cpu_count.h"
-#include "common/base/text_lines.h"
 #include "common/config/consistency.h"
 #include "common/config/database_route.h"
 #include "common/config/environment.h"
@@ -481,17 +480,6 @@ LoadRequest reload_request(const Config& running, SettingPairs console) {
 
 LoadOutcome load_with(const LoadRequest& request, const ReadFile& read) {
   return Load(request, read).run();
-}
-
-bool loads_as_pgpool_file(const LoadRequest& request, const ReadFile& read) {
-  // A line of the file's own comes later, and wins.
-  const auto with_line = [&](const std::string& path) {
-    Result<std::string> text = read(path);
-    if (text && path == request.path)
-      *text = "dialect = pgpool\n" + std::string(without_bom(*text));
-    return text;
-  };
-  return load_with(request, with_line).config != nullptr;
 }
 
 LoadOutcome load(const LoadRequest& request) {

@@ -46,8 +46,6 @@ using ReadFile = std::function<Result<std::string>(const std::string& path)>;
 LoadOutcome load(const LoadRequest& request);
 // The same with the file system handed in: no I/O of its own.
 LoadOutcome load_with(const LoadRequest& request, const ReadFile& read);
-// For a configuration with errors: whether it would load with the line `dialect = pgpool`.
-bool loads_as_pgpool_file(const LoadRequest& request, const ReadFile& read);
 // The reader that load() uses.
 Result<std::string> read_file(const std::string& path);
 // What is wrong with a configuration under which pgweir would have no server: neither a node nor a

@@ -1,6 +1,7 @@
 // Files that PgBouncer or Pgpool-II starts with.
 #include <gtest/gtest.h>
 
+#include "common/config/differences.h"
 #include "common/config/foreign_files.h"
 #include "common/config/loader.h"
 #include "common/config/parameter.h"
