@@ -285,9 +285,22 @@ void Worker::refresh_nodes() {
 
 void Worker::on_address_moved(bool replaced) {
   backends_.check_addresses();
-  if (replaced) resolver_.catalog_changed();
+  if (replaced) forget_replaced_server();
   shared_listener_.nodes_changed();
   sessions_.for_each([](ClientSession& session) { session.nodes_changed(false); });
+}
+
+// The new server may lack the last commits of the old one, including DDL. Discarded facts send the
+// next reads to the primary, and without a check user those sessions stay there until a standby's
+// control file shows the new timeline. The check for outside DDL finds lost DDL without that cost.
+void Worker::forget_replaced_server() {
+  const bool would_end_split = cluster_.lacks_check_login() && cluster_.nodes().count > 1;
+  const bool checks_definitions = runtime_.config().catalog_check_period != 0;
+  if (would_end_split && checks_definitions) {
+    query_cache_.clear_in_all_children();
+  } else {
+    resolver_.catalog_changed();
+  }
 }
 
 void Worker::stop(Runtime::Phase how) {

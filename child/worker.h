@@ -81,6 +81,7 @@ private:
   void keep_reported_parameters(const LoginInfo& info);
   void refresh_nodes();
   void on_address_moved(bool replaced);
+  void forget_replaced_server();
   void close_recalled();
   void stop(Runtime::Phase how);
   void tick();

@@ -143,6 +143,11 @@ void QueryCache::clear() {
   publish();
 }
 
+void QueryCache::clear_in_all_children() {
+  ++runtime_.context().mapping->status().cache_generation;
+  follow_generation();
+}
+
 void QueryCache::sweep() {
   follow_generation();
   if (row_.in_use) {

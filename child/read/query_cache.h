@@ -65,6 +65,7 @@ public:
   bool wants_sample();
   // Forgets all results, including those on their way.
   void clear();
+  void clear_in_all_children();
   // Call about once a second. It makes room for other children.
   void sweep();
   std::uint64_t bytes() const { return store_.size().bytes; }

@@ -225,6 +225,61 @@ TEST_F(MovingAddressTest, samples_with_a_clients_login_leave_the_old_primary) {
   });
 }
 
+// The standby's control file keeps the old timeline, so a session that read on the new primary
+// could not return.
+TEST_F(MovingAddressTest, unwritten_tables_keep_their_standby_without_a_check_user) {
+  const char* const read = "SELECT count(*) FROM unwritten";
+  Connection(cluster_.conninfo(0)).must("CREATE TABLE unwritten ()");
+  cluster_.wait_replayed();
+  follow(2, 1);
+  // Only a child that has sampled the primary before the fork can judge that standby.
+  start_as(Writer::NoCheckUser, {{"num_init_children", "1"}, {"causal_reads", "global"}});
+  Connection writer(weir_->conninfo());
+  Connection reader(weir_->conninfo());
+  writer.must(kPortOfWrite);
+  ASSERT_TRUE(weir_->reaches_standby(reader, read));
+
+  cluster_.promote(1);
+  writer_.lead_to(cluster_.port(1));
+  expect_soon("writes on the new primary", [&] {
+    EXPECT_EQ(weir_->node_of(reader, read), 1);
+    return Connection(weir_->conninfo()).exec(kPortOfWrite).value() == port(1);
+  });
+  Connection newcomer(weir_->conninfo());
+  for (Connection* client : {&reader, &newcomer}) EXPECT_EQ(weir_->node_of(*client, read), 1);
+}
+
+TEST_F(MovingAddressTest, commits_that_the_new_primary_lacks_are_forgotten_without_a_check_user) {
+  Connection direct(cluster_.conninfo(0));
+  direct.must("CREATE TABLE kept AS SELECT 1 AS id");
+  direct.must("CREATE UNLOGGED TABLE scratch ()");
+  cluster_.wait_replayed();
+  cluster_.promote(1);
+  direct.must("UPDATE kept SET id = 2");
+  direct.must("ALTER TABLE scratch SET LOGGED");
+  start_as(Writer::NoCheckUser, {{"num_init_children", "1"},
+                                 {"backend_weight1", "0"},
+                                 {"memory_cache_enabled", "on"},
+                                 {"memqcache_max_staleness", "0"}});
+  Connection client(weir_->conninfo());
+  const auto is_known_as = [&](const std::string& verdict) {
+    client.must("/*NO QUERY CACHE*/ TABLE scratch");
+    const Answer route = client.exec("SHOW ROUTE 'TABLE scratch'");
+    return route.rows.at(0).back().value_or("").starts_with("relation scratch: " + verdict);
+  };
+  expect_soon("a hit", [&] {
+    return client.value("TABLE kept") == "2" &&
+           shown(*weir_, 0, "num_cache_hits", "SHOW POOL_CACHE") != "0";
+  });
+  expect_soon("the old definition", [&] { return is_known_as("safe on a standby"); });
+
+  cluster_.rebuild(2, 1);
+  writer_.lead_to(cluster_.port(1));
+  expect_writes_on(1);
+  EXPECT_EQ(client.value("TABLE kept"), "1");
+  expect_soon("the new definition", [&] { return is_known_as("needs the primary"); });
+}
+
 TEST_F(MovingAddressTest, a_shared_listener_follows_without_a_pooled_connection) {
   start_as(Writer::HostEntry,
            {{"num_init_children", "1"}, {"shared_listen", "on"}, {"server_idle_timeout", "1"}});
