@@ -196,6 +196,8 @@ def make_folder():
     os.mkdir(f"{folder}/bin")
     for program in ("pgweir", "bench_forwarder"):
         shutil.copy(f"{ROOT}/build/release/{program}", f"{folder}/bin/{program}")
+    if peers.PgweirPrevious.source:
+        shutil.copy(peers.PgweirPrevious.source, f"{folder}/bin/{peers.PgweirPrevious.name}")
     if os.geteuid() == 0:
         os.chmod(f"{folder}/bin", 0o755)
         shutil.chown(folder, "postgres", "postgres")

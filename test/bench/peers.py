@@ -258,6 +258,15 @@ class PgweirTransaction(Pgweir):
     mode = "transaction"
 
 
+class PgweirPrevious(PgweirTransaction):
+    """Another build, usually the last release. bench.make_folder() copies it."""
+    name = "pgweir-previous"
+    source = os.environ.get("PGWEIR_BENCH_PREVIOUS", "")
+
+    def program(self) -> str | None:
+        return f"{self.runner.folder}/bin/{self.name}" if self.source else None
+
+
 class PgweirWithoutIoUring(PgweirTransaction):
     name, io_uring = "pgweir-no-io-uring", "off"
 
@@ -271,7 +280,13 @@ class PgweirWithPgpoolSizes(Pgweir):
 
 
 PEERS = {peer.name: peer for peer in (Forwarder, PgBouncerSession, PgBouncerTransaction, Pgpool, Pgweir, PgweirTransaction,
-                                      PgweirWithoutIoUring, PgweirWithCache, PgweirWithPgpoolSizes)}
+                                      PgweirPrevious, PgweirWithoutIoUring, PgweirWithCache, PgweirWithPgpoolSizes)}
+
+
+def builds() -> dict[str, type[PgweirTransaction]]:
+    """This build and, if one is named, the previous one, by their labels."""
+    previous = {"previous": PgweirPrevious} if PgweirPrevious.source else {}
+    return {"pgweir": PgweirTransaction, **previous}
 
 
 def parse_list(text):

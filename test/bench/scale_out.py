@@ -174,9 +174,10 @@ class ScaleOut:
         options = self.options
         rivals = {"Pgpool-II": self.proxies(peers.Pgpool)}
         for settings in options.settings or [""]:
-            rivals[f"pgweir {settings}".strip()] = self.proxies(
-                peers.PgweirTransaction, options.proxies,
-                "causal_reads = global\n" + settings.replace(";", "\n"))
+            for label, kind in peers.builds().items():
+                rivals[f"{label} {settings}".strip()] = self.proxies(
+                    kind, options.proxies,
+                    "causal_reads = global\n" + settings.replace(";", "\n"))
         one_server = self.measure(self.proxies(peers.PgBouncerTransaction),
                                   CASES["reads"])[0]
         print(f"One server answers {one_server:.0f} reads a second.\n\n"

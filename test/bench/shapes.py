@@ -140,6 +140,10 @@ class OneNode(peers.PgweirTransaction):
     name, node_count = "pgweir-one-node", 1
 
 
+class PreviousOneNode(peers.PgweirPrevious):
+    node_count = 1
+
+
 class Cluster(servers.Cluster):
     connections = 2 * len(TENANTS) + 200
     more_settings = "log_connections = on\nlog_min_messages = log\n"
@@ -156,9 +160,13 @@ class Shapes:
         self.options = options
         self.runner = servers.Runner(folder)
         port = bench.first_port()
-        bench.refuse_used_ports(range(port, port + 16))
+        bench.refuse_used_ports(range(port, port + 18))
         self.cluster = Cluster(self.runner, port, scale=1)
-        kinds = (peers.PgBouncerTransaction, OneNode, peers.PgweirTransaction)
+        kinds = [peers.PgBouncerTransaction, OneNode]
+        if peers.PgweirPrevious.source:
+            kinds.append(PreviousOneNode)
+        if options.split:
+            kinds.append(peers.PgweirTransaction)
         self.peers = [kind(self.runner, self.cluster, port + 10 + 2 * index)
                       for index, kind in enumerate(kinds)]
 
@@ -236,7 +244,7 @@ class Shapes:
             if lack:
                 bench.say(f"{name} is left out: {lack}")
                 continue
-            for peer in self.peers[1:3 if self.options.split else 2]:
+            for peer in self.peers[1:]:
                 print(self.compare(name, peer), flush=True)
 
 

@@ -150,14 +150,16 @@ class SplitCosts:
         proxies = {"PgBouncer": peers.PgBouncerTransaction(
             self.runner, cluster, self.port + 10)}
         for mode in ("global", "strict"):
-            proxies[mode] = peers.PgweirTransaction(self.runner, cluster,
-                                                    self.port + 12)
-            proxies[mode].more_settings = (
-                f"primary_weight = 0\ncausal_reads = {mode}\n")
+            for label, kind in peers.builds().items():
+                proxy = kind(self.runner, cluster, self.port + 12)
+                proxy.more_settings = (
+                    f"primary_weight = 0\ncausal_reads = {mode}\n")
+                proxies[f"{label} {mode}"] = proxy
         rounds = [{name: self.measure(proxy, figure)
                    for name, proxy in proxies.items()}
                   for _ in range(self.options.rounds)]
-        print("| request |", " | ".join(proxies), "|\n|---|---:|---:|---:|")
+        print("| request |", " | ".join(proxies), "|")
+        print("|---|" + "---:|" * len(proxies))
         for request in rounds[0]["PgBouncer"]:
             medians = [statistics.median(
                 one[name][request] / (round_trip or one["PgBouncer"][request])
