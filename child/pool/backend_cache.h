@@ -140,6 +140,7 @@ private:
   void requeue_logins(Group& group);
   void deliver(Connector::Job job);
   void reject(Connector::Job job, CloseCause cause, bool requeue);
+  void replace_after_comparison(Connector::Job job);
   void login_failed(Connector::Job job, const LoginFailure& failure);
   bool seek_slot(Group& group, Waiting& waiting);
   void attempt_failed(Group& group, Waiting waiting, const LoginFailure& failure);

@@ -289,10 +289,7 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   case DefaultsDiffer:
     group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
     return reject(std::move(job), CloseCause::DefaultsChanged, false);
-  case DefaultsMatch: { // the client reads on another node, or gets the next connection
-    const bool stays = job.waiting.request.awaits_slot();
-    return reject(std::move(job), CloseCause::DefaultsChanged, stays);
-  }
+  case DefaultsMatch: return replace_after_comparison(std::move(job));
   case Opened: break;
   }
   note_taken(group);
@@ -327,6 +324,19 @@ void BackendCache::reject(Connector::Job job, CloseCause cause, bool requeue) {
   if (waiter == nullptr) return;
   set_waiting(waiting_ - 1);
   waiter->on_backend_failed(group.key.node, {});
+}
+
+// The standby has the new defaults, so the request gets the next connection there. One that must
+// not wait goes to another node only if the pool has no room for that connection.
+void BackendCache::replace_after_comparison(Connector::Job job) {
+  BackendWaiter* waiter = job.waiting.waiter;
+  if (waiter == nullptr || job.waiting.request.may_wait)
+    return reject(std::move(job), CloseCause::DefaultsChanged, true);
+  Group& group = *job.backend->home;
+  discard(std::move(job.backend), CloseCause::DefaultsChanged);
+  set_waiting(waiting_ - 1);
+  if (open_or_enqueue(group, std::move(job.waiting)).full)
+    waiter->on_backend_failed(group.key.node, {});
 }
 
 void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure) {

@@ -67,6 +67,20 @@ TEST_F(LastingFallbackTest, a_role_that_was_altered_on_the_server_returns_to_the
   EXPECT_TRUE(weir_->reaches_standby(client, kRead));
 }
 
+// The first connection to a standby is only used to compare the defaults of its login.
+TEST_F(LastingFallbackTest, the_first_read_after_a_reconnect_runs_on_a_standby) {
+  start_pool();
+  Connection first(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(first, kRead));
+  for (const std::string begin : {"", "BEGIN", "BEGIN READ ONLY"}) {
+    ASSERT_TRUE(console("RECONNECT").ok());
+    Connection client(weir_->conninfo());
+    client.exec(begin);
+    EXPECT_GT(weir_->node_of(client, kRead), 0) << begin;
+    client.exec("COMMIT");
+  }
+}
+
 TEST_F(LastingFallbackTest, clients_share_their_connections_after_a_change_of_password) {
   start_pool({{"allow_clear_text_frontend_auth", "on"}, {"load_balance_mode", "off"}});
   const std::string login = weir_->conninfo("weir_scram") + " password='scram secret'";
