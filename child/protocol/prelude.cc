@@ -13,6 +13,16 @@ namespace {
 constexpr std::string_view kSkipped = "12DCNA";
 constexpr std::size_t kLongestLookedAt = 64U << 10U;
 
+// The server's own error follows all earlier replies, so it proves that the batch has not run. A
+// pooler's connection exception does not: the server may have ended before it flushed them.
+PreludeAnswers::Outcome outcome_of_error(Bytes bytes, std::size_t size) {
+  using enum PreludeAnswers::Outcome;
+  if (size > kLongestLookedAt) return Refused;
+  if (size > bytes.size()) return Pending;
+  const auto fields = wire::parse_error_fields(bytes.subspan(5, size - 5));
+  return fields && fields->sqlstate.starts_with("08") ? Lost : Refused;
+}
+
 } // namespace
 
 PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& parameters) {
@@ -28,7 +38,7 @@ PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& param
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (header.status == wire::FrameStatus::NeedMore) break;
     if (header.status != wire::FrameStatus::Ok) return {Outcome::Invalid, at};
-    if (header.tag == 'E') return {Outcome::Refused, at};
+    if (header.tag == 'E') return {outcome_of_error(rest, header.total()), at};
     if (kSkipped.find(header.tag) != std::string_view::npos) {
       missing_ = header.total();
       continue;

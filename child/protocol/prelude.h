@@ -18,6 +18,7 @@ public:
     Pending,
     Done,    // what follows answers the client's batch
     Refused, // nothing of the client's batch has run, or will
+    Lost,    // a pooler in between has lost the server, which may have run the batch
     Invalid, // no server answers so: nothing is known
   };
   struct Step {

@@ -165,6 +165,10 @@ std::size_t RequestLoop::relay_prelude(Backend& backend, Bytes bytes) {
                     fmt::format("node {} sent an unexpected message", backend.node())),
          CloseCause::UnexpectedData);
     return bytes.size();
+  case PreludeAnswers::Outcome::Lost:
+    lose(backend, make_error(sqlstate::kConnectionFailure, "a pooler has lost the server"),
+         CloseCause::ServerClosed);
+    return bytes.size();
   case PreludeAnswers::Outcome::Refused: finish(Outcome::Retry); return bytes.size();
   case PreludeAnswers::Outcome::Done: break;
   }

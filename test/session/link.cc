@@ -2,6 +2,7 @@
 
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <stdexcept>
 
 namespace weir::test {
@@ -169,8 +170,15 @@ void Link::cut() {
 
 void Link::terminate() {
   using namespace std::string_view_literals;
-  // Before the startup packet there is no process that could be terminated.
-  if (!user_.empty()) {
+  server_.flush();
+  await_replies();
+  const bool overtakes_close = std::ranges::any_of(
+      to_proxy_, [](const Packet& packet) { return packet.message && packet.message->tag == '3'; });
+  if (overtakes_close) {
+    // A CloseComplete ends a prelude, and the server has run what follows. Its own error could not
+    // arrive first, but that of PgBouncer can.
+    proxy_.send(msg::tagged('E', "SFATAL\0C08P01\0Mserver conn crashed?\0\0"sv));
+  } else if (!user_.empty()) { // before the startup packet there is no process to terminate
     proxy_.send(msg::tagged('E', "SFATAL\0VFATAL\0C57P01\0Mterminating connection due to "
                                  "administrator command\0\0"sv));
   }

@@ -30,6 +30,7 @@ TEST(PreludeAnswers, wherever_the_bytes_are_split) {
       {kSet + kSet, "", Pending},
       {kSet, message('E', "C42704\0\0"s), Refused},
       {"", message('E', "C57P01\0\0"s), Refused},
+      {"", message('E', "SFATAL\0C08P01\0Mserver conn crashed?\0\0"s), Lost},
       {kSet, message('Z', "I"), Invalid},
       {kSet, message('T', "\0\0"s), Invalid},
       {kSet, "D\0\0\0\1"s, Invalid},
