@@ -373,7 +373,7 @@ private:
       next.state = pgweir_->state();
       next.left = pgweir_->left() && !stands_aside_;
       next.known = cluster.revision != 0;
-      next.leader = cluster.leader ? cluster.leader->member : -1;
+      next.leader = pgweir_->leader();
       next.leads_until_ms = shared_moment(pgweir_->leads_until());
       next.serial = agreed_.serial;
       next.lost = agreed_.lost;

@@ -169,6 +169,19 @@ TEST_F(ParticipantTest, a_second_one_with_the_same_id_keeps_out) {
   EXPECT_NE(twin.said.back().find("another member with pgpool_node_id 0"), std::string::npos);
 }
 
+TEST_F(ParticipantTest, a_restarted_leader_reports_no_leader_until_one_is_elected) {
+  One& killed = start(0);
+  pass(3000);
+  ASSERT_EQ(killed.pgweir->leader(), 0);
+  killed.pgweir.reset();
+  One& restarted = start(0);
+  pass(500);
+  ASSERT_TRUE(restarted.pgweir->cluster().leader.has_value());
+  EXPECT_EQ(restarted.pgweir->leader(), -1);
+  pass(10000);
+  EXPECT_EQ(restarted.pgweir->leader(), 0);
+}
+
 TEST_F(ParticipantTest, what_was_decided_outlives_an_emptied_store) {
   One& one = start(0);
   pass(1000);

@@ -364,6 +364,13 @@ bool Participant::asks(const std::string& token) const {
                      [&](const Asked& asked) { return asked.wish.token == token; });
 }
 
+int Participant::leader() const {
+  if (!cluster_.leader) return -1;
+  const bool is_from_another_process =
+      cluster_.leader->member == settings_.self && cluster_.leader->lease != lease_.id();
+  return is_from_another_process ? -1 : cluster_.leader->member;
+}
+
 bool Participant::leads() const {
   return step_.state == WatchdogState::Leader && term_ != 0 && term_ != given_up_ && !yields() &&
          owner_.now() < lease_until_;

@@ -103,6 +103,9 @@ public:
   // our doing.
   void use_address(bool used) { address_is_used_ = used; }
 
+  // The member to report as the leader, or -1. The leader's key outlives a killed process, and does
+  // not make the restarted one the leader.
+  int leader() const;
   // To be asked right before anything is done that only the leader may do.
   bool leads() const;
   bool may_hold_address() const;
