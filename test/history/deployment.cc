@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <future>
 #include <stdexcept>
 
 #include "test/history/statements.h"
@@ -14,6 +15,7 @@ namespace weir::test::history {
 namespace {
 
 constexpr std::chrono::seconds kElectionPatience{90};
+constexpr int kMembers = 3; // of a watchdog cluster
 constexpr const char* kSynchronousStandbys = "ANY 1 (n0, n1, n2)";
 
 // Polls slowly, because each of these conditions opens connections.
@@ -43,17 +45,23 @@ void kill_tree(Pgweir& proxy) {
   ::unlink(proxy.pid_file().c_str()); // wait_ready() looks for it
 }
 
-// The command is refused while the watchdog replaces a leader that was killed, and until a target
-// that was killed streams again.
-void switch_over(const Pgweir& proxy, int target) {
+// -1 while the proxy knows of none.
+int leader_of(const Pgweir& proxy) {
+  for (int member = 0; member < kMembers; ++member) {
+    if (shown(proxy, member, "state", "SHOW POOL_WATCHDOG") == "LEADER") return member;
+  }
+  return -1;
+}
+
+// The command is refused until a target that was killed streams again.
+Answer request_switchover(const Pgweir& proxy, int target) {
   Connection console(proxy.conninfo("postgres", "pgweir"));
   Answer answer;
   await("a switchover is possible", [&] {
     answer = console.exec(fmt::format("SWITCHOVER TO {}", target));
-    return answer.message.find("a leader is being elected") == std::string::npos &&
-           answer.message.find("does not follow the primary") == std::string::npos;
+    return answer.message.find("does not follow the primary") == std::string::npos;
   });
-  EXPECT_TRUE(answer.ok()) << "SWITCHOVER: " << answer.text();
+  return answer;
 }
 
 // -1 while there is none.
@@ -113,7 +121,7 @@ void Deployment::start_proxies(const Settings& overrides, unsigned seed) {
                   {"admin_users", "'postgres'"},
                   {"query_wait_timeout", "60"}};
   const bool watchdog = topology_ == Topology::Failovers;
-  const unsigned count = watchdog ? 3 : 2;
+  const unsigned count = watchdog ? kMembers : 2;
   if (watchdog) {
     common["use_watchdog"] = "on";
     common["auto_promote"] = "on";
@@ -158,6 +166,30 @@ void Deployment::await_health() const {
     await("automatic promotion is armed",
           [&] { return shown(*proxy, 0, "automatic_promotion", "SHOW POOL_FAILOVER") == "armed"; });
   }
+}
+
+// Until the lease of a killed leader has expired, the others send their commands to it in vain.
+void Deployment::await_leader() const {
+  await("all members name the same leader", [&] {
+    const int leader = leader_of(*proxies_.front());
+    const auto agrees = [&](const auto& proxy) { return leader_of(*proxy) == leader; };
+    return leader >= 0 && std::ranges::all_of(proxies_, agrees);
+  });
+}
+
+// What blocks a switchover goes on as soon as it is canceled, so it is recorded before that.
+void Deployment::switch_over(const Pgweir& proxy, int target) const {
+  await_leader();
+  auto request = std::async(std::launch::async, request_switchover, std::cref(proxy), target);
+  std::string sessions;
+  if (request.wait_for(std::chrono::seconds(15)) == std::future_status::timeout) {
+    sessions =
+        sql(state_.primary, "SELECT string_agg(concat_ws(' | ', pid, state, now() - state_change, "
+                            "wait_event, pg_blocking_pids(pid), left(query, 100)), E'\\n') "
+                            "FROM pg_stat_activity WHERE usename = 'app'");
+  }
+  const Answer answer = request.get();
+  EXPECT_TRUE(answer.ok()) << "SWITCHOVER: " << answer.text() << "\n" << sessions;
 }
 
 int Deployment::any_standby() {

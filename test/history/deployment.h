@@ -60,7 +60,9 @@ private:
   int any_standby();
   void kill_one(const Pgweir& proxy, const std::string& title);
   std::string replace_primary(Fault fault);
+  void switch_over(const Pgweir& proxy, int target) const;
   void await_health() const;
+  void await_leader() const;
 
   RunState& state_;
   Topology topology_;
