@@ -231,6 +231,9 @@ private:
       }
       standby.timeline = timeline_;
       standby.sent = standby.flushed = std::min(standby.flushed, written_);
+      // A namesake at the very position of its node would be a LateNamesake: see endanger().
+      const bool turns_late = standby.hazard == Hazard::Namesake && standby.usable == written_;
+      if (turns_late && hazard_ != Hazard::LateNamesake) rebuild(standby);
     }
     file_ = trust_ == Trust::Names ? stored_.names : StandbyNames{kNoStandby};
     file_.erase(target.name);
