@@ -44,7 +44,9 @@ std::string ScriptMaker::transaction() {
     return "SET LOCAL " + pick({"search_path = other, public", "work_mem = '2MB'",
                                 "transaction_read_only = on", "cmp.x = 'local'", "ROLE cmp_other"});
   case 7:
-    return pick({"COMMIT AND CHAIN", "ROLLBACK AND CHAIN", "BEGIN", "PREPARE TRANSACTION 'never'"});
+    // The name is too long. A transaction that was prepared would keep its locks after the script.
+    return pick({"COMMIT AND CHAIN", "ROLLBACK AND CHAIN", "BEGIN",
+                 "PREPARE TRANSACTION '" + std::string(200, 'x') + "'"});
   default: return pick({"COMMIT", "COMMIT", "END", "ROLLBACK", "ABORT"});
   }
 }
