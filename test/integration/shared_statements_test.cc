@@ -151,6 +151,23 @@ TEST_F(StatementsTest, in_a_pipeline_it_is_an_error_once) {
   EXPECT_EQ(value(client, run("mine")), "mine");
 }
 
+TEST_F(StatementsTest, an_unsupported_feature_causes_no_retry) {
+  Pgweir weir(cluster_, settings());
+  Connection server(cluster_.conninfo(0));
+  server.must("DROP SEQUENCE IF EXISTS unsupported_runs; CREATE SEQUENCE unsupported_runs");
+  Connection client(weir.conninfo());
+  ASSERT_TRUE(client.prepare("at_bind", "SELECT 'NaN'::numeric::int").ok());
+  ASSERT_TRUE(
+      client.prepare("at_execute", "SELECT (nextval('unsupported_runs') * 'NaN'::numeric)::int")
+          .ok());
+  for (int round = 0; round < 3; ++round) {
+    EXPECT_EQ(client.exec_prepared("at_bind", {}).sqlstate, "0A000");
+    EXPECT_EQ(client.exec_prepared("at_execute", {}).sqlstate, "0A000");
+  }
+  EXPECT_EQ(server.value("SELECT last_value FROM unsupported_runs"), "3");
+  // The test's end checks that pgweir has counted no retry.
+}
+
 TEST_F(StatementsTest, a_result_of_other_types_is_no_error) {
   Pgweir weir(cluster_, settings());
   RawClient client = login(weir);

@@ -54,6 +54,13 @@ Exchange::Failure failure_of(Bytes message, std::string_view sqlstate, bool has_
   return points_at_text(message) ? Exchange::Failure::InText : Exchange::Failure::BeforeExecution;
 }
 
+// 0A000 also reports that a cached plan's result type has changed, which only this routine finds.
+// Any other such error belongs to the statement, so preparing it again would not help.
+bool lacks_feature(const wire::ErrorFields& fields) {
+  return fields.sqlstate == sqlstate::kFeatureNotSupported &&
+         fields.routine != "RevalidateCachedQuery";
+}
+
 // As in pg_terminate_backend(pg_backend_pid()).
 bool terminates_itself(const Exchange& exchange) {
   const auto terminates = [](const parser::Statement& statement) {
@@ -320,8 +327,8 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
       changed_type
           ? changed_shape_error()
           : mapper_.translate_error(core_.reader.batch(), message, progress, fields.sqlstate);
-  const bool reprepare =
-      !changed_type && StatementMapper::on_error(backend, progress, fields.sqlstate);
+  const bool reprepare = !changed_type && !lacks_feature(fields) &&
+                         StatementMapper::on_error(backend, progress, fields.sqlstate);
   const Exchange::Failure failure = failure_of(message, fields.sqlstate, !fields.where.empty());
   core_.names.skipped(progress.skipped_parses + progress.skipped_closes,
                       progress.of == Sent::Parse);
