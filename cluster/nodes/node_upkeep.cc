@@ -24,10 +24,11 @@ void NodeUpkeep::update(const ChangeState& change) {
       cluster_.nodes.fence(id, "detach_false_primary");
   }
   const bool promotes_by_sql = config.auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost);
+  awaits_check_ = false;
   for (int id = 0; id < view.count; ++id) {
     const bool chosen =
         change.is_free() && was_chosen_outside(view, id, change.primary.number(), seen);
-    if (chosen || may_rejoin(view, id, seen)) cluster_.nodes.release(id);
+    if (rejoins(id, seen) || chosen) cluster_.nodes.release(id);
     if (view.at(id).status == shmem::NodeStatus::Up)
       cluster_.rights.look(id, cluster_.login(id), promotes_by_sql);
   }
@@ -45,6 +46,18 @@ void NodeUpkeep::update(const ChangeState& change) {
                             !cluster_.managed_by_patroni();
   const bool is_paused = cluster_.failover_mode() == shmem::FailoverMode::Paused;
   rejoins_.update(is_in_charge && !is_paused && change.step == ChangeStep::Idle, seen);
+}
+
+// The leader's own fences come from its own checks, so only the other members need a new one.
+bool NodeUpkeep::rejoins(int id, const std::vector<shmem::Observation>& seen) {
+  const bool is_follower = cluster_.coordinator->has_members() && !cluster_.coordinator->leads();
+  const bool is_fenced = is_follower && cluster_.view().at(id).fenced();
+  if (fences_.note(id, is_fenced, monotonic_milliseconds(monotonic_now()))) cluster_.check_all();
+  if (!may_rejoin(cluster_.view(), id, seen)) return false;
+  const bool is_current =
+      fences_.follows_fence(id, seen.at(static_cast<std::size_t>(id)).asked_at_ms);
+  awaits_check_ = awaits_check_ || !is_current;
+  return is_current;
 }
 
 // No fence may keep Patroni's leader out, because pcp_promote_node is refused.

@@ -8,6 +8,7 @@
 
 #include "cluster/cluster_context.h"
 #include "cluster/failover/change_machine.h"
+#include "cluster/nodes/fence_review.h"
 #include "cluster/nodes/primary_mark.h"
 #include "cluster/nodes/rejoin_requests.h"
 #include "cluster/nodes/rival_arbiter.h"
@@ -20,12 +21,13 @@ public:
 
   // Call it when the node table may have changed, and repeatedly while busy().
   void update(const ChangeState& change);
-  bool busy() const { return rivals_.busy(); }
+  bool busy() const { return rivals_.busy() || awaits_check_; }
   // auto_failback. `recovering` is the node that RECOVER NODE attaches itself, or -1.
   void fail_back(int recovering);
 
 private:
   RivalArbiter::Policy rival_policy(const ChangeState& change) const;
+  bool rejoins(int id, const std::vector<shmem::Observation>& seen);
   void heed_patroni(const std::vector<shmem::Observation>& seen);
   bool is_abandoned(const NodeProposal& open, const std::vector<shmem::Observation>& seen);
 
@@ -33,6 +35,8 @@ private:
   RivalArbiter rivals_;
   PrimaryMarker marker_{cluster_};
   RejoinRequests rejoins_{cluster_};
+  FenceReview fences_;
+  bool awaits_check_ = false; // of a fenced node that seems to follow the primary
   std::optional<Monotonic> abandoned_since_;
   std::array<std::optional<Monotonic>, shmem::kMaxNodes> failed_back_at_{};
 };

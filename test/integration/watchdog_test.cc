@@ -144,6 +144,19 @@ TEST_F(WatchdogTest, a_standby_promoted_by_mistake_is_detached_everywhere) {
               [this] { return everywhere(1, "role") == "primary primary primary "; });
 }
 
+TEST_F(WatchdogTest, a_check_from_before_a_fence_does_not_lift_it) {
+  make();
+  const Pgweir& late = *weirs_.at(static_cast<std::size_t>(leader() + 1) % 3);
+  const pid_t checker = late.processes_named("health").at(0);
+  ::kill(checker, SIGSTOP);
+  cluster_.promote(1);
+  expect_soon("it is fenced", [&] { return late.logged("requested by the watchdog cluster"); });
+  ::kill(checker, SIGCONT);
+  expect_soon("it is checked", [&] { return late.logged("it is writable, but another node"); });
+  EXPECT_EQ(shown(late, 1, "status"), "down");
+  EXPECT_FALSE(late.logged("is attached"));
+}
+
 TEST_F(WatchdogTest, what_one_is_told_all_do) {
   make();
   Connection console(weirs_[1]->conninfo("app", "pgweir"));
