@@ -181,7 +181,9 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
         std::ranges::count(reported, parameter.first, &ParameterList::value_type::first) == 0)
       reported.push_back(parameter);
   }
-  if (info.defaults_known || !facts.defaults_known) return;
+  // The other child may not have noticed the change for which this one forgot the defaults.
+  const bool is_outdated = facts.checked_change < info.oldest_change;
+  if (info.defaults_known || !facts.defaults_known || is_outdated) return;
   info.defaults_known = true;
   info.search_path = facts.search_path;
   info.timeouts = facts.timeouts;

@@ -68,6 +68,18 @@ TEST_F(LoginCacheTest, DefaultsThatAStandbyContradictedAreNotReloaded) {
   EXPECT_FALSE(load(target).defaults_known);
 }
 
+TEST_F(LoginCacheTest, ForgottenDefaultsAreNotTakenFromAChildThatMissedTheChange) {
+  const PairFacts old = facts_of_pair(publish("ISO"));
+  LoginInfo& info = load(target);
+  writer.invalidate();
+  reader.forget_defaults(info, reader.changes());
+  ParameterList reported;
+  reader.merge(info, old, reported);
+  EXPECT_FALSE(info.defaults_known);
+  reader.merge(info, facts_of_pair(publish("German")), reported);
+  EXPECT_TRUE(info.defaults_known);
+}
+
 TEST_F(LoginCacheTest, TheSweepRenewsSharedRecords) {
   publish("ISO").search_path = {"renewed"};
   writer.expire(runtime.loop().now() + shmem::LoginFacts::kLifetime / 2, {});
