@@ -15,7 +15,8 @@ std::string_view severity_text(Severity severity) {
 
 std::string Error::one_line() const {
   std::string text = message;
-  const char* separator = detail.empty() || hint.empty() ? "" : "; ";
+  const char* separator = detail.ends_with('.') ? " " : "; ";
+  if (detail.empty() || hint.empty()) separator = "";
   if (!detail.empty() || !hint.empty()) text += " (" + detail + separator + hint + ')';
   for (char& c : text) {
     if (c == '\n' || c == '\r') c = ' ';
