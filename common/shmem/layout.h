@@ -96,7 +96,7 @@ struct ServerStatus {
   ConnectionEvents events;
   // When RESET STATEMENTS last ran, in microseconds since the epoch. Older tables count as empty.
   std::atomic<std::int64_t> statements_reset_at{0};
-  std::atomic<std::uint64_t> cache_generation{0}; // grows with each pcp_invalidate_query_cache
+  std::atomic<std::uint64_t> cache_generation{0}; // grows whenever all query caches must be emptied
   DatabaseCounters outside_ddl; // counts the checks that found a changed definition
   // By a hash of the database: until when code may have run DDL that no child has looked for. In
   // microseconds on the monotonic clock.
