@@ -95,7 +95,7 @@ public:
   RoutingPart routing;
   SetupPart setup{core, tracking, prepared, routing};
   StatisticsPart statistics{core, tracking};
-  AdmissionPart admission{core, tracking, prepared, routing, setup, statistics};
+  AdmissionPart admission{core, prepared, routing, setup, statistics};
   PoolingPart pooling;
   RecoveryPart recovery{core, tracking, routing, statistics, pooling};
   RelayPart relay{core, tracking, prepared, routing, setup, statistics, pooling, recovery};

@@ -225,7 +225,8 @@ void Client::read_after_lock() {
   const int key = random_.below(kKeys);
   const int value = state_.locked_value.at(static_cast<std::size_t>(key)).exchange(0);
   if (value == 0) return;
-  if (random_.one_in(2)) {
+  std::shared_lock no_switchover(state_.session_locks, std::defer_lock);
+  if (random_.one_in(2) || !no_switchover.try_lock()) {
     if (!succeeded(signals_->simple(fmt::format("SELECT pg_advisory_xact_lock({})", key)))) return;
     record_signal(*signals_, key, value, "lock");
     read(key, "after lock");

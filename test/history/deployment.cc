@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <future>
+#include <mutex>
 #include <stdexcept>
 
 #include "test/history/statements.h"
@@ -283,6 +284,7 @@ std::string Deployment::replace_primary(Fault fault) {
   if (fault == Fault::CrashPrimary) {
     cluster_.kill_hard(old);
   } else {
+    const std::lock_guard no_session_locks(state_.session_locks);
     switch_over(proxy, target);
   }
   int promoted = -1;

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <chrono>
 #include <random>
+#include <shared_mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -54,6 +55,10 @@ struct RunState {
   std::atomic<int> proxied_reads = 0;
   std::atomic<int> last_written_key = 0;
   std::array<std::atomic<int>, kKeys> locked_value{}; // whose write holds the key's advisory lock
+
+  // Shared by the holders of session-level advisory locks, and exclusive during a switchover. Such
+  // a lock cancels a switchover if another client waits for it: see doc/switchover.md.
+  std::shared_mutex session_locks;
 };
 
 } // namespace weir::test::history

@@ -106,35 +106,7 @@ TEST_P(SwitchoverTest, a_block_that_stays_open_stops_it) {
   expect_as_before();
 }
 
-TEST_P(SwitchoverTest, a_held_client_gives_up_the_advisory_lock_that_another_waits_for) {
-  start();
-  LockWait locks(weir_->conninfo(), weir_->conninfo(), cluster_.conninfo(0, "postgres"));
-  auto change = std::async(
-      std::launch::async, [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 20"); });
-  expect_soon("writes are held", [&] { return weir_->logged("writes are waiting for node 0"); });
-  const Answer held = locks.holder.exec_all("INSERT INTO moved VALUES ('holder')").at(0);
-  EXPECT_NE(held.text().find("because of a switchover"), std::string::npos) << held.text();
-  EXPECT_TRUE(locks.waiter.get().ok());
-  EXPECT_EQ(change.get().tag, "SWITCHOVER");
-  EXPECT_EQ(Connection(weir_->conninfo()).value("SELECT count(*) FROM moved"), "0");
-}
-
-TEST_P(SwitchoverTest, a_lock_holder_that_blocks_nobody_survives_a_canceled_switchover) {
-  start();
-  Connection slow(weir_->conninfo());
-  slow.must("BEGIN; INSERT INTO moved VALUES ('slow')");
-  Connection holder(weir_->conninfo());
-  holder.must("SELECT pg_advisory_lock(1)");
-  auto change = std::async(std::launch::async,
-                           [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 4"); });
-  expect_soon("writes are held", [&] { return weir_->logged("writes are waiting for node 0"); });
-  EXPECT_EQ(holder.exec_params("SELECT pg_advisory_unlock($1)", {"1"}).value(), "t");
-  EXPECT_NE(change.get().message.find("1 client had a transaction open"), std::string::npos);
-  EXPECT_FALSE(weir_->logged("cannot check whether a switchover waits"));
-}
-
-TEST_P(SwitchoverTest, a_lock_holder_that_cannot_look_for_waiters_is_logged_and_keeps_its_lock) {
-  Connection(cluster_.conninfo(0, "postgres", "app")).must("REVOKE SELECT ON pg_locks FROM PUBLIC");
+TEST_P(SwitchoverTest, a_wait_for_an_advisory_lock_stops_it_and_disconnects_nobody) {
   start();
   LockWait locks(weir_->conninfo(), weir_->conninfo(), cluster_.conninfo(0, "postgres"));
   auto change = std::async(std::launch::async,
@@ -143,7 +115,6 @@ TEST_P(SwitchoverTest, a_lock_holder_that_cannot_look_for_waiters_is_logged_and_
   EXPECT_EQ(locks.holder.value("SELECT pg_advisory_unlock(1)"), "t");
   EXPECT_TRUE(locks.waiter.get().ok());
   EXPECT_NE(change.get().message.find("the switchover is canceled"), std::string::npos);
-  EXPECT_TRUE(weir_->logged("cannot check whether a switchover waits"));
 }
 
 // Who takes the new primary away on its way would leave none.

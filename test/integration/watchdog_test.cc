@@ -14,7 +14,6 @@
 #include <string>
 #include <vector>
 
-#include "test/support/lock_wait.h"
 #include "test/support/pcp_operator.h"
 #include "test/support/shown.h"
 #include "test/support/writers.h"
@@ -337,23 +336,6 @@ TEST_F(WatchdogTest, a_switchover_waits_for_transactions_of_the_others) {
   EXPECT_EQ(change.get(), "SWITCHOVER");
   EXPECT_EQ(Connection(cluster_.conninfo(2)).value("SELECT count(*) FROM written WHERE v = 'slow'"),
             "1");
-}
-
-TEST_F(WatchdogTest, a_lock_holder_on_another_member_does_not_block_a_switchover) {
-  make();
-  const auto led = static_cast<std::size_t>(leader());
-  const Pgweir& other = *weirs_[(led + 1) % 3];
-  LockWait locks(other.conninfo(), weirs_[(led + 2) % 3]->conninfo(),
-                 cluster_.conninfo(0, "postgres"));
-  auto change = std::async(std::launch::async, [&] {
-    return Connection(weirs_[led]->conninfo("app", "pgweir")).exec("SWITCHOVER TO 1 TIMEOUT 20");
-  });
-  Answer held;
-  expect_soon("the holder is disconnected",
-              [&] { return !(held = locks.holder.exec_all("SELECT txid_current()").at(0)).ok(); });
-  EXPECT_NE(held.text().find("because of a switchover"), std::string::npos) << held.text();
-  EXPECT_TRUE(locks.waiter.get().ok());
-  EXPECT_EQ(change.get().tag, "SWITCHOVER");
 }
 
 TEST_F(WatchdogTest, a_frozen_parent_stands_in_nobodys_way) {

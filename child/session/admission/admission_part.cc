@@ -143,10 +143,6 @@ Step AdmissionPart::await_admission(const RoutePlan& plan) {
     core_.attempt.choose_again();
     return Step::run(std::move(rollback));
   }
-  if (auto check = lock_holder_.query_if_due()) {
-    core_.attempt.choose_again();
-    return Step::run(std::move(check));
-  }
   if (!awaits_lookup_in_isolation(client_, core_.attempt.target(), plan) ||
       client_.now() >= core_.wait_deadline())
     return Step::AwaitPrimary;

@@ -1,7 +1,6 @@
 // Admission: gives a routed batch its node, or holds the batch until a node may take it.
 #pragma once
 
-#include "child/session/admission/lock_holder_check.h"
 #include "child/session/setup/setup_part.h"
 #include "child/session/statistics/statistics_part.h"
 
@@ -9,12 +8,11 @@ namespace weir::child {
 
 class AdmissionPart {
 public:
-  AdmissionPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared,
-                RoutingPart& routing, SetupPart& setup, StatisticsPart& statistics)
+  AdmissionPart(SessionCore& core, PreparedPart& prepared, RoutingPart& routing, SetupPart& setup,
+                StatisticsPart& statistics)
       : core_(core), client_(core.client), prepared_(prepared.components()),
         routing_(routing.components()), setup_(setup.components()),
-        meter_(statistics.components().meter),
-        lock_holder_(core, tracking.components().effects.pins()) {}
+        meter_(statistics.components().meter) {}
 
   // After Next, the attempt has its node. `is_plain`: ReadPath has routed the batch.
   Step admit(const Batch& batch, const RoutePlan& plan, bool is_plain);
@@ -40,7 +38,6 @@ private:
   RoutingComponents& routing_;
   SetupComponents& setup_;
   const StatementMeter& meter_;
-  LockHolderCheck lock_holder_;
 };
 
 } // namespace weir::child
