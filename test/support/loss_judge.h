@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <optional>
 #include <thread>
 
 #include "test/support/connection.h"
@@ -25,10 +26,14 @@ private:
   static constexpr std::chrono::seconds kPatience{8};
   static constexpr std::chrono::milliseconds kPause{200};
 
+  // The client stays connected. One that leaves before its function has been looked up costs a
+  // server connection, which would happen after each failover.
   void work(const std::stop_token& stop) {
+    std::optional<Connection> client;
     for (int id = 0; !stop.stop_requested(); ++id) {
       std::this_thread::sleep_for(kPause);
-      const Answer written = Connection(proxy_).exec(
+      if (!client || !client->ok()) client.emplace(proxy_);
+      const Answer written = client->exec(
           "INSERT INTO judged VALUES (" + std::to_string(id) + ") RETURNING inet_server_port()");
       if (written.ok()) judge(id, written.value(), stop);
     }
