@@ -1,8 +1,10 @@
 // Random faults and changes of the primary on a ProductionCluster. WEIR_FAULTS=SEED:COUNT sets the
-// seed and their number; by default each kind occurs once. WEIR_PAIR=1 adds a second
-// member. It prints the time without writes.
+// seed and their number; by default each kind occurs once. WEIR_KINDS is a regular expression that
+// selects kinds by their whole name. WEIR_PAIR=1 adds a second member. It prints the time without
+// writes.
 #include <iostream>
 #include <random>
+#include <regex>
 
 #include "test/support/loss_judge.h"
 #include "test/support/production_cluster.h"
@@ -398,6 +400,11 @@ auto all_faults() {
 
 TEST_F(ProductionFaultsTest, no_acknowledged_row_is_lost) {
   auto faults = all_faults();
+  if (const char* set = std::getenv("WEIR_KINDS")) {
+    const std::regex kinds(set);
+    std::erase_if(faults, [&](const auto& fault) { return !std::regex_match(fault.first, kinds); });
+    ASSERT_FALSE(faults.empty()) << "WEIR_KINDS matches no kind of fault";
+  }
   unsigned seed = 1;
   std::size_t count = faults.size();
   if (const char* set = std::getenv("WEIR_FAULTS"))
