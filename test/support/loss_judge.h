@@ -33,8 +33,8 @@ private:
     for (int id = 0; !stop.stop_requested(); ++id) {
       std::this_thread::sleep_for(kPause);
       if (!client || !client->ok()) client.emplace(proxy_);
-      const Answer written = client->exec(
-          "INSERT INTO judged VALUES (" + std::to_string(id) + ") RETURNING inet_server_port()");
+      const Answer written = client->exec("INSERT INTO judged VALUES (" + std::to_string(id) +
+                                          ") RETURNING inet_server_port()");
       if (written.ok()) judge(id, written.value(), stop);
     }
   }
