@@ -215,16 +215,20 @@ class Overload(scale_out.ScaleOut):
                 1000 * times[len(times) * 99 // 100], app.refused]
 
     def rivals(self, case: Case) -> dict[str, Any]:
-        def pgweir(settings: str) -> Any:
-            return self.proxies(peers.PgweirTransaction, 1,
+        def pgweir(settings: str, build: Any = peers.PgweirTransaction) -> Any:
+            return self.proxies(build, 1,
                                 f"admin_users = '{servers.ROLE}'\n"
                                 f"causal_reads = global\n{settings}")[0]
 
+        def each_build(title: str, settings: str) -> dict[str, Any]:
+            return {f"{label}, {title}": pgweir(settings, build)
+                    for label, build in peers.builds().items()}
+
         if case.trouble == "reports":
             return {"Pgpool-II": self.proxies(peers.Pgpool)[0],
-                    "pgweir, defaults": pgweir(""),
+                    **each_build("defaults", ""),
                     "pgweir, reserve 10": pgweir(RESERVE)}
-        rivals = {"pgweir, overload_wait_timeout": pgweir(REFUSING)}
+        rivals = each_build("overload_wait_timeout", REFUSING)
         if case.limit is None:
             rivals["pgweir, the same and reserve 10"] = pgweir(
                 REFUSING + RESERVE)

@@ -155,7 +155,7 @@ def many_children(run):
         "columns: tps in the first second, in the second, later, "
         "and of the temporary table loop as a share of direct"
     )
-    peer = run.peers[-1]
+    peer = run.peers[1]  # this build; PgBouncer comes first
     samples = {}
     for _ in range(ROUNDS):
         direct = run.pgbench(run.cluster, "temp", 20, "-T", "3")[1]
@@ -179,7 +179,7 @@ def many_children(run):
 
 def soak(run, minutes="60"):
     """Any failed transaction or lost client ends it with an error."""
-    peer = run.peers[-1]
+    peer = run.peers[1]  # this build; PgBouncer comes first
     peer.start(16)
     idle = [connect(peer) for _ in range(200)]
     print("minute\ttransactions\tmemory kB\tdescriptors", flush=True)
@@ -243,11 +243,9 @@ def main(arguments):
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     signal.signal(signal.SIGTERM, bench.interrupt)
     folder = bench.make_folder()
+    builds = ",".join(build.name for build in peers.builds().values())
     run = bench.Bench(
-        bench.parse_options(
-            ["--peers", peers.PgweirTransaction.name, "--seconds", "5"]
-        ),
-        folder,
+        bench.parse_options(["--peers", builds, "--seconds", "5"]), folder
     )
     run.cluster.connections = 1300
     workloads.WORKLOADS["temp"] = (
