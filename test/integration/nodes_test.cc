@@ -127,8 +127,15 @@ TEST_F(NodesTest, who_was_refused_reads_there_again) {
     set_rules("host all app all reject\n" + usual);
     super.must("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'");
     expect_soon("all read elsewhere", [&] { return on_node(1) == 0; });
-    expect_soon("it is said", [&] {
+    // A session that has lost its connection draws a node again, so all may have left node 1.
+    const auto is_said = [&] {
       return weir.logged("node 1 does not accept connections of user \"app\" to database \"app\"");
+    };
+    expect_soon("it is said", [&] {
+      if (is_said()) return true;
+      clients.push_back(std::make_unique<Connection>(weir.conninfo()));
+      EXPECT_NE(weir.node_of(*clients.back(), kRead), 1);
+      return false;
     });
     EXPECT_TRUE(weir.logged("pg_hba.conf rejects connection"));
     EXPECT_EQ(shown(weir, 1, "reason"), "") << "the checks are let in";
