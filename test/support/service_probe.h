@@ -12,6 +12,7 @@
 #include <thread>
 
 #include "test/support/connection.h"
+#include "test/support/provoked_events.h"
 
 namespace weir::test {
 
@@ -19,7 +20,9 @@ class ServiceProbe {
 public:
   explicit ServiceProbe(std::string conninfo)
       : conninfo_(std::move(conninfo)),
-        thread_([this](const std::stop_token& stop) { run(stop); }) {}
+        thread_([this](const std::stop_token& stop) { run(stop); }) {
+    provoke("@steady_inserts");
+  }
 
   int served() const { return served_; }
   // The longest time between two writes since the last call, in seconds.
