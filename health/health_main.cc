@@ -253,6 +253,7 @@ private:
       policy.not_following = nodes_seen_.at(id).not_following();
     }
     policy.stall_timeout_ms = 1000 * config_->promote_stall_timeout;
+    policy.node_count = static_cast<int>(config_->backends.size());
     return policy;
   }
 

@@ -281,13 +281,8 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
 
 void NodeWatch::store_replay_obstacle() {
   if (seen_.in_recovery != 1) return;
-  std::vector<shmem::Observation> others;
-  shmem::Observation other;
-  for (int id = 0; id < static_cast<int>(shmem::kMaxNodes); ++id) {
-    if (id != node_ && observations_.read(id, other) && other.in_recovery == 0)
-      others.push_back(other);
-  }
-  const std::string obstacle = replay_obstacle(seen_, others);
+  const std::string obstacle =
+      replay_obstacle(seen_, writable_others(observations_, node_, owner_.policy().node_count));
   seen_.replication.replay_obstacle.assign(obstacle);
   seen_.replication.has_low_parameter = !obstacle.empty() && obstacle != kUnexplainedPause;
 }

@@ -40,6 +40,7 @@ public:
     Milliseconds address_period{0};    // address_check_period; 0: addresses are not followed
     Purpose purpose = Purpose::Any;
     bool not_following = false; // in the node table
+    int node_count = 0;
   };
   struct Owner {
     // As the configuration has it now.

@@ -4,6 +4,18 @@
 
 namespace weir::health {
 
+std::vector<shmem::Observation> writable_others(const shmem::Observations& observations, int node,
+                                                int count) {
+  std::vector<shmem::Observation> found;
+  shmem::Observation seen;
+  for (int id = 0; id < count; ++id) {
+    // A row that was never published is all zeros, which reads as a writable server.
+    if (id != node && observations.read(id, seen) && seen.port != 0 && seen.in_recovery == 0)
+      found.push_back(seen);
+  }
+  return found;
+}
+
 std::string replay_obstacle(const shmem::Observation& standby,
                             std::span<const shmem::Observation> others) {
   const shmem::ReplicationFacts& own = standby.replication;

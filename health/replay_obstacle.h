@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/shmem/observations.h"
 
@@ -11,6 +12,11 @@ namespace weir::health {
 
 inline constexpr std::string_view kUnexplainedPause =
     "has paused its replay, possibly for a parameter that is too low. See its log";
+
+// The last observations of the first `count` nodes, other than `node`, that found a writable
+// server.
+std::vector<shmem::Observation> writable_others(const shmem::Observations& observations, int node,
+                                                int count);
 
 // Completes "node 1 ...", with the remedy. Empty if nothing is wrong. `others` are the last
 // observations of the other nodes, also of those that are down.

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <vector>
 
 namespace weir::health {
@@ -39,6 +40,27 @@ TEST(ReplayObstacle, ComparesTheStandbyWithItsCurrentPrimary) {
     EXPECT_EQ(obstacle.empty(), *expected == '\0') << obstacle;
     EXPECT_NE(obstacle.find(expected), std::string::npos) << obstacle;
   }
+}
+
+// Each check of a standby copies the result, so it must not grow with the size of the table.
+TEST(ReplayObstacle, OnlyObservedServersCountAsWritable) {
+  const auto observations = std::make_unique<shmem::Observations>();
+  const auto publish = [&](int node, std::int8_t in_recovery) {
+    shmem::Observation seen;
+    seen.port = 5432 + node;
+    seen.in_recovery = in_recovery;
+    observations->publish(node, seen);
+  };
+  EXPECT_TRUE(writable_others(*observations, 0, shmem::kMaxNodes).empty());
+  publish(0, 0);
+  publish(1, 1);
+  publish(2, -1);
+  publish(4, 0);
+  EXPECT_EQ(writable_others(*observations, 1, shmem::kMaxNodes).size(), 2U);
+  EXPECT_EQ(writable_others(*observations, 1, 4).size(), 1U);
+  const std::vector<shmem::Observation> others = writable_others(*observations, 0, 5);
+  ASSERT_EQ(others.size(), 1U);
+  EXPECT_EQ(others.front().port, 5436);
 }
 
 } // namespace
