@@ -44,4 +44,7 @@ struct RoutePlan {
   }
 };
 
+// For a batch that runs without a plan. A temporary would clear its inline entries for each read.
+inline const RoutePlan kNoPlan;
+
 } // namespace weir::child

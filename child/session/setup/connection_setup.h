@@ -24,11 +24,12 @@ public:
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The same for a batch that depends only on the settings and the catalog.
   SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
-    if (auto query = definitions_.next_query(backend, batch, {}); query || core_.attempt.node() < 0)
+    if (auto query = definitions_.next_query(backend, batch, kNoPlan);
+        query || core_.attempt.node() < 0)
       return query;
-    if (!sync_.is_current(backend)) plan_prelude(backend, batch, RoutePlan());
+    if (!sync_.is_current(backend)) plan_prelude(backend, batch, kNoPlan);
     if (auto query = sync_.replay(backend, batch)) return query;
-    definitions_.add_guard(backend, batch, {});
+    definitions_.add_guard(backend, batch, kNoPlan);
     return nullptr;
   }
   // next_settings_query() might check the catalog before this statement.
