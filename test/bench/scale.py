@@ -80,6 +80,25 @@ def report(name, samples):
     )
 
 
+def among_idle(
+    run: bench.Bench, peer: peers.Peer, idle_count: int
+) -> tuple[float, float, float, float]:
+    """One round of many_clients() for one peer."""
+    peer.max_clients = 25_000
+    peer.start(16)
+    run.pgbench(peer, "simple", 16, "-T", "1")
+    few = run.timed(peer, "simple", 16)
+    before = footprint(peer)[0]
+    idle = [connect(peer) for _ in range(idle_count)]
+    bytes_each = (footprint(peer)[0] - before) * 1024 / idle_count
+    run.pgbench(peer, "simple", 1000, "-t", "3")
+    many = run.timed(peer, "simple", 1000)
+    for client in idle:
+        client.close()
+    peer.stop()
+    return few[1], many[1], many[3], bytes_each
+
+
 def many_clients(run):
     idle_count = min(
         20_000, resource.getrlimit(resource.RLIMIT_NOFILE)[0] - 1500
@@ -88,25 +107,13 @@ def many_clients(run):
         f"{idle_count} idle clients; columns: CPU us with 16 clients, "
         "with 1,000 active ones, p99 ms, bytes per idle client"
     )
-    for peer in run.peers:
-        peer.max_clients = 25_000
-        peer.start(16)
-        run.pgbench(peer, "simple", 1000, "-T", "3")
-        small = [run.timed(peer, "simple", 16)[1] for _ in range(ROUNDS)]
-        peer.stop()
-        peer.start(16)
-        run.pgbench(peer, "simple", 16, "-T", "1")
-        before = footprint(peer)[0]
-        idle = [connect(peer) for _ in range(idle_count)]
-        each = (footprint(peer)[0] - before) * 1024 / idle_count
-        large = [run.timed(peer, "simple", 1000) for _ in range(ROUNDS)]
-        report(
-            peer.name,
-            [(cpu, one[1], one[3], each) for cpu, one in zip(small, large)],
-        )
-        for client in idle:
-            client.close()
-        peer.stop()
+    # The machine's speed drifts, so each round measures every peer.
+    samples = {peer.name: [] for peer in run.peers}
+    for number in range(ROUNDS):
+        for peer in reversed(run.peers) if number % 2 else run.peers:
+            samples[peer.name].append(among_idle(run, peer, idle_count))
+    for name, rounds in samples.items():
+        report(name, rounds)
 
 
 def take_turns(peer, clients, count):
