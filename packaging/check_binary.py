@@ -48,8 +48,9 @@ def portability_problems(elf: str) -> list[str]:
         newest = NEWEST_VERSIONS.get(family)
         if newest is None or numbers(number) > numbers(newest):
             problems.append(f"needs {symbol} of {version}")
+    required = re.sub(r".* WEAK .*", "", elf)
     problems += [f"needs PQ{name} of a libpq after 13"
-                 for name, _ in NEWER_LIBPQ.findall(elf)]
+                 for name, _ in NEWER_LIBPQ.findall(required)]
     if re.search(r"\((RPATH|RUNPATH)\)", elf):
         problems.append("has a library search path")
     if any(int(alignment, 16) < LARGEST_PAGE for alignment

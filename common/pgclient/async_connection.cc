@@ -3,6 +3,13 @@
 #include "common/base/sqlstate.h"
 #include "common/security/password_request.h"
 
+// The packages must also start with RHEL 9's libpq 13, which lacks these. ServerQuery then sends
+// nothing pipelined.
+#pragma weak PQenterPipelineMode
+#pragma weak PQexitPipelineMode
+#pragma weak PQpipelineStatus
+#pragma weak PQpipelineSync
+
 namespace weir {
 
 void AsyncConnection::close() {

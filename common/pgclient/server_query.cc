@@ -61,7 +61,9 @@ void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
 
 void ServerQuery::ask_prepared(const std::string& sql, Milliseconds limit, Done done) {
   WEIR_CHECK(!busy());
-  if (statement_ == Statement::Lost) return ask(sql, limit, std::move(done));
+  constexpr int kFirstLibpqWithPipelines = 140000;
+  if (statement_ == Statement::Lost || PQlibVersion() < kFirstLibpqWithPipelines)
+    return ask(sql, limit, std::move(done));
   sql_ = sql;
   done_ = std::move(done);
   uses_statement_ = true;

@@ -5,6 +5,8 @@ set -euo pipefail
 check=$(dirname "$0")/../../packaging/check_binary.py
 # ./check --asan has no release build.
 [ ! -e "$1" ] || "$check" "$1"
+# Only ./package links a portable program, but every build calls the same functions of libpq.
+if [ -e "$1" ] && grep 'of a libpq after' <<<"$("$check" --portable "$1" 2>&1)"; then exit 1; fi
 
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
