@@ -19,6 +19,9 @@ KNOWN_FAULTS = {
         Known("migration", "data", "savepoints", "stored 0 times"),
     ],
 }
+# The release fails these clients without any event, which would end the run
+# before its first event. b4f89c3a reads on the primary after DEALLOCATE ALL.
+OMITTED_CLIENTS = {"b4f89c3a": ("housekeeping",)}
 
 
 def missed_faults(release, faults):

@@ -14,7 +14,7 @@ from drivers import DRIVERS, DatabaseError
 from events import EVENTS
 from files import FILES
 from judge import Fault, Judge
-from known_faults import KNOWN_FAULTS, missed_faults
+from known_faults import KNOWN_FAULTS, OMITTED_CLIENTS, missed_faults
 from machine import ROOT, Machine
 from proxies import install
 from report import LogExcerpts, print_faults
@@ -100,7 +100,8 @@ def run(machine, options, events):
         install(machine, options.binary)
     stage = Stage(machine, FILES[options.file], options.control, len(events))
     stage.start(DRIVERS[options.driver](machine),
-                dict(one.split("=", 1) for one in options.set))
+                dict(one.split("=", 1) for one in options.set),
+                OMITTED_CLIENTS.get(options.known_faults, ()))
     judge = Judge(stage, options.patience)
     faults = {"start": run_step("start", stage, judge, judge.verdict)}
     for name, event in {} if faults["start"] else events.items():

@@ -43,7 +43,7 @@ class Stage:
         self.load = Load("strict" if control else file.causal_reads,
                          dict.fromkeys(users, PASSWORD))
 
-    def start(self, connect, settings):
+    def start(self, connect, settings, omitted_clients):
         self.cluster.start()
         self.primary.sql("".join(
             f"CREATE ROLE {user} LOGIN PASSWORD '{password}';"
@@ -65,8 +65,9 @@ class Stage:
         self.machine.callback(self.load.stop)
         for number, port in enumerate(self.ports):
             for name, client in CLIENTS.items():
-                self.load.add(name + (f"_{number}" if number else ""),
-                              client, connect, port)
+                if name not in omitted_clients:
+                    self.load.add(name + (f"_{number}" if number else ""),
+                                  client, connect, port)
 
     @property
     def ports(self):
