@@ -24,9 +24,9 @@ TimeVerdict judge_time(const TimeState& state, const TimeLimits& limits, Monoton
   using Phase = TimeState::Phase;
   // The first limit that is over counts, else the earliest of those to come.
   TimeVerdict verdict;
-  const auto judge = [&](TimeOver what, Milliseconds limit, Monotonic since) {
-    if (limit.count() <= 0 || verdict.over != TimeOver::Nothing) return;
-    verdict.next = std::min<Monotonic>(verdict.next, since + limit);
+  const auto judge = [&](TimeOver what, Milliseconds limit, std::optional<Monotonic> since) {
+    if (limit.count() <= 0 || !since || verdict.over != TimeOver::Nothing) return;
+    verdict.next = std::min<Monotonic>(verdict.next, *since + limit);
     if (verdict.next <= now) verdict = {what, now};
   };
   if (state.phase == Phase::Running) judge(TimeOver::Query, limits.query, state.query_since);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 #include <string_view>
 
 #include "child/state/server_timeouts.h"
@@ -34,10 +35,11 @@ struct TimeState {
   enum class Phase { Idle, Waiting, Running } phase = Phase::Idle;
   bool in_transaction = false; // as the client was last told
   bool notified = false;       // it knows that it waits
-  Monotonic query_since{};     // since it asked; with Waiting and Running
-  // since the first query of the transaction; with in_transaction and Running
-  Monotonic transaction_since{};
-  Monotonic active_at{}; // when the client was last heard or answered
+  // A limit does not apply without its start time. A session can be Running without either of
+  // these, while pgweir runs a query of its own after the client's.
+  std::optional<Monotonic> query_since{};       // of the unanswered request
+  std::optional<Monotonic> transaction_since{}; // of its transaction's first request
+  Monotonic active_at{};                        // when the client was last heard or answered
   // all of an unfinished batch is answered: to the server that is an idle transaction
   bool awaits_sync = false;
 };

@@ -66,7 +66,7 @@ struct SessionCore {
                                   : client.as_server_loss(std::move(error));
   }
   // These two are of the current batch.
-  bool has_waited(Milliseconds limit) const { return client.now() - timers.query_since() >= limit; }
+  bool has_waited(Milliseconds limit) const { return timers.query_age() >= limit; }
   Monotonic wait_deadline() {
     return attempt.deadline(client.now(), client.login->limits.query_wait);
   }

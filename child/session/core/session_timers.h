@@ -33,9 +33,9 @@ public:
 
   void on_activity(Monotonic now) { times_.active_at = now; }
   void on_query(Monotonic now) {
-    if (times_.query_since != Monotonic{}) return;
+    if (times_.query_since) return;
     times_.query_since = now;
-    if (times_.transaction_since == Monotonic{}) times_.transaction_since = now;
+    if (!times_.transaction_since) times_.transaction_since = now;
   }
   // A request can end one transaction and begin the next, as COMMIT AND CHAIN does.
   void on_completed(const parser::Statement& statement) {
@@ -44,13 +44,17 @@ public:
   }
   // In a pipeline, the next query starts now.
   void on_ready(Monotonic now) {
-    times_.query_since = exchange_.idle() ? Monotonic{} : now;
+    times_.query_since = exchange_.idle() ? std::nullopt : std::optional(now);
     if (transaction_.idle()) times_.transaction_since = times_.query_since;
     if (exchange_.idle()) times_.active_at = now;
     times_.notified = false;
   }
   Monotonic active_at() const { return times_.active_at; }
-  Monotonic query_since() const { return times_.query_since; }
+  std::optional<Monotonic> query_since() const { return times_.query_since; }
+  // Zero if no request is unanswered.
+  Monotonic::duration query_age() const {
+    return client_.now() - times_.query_since.value_or(client_.now());
+  }
   Monotonic idle_until() const {
     return judge_time({.active_at = active_at()}, limits(), Monotonic{}).next;
   }
@@ -58,7 +62,7 @@ public:
   // Returns TimeOver::NotifyWaiting once for each query.
   TimeVerdict check(TimeState::Phase phase, Monotonic now) {
     using enum TimeState::Phase;
-    times_.phase = phase == Idle && query_since() != Monotonic{} ? Running : phase;
+    times_.phase = phase == Idle && times_.query_since ? Running : phase;
     times_.in_transaction = !transaction_.idle();
     times_.awaits_sync = phase == Running && exchange_.idle() && exchange_.replies().unsynced();
     const TimeVerdict verdict = judge_time(times_, limits(), now);

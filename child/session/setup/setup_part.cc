@@ -117,9 +117,8 @@ Step SetupPart::await_visibility(Backend& primary) {
         sqlstate::kSerializationFailure,
         "query_wait_timeout: the primary does not show a commit that the transaction may have read",
         "That commit is probably waiting for a synchronous standby.", "Retry the transaction."));
-  const auto pause =
-      std::clamp<Monotonic::duration>((client_.now() - core_.timers.query_since()) / 4,
-                                      std::chrono::microseconds(300), Milliseconds(50));
+  const auto pause = std::clamp<Monotonic::duration>(
+      core_.timers.query_age() / 4, std::chrono::microseconds(300), Milliseconds(50));
   return routing_.replay_wait.sleep(monotonic_microseconds(client_.now() + pause));
 }
 

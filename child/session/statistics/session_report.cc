@@ -151,8 +151,7 @@ admin::Activity SessionReport::activity() const {
   if (core_.client.login == nullptr) return now;
   const parser::Digest* digest = current_digest();
   if (digest == nullptr && core_.transaction.idle()) return now;
-  const Monotonic since = core_.timers.query_since();
-  now.age_us = microseconds_since(since != Monotonic{} ? since : core_.timers.active_at());
+  now.age_us = microseconds_since(core_.timers.query_since().value_or(core_.timers.active_at()));
   if (digest == nullptr) {
     now.state = "idle in transaction";
     now.node = core_.transaction.node();

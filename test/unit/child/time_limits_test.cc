@@ -92,6 +92,12 @@ TEST(TimeLimits, whose_time_is_over) {
   }
 }
 
+TEST(TimeLimits, no_limit_applies_without_its_start) {
+  const Monotonic now = Monotonic{} + seconds(1000);
+  for (const Phase phase : {Phase::Waiting, Phase::Running})
+    EXPECT_EQ(judge_time({.phase = phase}, limits_of(5, 5, 5, 0, 0), now).next, Monotonic::max());
+}
+
 TEST(TimeLimits, who_waits_is_told_once) {
   const Monotonic now = Monotonic{} + seconds(1000);
   TimeState state;
