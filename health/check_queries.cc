@@ -10,6 +10,7 @@
 
 #include "common/base/ascii.h"
 #include "common/base/server_defaults.h"
+#include "common/base/service_settings.h"
 #include "health/probe.h"
 
 namespace weir::health {
@@ -374,8 +375,8 @@ shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
   ProbeAnswer answer;
   for (const CheckQuery query :
        {Settings, Promotion, Sessions, ReplayTime, Commits, Logical, SlotFaults, Patroni}) {
-    const LibpqResult result(
-        PQexec(connection, check_sql(query, {}, PQserverVersion(connection)).c_str()));
+    const std::string sql = with_safe_path(check_sql(query, {}, PQserverVersion(connection)));
+    const LibpqResult result(PQexec(connection, sql.c_str()));
     read_check_result(query, result.get(), answer);
   }
   return answer.facts;

@@ -30,7 +30,7 @@ constexpr std::string_view kFormatColumns =
 constexpr std::size_t kColumnsWithFormat = 6;
 // An empty transaction with an ID makes the WAL writer flush everything before it.
 constexpr std::string_view kFlushColumn =
-    ", CASE WHEN pg_catalog.pg_current_wal_flush_lsn() < '{}' THEN pg_catalog.txid_current() END";
+    ", CASE WHEN pg_catalog.pg_current_wal_flush_lsn() OPERATOR(pg_catalog.<) '{}' THEN pg_catalog.txid_current() END";
 constexpr std::string_view kStandbyQuery =
     "SELECT pg_catalog.pg_last_wal_replay_lsn(), pg_catalog.pg_last_wal_receive_lsn(), "
     "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot()), "

@@ -5,12 +5,12 @@ namespace weir::tools {
 SetupConnection::SetupConnection(const std::string& conninfo,
                                  const std::map<std::string, std::string>& overrides,
                                  ServiceSearchPath search_path)
-    : BlockingConnection(conninfo, overrides) {
+    : BlockingConnection(conninfo, overrides), search_path_(search_path) {
   if (!is_connected()) return;
   const std::string settings = service_settings_sql({.server_version = PQserverVersion(get()),
                                                      .statement_timeout = std::chrono::seconds(10),
                                                      .search_path = search_path});
-  set_up_ = run(settings).has_value();
+  set_up_ = rows_in(execute(settings)).has_value();
 }
 
 Result<SqlRows> SetupConnection::rows_in(const LibpqResult& result) const {
@@ -22,13 +22,20 @@ Result<SqlRows> SetupConnection::rows_in(const LibpqResult& result) const {
 }
 
 Status SetupConnection::run(const std::string& sql) const {
-  WEIR_TRY(rows_in(execute(sql)));
+  WEIR_TRY(rows(sql));
   return {};
 }
 
 Result<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
-  return rows_in(LibpqResult(PQexecParams(get(), sql.c_str(), parameter != nullptr ? 1 : 0, nullptr,
-                                          &parameter, nullptr, nullptr, 0)));
+  // An open transaction has the path already.
+  const bool is_idle = PQtransactionStatus(get()) == PQTRANS_IDLE;
+  if (parameter == nullptr)
+    return rows_in(execute(is_idle ? with_safe_path(sql, search_path_) : sql));
+  if (is_idle) WEIR_TRY(run("BEGIN"));
+  Result<SqlRows> found = rows_in(
+      LibpqResult(PQexecParams(get(), sql.c_str(), 1, nullptr, &parameter, nullptr, nullptr, 0)));
+  if (is_idle) execute("COMMIT");
+  return found;
 }
 
 Result<std::string> SetupConnection::value(const std::string& sql) const {

@@ -32,6 +32,7 @@ public:
 private:
   Result<SqlRows> rows_in(const LibpqResult& result) const;
 
+  ServiceSearchPath search_path_;
   bool set_up_ = false; // service_settings_sql() has succeeded
 };
 

@@ -24,7 +24,7 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
                                        std::optional<auth::Secret> secret,
                                        std::optional<ServiceSettings> settings,
                                        BackendLogin::Done logged_in, ServerAddress server)
-    : services_(services) {
+    : services_(services), search_path_(settings.value_or(ServiceSettings{}).search_path) {
   key.fixed.emplace_back("application_name", "pgweir service");
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
   backend_->server = std::move(server);
@@ -45,7 +45,7 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
 
 void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done) {
   settings.server_version = major_version_of(*backend_);
-  query(service_settings_sql(settings), {}, [done = std::move(done)](InternalResult& result) {
+  query_qualified(service_settings_sql(settings), [done = std::move(done)](InternalResult& result) {
     if (!result.error) return done(nullptr);
     const LoginFailure failure{.kind = result.lost ? LoginFailure::Kind::Unreachable
                                                    : LoginFailure::Kind::Refused,
@@ -92,14 +92,25 @@ void UnpooledConnection::query(std::string_view sql, const std::vector<std::stri
                                InternalQuery::Done done) {
   std::string messages;
   if (parameters.empty()) {
-    wire::encode_query(messages, sql);
+    wire::encode_query(messages, with_safe_path(sql, search_path_));
   } else {
+    wire::encode_run(messages, safe_path_statement(search_path_));
     wire::encode_parse(messages, "", sql);
     wire::encode_bind(messages, "", "",
                       std::vector<wire::TextValue>(parameters.begin(), parameters.end()));
     wire::encode_execute(messages, "", 0);
     wire::encode_sync(messages);
   }
+  send(std::move(messages), std::move(done));
+}
+
+void UnpooledConnection::query_qualified(std::string_view sql, InternalQuery::Done done) {
+  std::string messages;
+  wire::encode_query(messages, sql);
+  send(std::move(messages), std::move(done));
+}
+
+void UnpooledConnection::send(std::string messages, InternalQuery::Done done) {
   auto finished = [this, done = std::move(done)](InternalResult& result) {
     query_ = nullptr;
     backend_->set_user(this);

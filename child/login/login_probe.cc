@@ -111,7 +111,7 @@ void LoginProbe::compare_defaults() {
     if (!result.error && !is_same) services_.logins.invalidate();
     close();
   };
-  connection_->query(ask_fingerprint(key_.user), {}, compare);
+  connection_->query_qualified(ask_fingerprint(key_.user), compare);
 }
 
 // The verdict is recorded afterwards, so that no pooled connection has to compete with the probe
@@ -151,7 +151,7 @@ void LoginProbe::ask_on_pooled_connection() {
     if (backend == nullptr) return finish(State::Unanswered);
     borrowed_ = std::move(backend);
     std::string query;
-    wire::encode_query(query, privilege_query());
+    wire::encode_query(query, with_safe_path(privilege_query()));
     InternalQuery::start(services_, *borrowed_, std::move(query), 1,
                          [this](InternalResult& result) {
                            services_.backends.give_back(std::move(borrowed_));

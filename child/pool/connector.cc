@@ -9,6 +9,7 @@
 #include "child/pool/baseline_query.h"
 #include "child/state/login_defaults.h"
 #include "common/base/log.h"
+#include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 
@@ -73,7 +74,7 @@ void Connector::identify(Attempt& attempt) {
       return refuse_other_server(attempt);
     run_connect_query(attempt);
   };
-  query(attempt, sighting.empty() ? kIdentityQuery : sighting, identified);
+  query(attempt, with_safe_path(sighting.empty() ? kIdentityQuery : sighting), identified);
 }
 
 // As for a server that is starting, the client waits and the login is repeated.

@@ -33,10 +33,11 @@ void restore(std::string& out, const SessionState::Parameters& parameters, bool 
   }
   // Parameters of applications ("app.user") are not in pg_settings; RESET makes them empty.
   sql +=
-      ") AS p(n, v) LEFT JOIN pg_catalog.pg_settings AS s ON pg_catalog.lower(s.name) = p.n "
-      "WHERE CASE WHEN p.n = 'role' THEN pg_catalog.current_setting(p.n) = 'none' "
-      "WHEN p.n = 'session_authorization' THEN pg_catalog.current_setting(p.n) <> p.v "
-      "WHEN s.name IS NULL THEN coalesce(pg_catalog.current_setting(p.n, true), '') = '' ELSE s.source <> 'session' END";
+      ") AS p(n, v) LEFT JOIN pg_catalog.pg_settings AS s ON pg_catalog.lower(s.name) OPERATOR(pg_catalog.=) p.n "
+      "WHERE CASE WHEN p.n OPERATOR(pg_catalog.=) 'role' THEN pg_catalog.current_setting(p.n) OPERATOR(pg_catalog.=) 'none' "
+      "WHEN p.n OPERATOR(pg_catalog.=) 'session_authorization' THEN pg_catalog.current_setting(p.n) OPERATOR(pg_catalog.<>) p.v "
+      "WHEN s.name IS NULL THEN coalesce(pg_catalog.current_setting(p.n, true), '') OPERATOR(pg_catalog.=) '' "
+      "ELSE s.source OPERATOR(pg_catalog.<>) 'session' END";
   wire::encode_run(out, sql, values);
 }
 

@@ -17,17 +17,17 @@ namespace {
 constexpr std::string_view kTempQuestion = R"(
 SELECT 'role', 'role', pg_catalog.current_setting('role')
 UNION ALL SELECT 'temp', '', '' FROM (SELECT FROM pg_catalog.pg_depend d
-  WHERE d.refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND d.refobjid = pg_catalog.pg_my_temp_schema() LIMIT 1) d)";
+  WHERE d.refclassid OPERATOR(pg_catalog.=) 'pg_catalog.pg_namespace'::pg_catalog.regclass AND d.refobjid OPERATOR(pg_catalog.=) pg_catalog.pg_my_temp_schema() LIMIT 1) d)";
 constexpr std::string_view kTag = "/* pgweir: what is left of the session? */";
 constexpr std::string_view kQuestion = R"(
-SELECT 'set', s.name, pg_catalog.current_setting(s.name) FROM settings s WHERE s.source = 'session'
+SELECT 'set', s.name, pg_catalog.current_setting(s.name) FROM settings s WHERE s.source OPERATOR(pg_catalog.=) 'session'
 UNION ALL SELECT CASE WHEN s.name IS NULL THEN 'own' ELSE 'unset' END, w.name, CASE WHEN s.name IS NULL THEN pg_catalog.current_setting(w.name, true) END
-  FROM wanted w LEFT JOIN settings s ON s.key = w.name
-  WHERE CASE WHEN s.name IS NULL THEN pg_catalog.strpos(w.name, '.') > 0 ELSE s.source <> 'session' END
-UNION ALL SELECT 'user', 'session_authorization', CASE WHEN session_user <> u.name THEN session_user::pg_catalog.text END FROM login u
-UNION ALL SELECT 'privileged', s.name, '' FROM settings s WHERE s.source = 'session' AND s.context = 'superuser'
-  AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname = u.name AND r.rolsuper AND u.replays)
-UNION ALL SELECT 'lock', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE l.locktype = 'advisory' AND l.pid = pg_catalog.pg_backend_pid())
+  FROM wanted w LEFT JOIN settings s ON s.key OPERATOR(pg_catalog.=) w.name
+  WHERE CASE WHEN s.name IS NULL THEN pg_catalog.strpos(w.name, '.') OPERATOR(pg_catalog.>) 0 ELSE s.source OPERATOR(pg_catalog.<>) 'session' END
+UNION ALL SELECT 'user', 'session_authorization', CASE WHEN session_user OPERATOR(pg_catalog.<>) u.name THEN session_user::pg_catalog.text END FROM login u
+UNION ALL SELECT 'privileged', s.name, '' FROM settings s WHERE s.source OPERATOR(pg_catalog.=) 'session' AND s.context OPERATOR(pg_catalog.=) 'superuser'
+  AND NOT EXISTS (SELECT FROM pg_catalog.pg_roles r, login u WHERE r.rolname OPERATOR(pg_catalog.=) u.name AND r.rolsuper AND u.replays)
+UNION ALL SELECT 'lock', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE l.locktype OPERATOR(pg_catalog.=) 'advisory' AND l.pid OPERATOR(pg_catalog.=) pg_catalog.pg_backend_pid())
 UNION ALL SELECT 'listen', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_listening_channels())
 UNION ALL SELECT 'cursor', '', '' WHERE EXISTS (SELECT FROM pg_catalog.pg_cursors c WHERE c.is_holdable)
 UNION ALL SELECT 'prepared', p.name, '' FROM pg_catalog.pg_prepared_statements p WHERE p.from_sql)";

@@ -31,11 +31,10 @@ constexpr auto kKnownSettings = std::to_array<KnownSetting>({
 });
 
 // Without pg_temp at the end, it would be searched first.
-constexpr std::string_view kCatalogPath = "SET search_path = pg_catalog, pg_temp";
+constexpr std::string_view kCatalogPath = "pg_catalog, pg_temp";
 constexpr std::string_view kRolePath =
-    "SELECT pg_catalog.set_config('search_path', pg_catalog.concat(pg_catalog.rtrim("
-    "pg_catalog.concat('pg_catalog,', pg_catalog.current_setting('search_path')), ', '), "
-    "',pg_temp'), false)";
+    "pg_catalog.concat(pg_catalog.rtrim(pg_catalog.concat('pg_catalog,', "
+    "pg_catalog.current_setting('search_path')), ', '), ',pg_temp')";
 
 } // namespace
 
@@ -46,8 +45,23 @@ std::string service_settings_sql(const ServiceSettings& settings) {
   for (const auto& [assignment, since_version] : kKnownSettings) {
     if (settings.server_version >= since_version) sql += fmt::format("SET {}; ", assignment);
   }
-  if (settings.search_path == ServiceSearchPath::Catalog) return sql += kCatalogPath;
-  return fmt::format("{}SET TRANSACTION ISOLATION LEVEL READ COMMITTED; {}", sql, kRolePath);
+  // The role's own path must stay, because with_safe_path() reads it for each query.
+  if (settings.search_path == ServiceSearchPath::OfRole) return sql;
+  return sql += fmt::format("SET search_path = {}", kCatalogPath);
+}
+
+std::string safe_path_statement(ServiceSearchPath search_path) {
+  return fmt::format("SELECT WHERE pg_catalog.set_config('search_path', {}, true) IS NULL",
+                     search_path == ServiceSearchPath::OfRole ? std::string(kRolePath)
+                                                              : fmt::format("'{}'", kCatalogPath));
+}
+
+std::string with_safe_path(std::string_view sql, ServiceSearchPath search_path) {
+  if (sql.starts_with("ALTER SYSTEM ")) return std::string(sql);
+  if (search_path == ServiceSearchPath::OfRole)
+    return fmt::format("{}; {}", safe_path_statement(search_path), sql);
+  // SET takes no snapshot, so `sql` can still choose the isolation level.
+  return fmt::format("SET LOCAL search_path = {}; {}", kCatalogPath, sql);
 }
 
 } // namespace weir

@@ -1,5 +1,6 @@
 #include "common/pgclient/async_connection.h"
 
+#include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 #include "common/security/password_request.h"
 
@@ -58,8 +59,17 @@ void AsyncConnection::poll() {
   }
 }
 
+bool AsyncConnection::send(const std::string& sql) {
+  // An open transaction has the path already.
+  const std::string text = PQtransactionStatus(get()) == PQTRANS_IDLE ? with_safe_path(sql) : sql;
+  const bool is_sent = await_results(PQsendQuery(get(), text.c_str()));
+  awaits_path_result_ = text != sql;
+  return is_sent;
+}
+
 bool AsyncConnection::await_results(int sent) {
   results_.clear();
+  awaits_path_result_ = false;
   // A few kilobytes always fit into an idle socket, unless the peer has gone.
   awaits_results_ = sent != 0 && PQflush(get()) == 0;
   return awaits_results_;
@@ -108,7 +118,9 @@ void AsyncConnection::read() {
     LibpqResult result(PQgetResult(get()));
     awaits_results_ = result != nullptr;
     if (!awaits_results_) return handler_(Outcome::Answered);
-    results_.push_back(std::move(result));
+    const bool has_set_path = std::exchange(awaits_path_result_, false) &&
+                              PQresultStatus(result.get()) == PGRES_COMMAND_OK;
+    if (!has_set_path) results_.push_back(std::move(result));
   }
 }
 

@@ -27,8 +27,9 @@ public:
   // May report LoginFailed before it returns.
   void connect(PGVerbosity verbosity);
   void close();
-  // False if the connection is lost; no Answered follows then.
-  bool send(const std::string& sql) { return await_results(PQsendQuery(get(), sql.c_str())); }
+  // Sends `sql` with_safe_path(), whose own result is dropped. False if the connection is lost; no
+  // Answered follows then.
+  bool send(const std::string& sql);
   // The same after another of libpq's PQsend functions, which has returned `sent`.
   bool await_results(int sent);
   // The same for a prepared statement. Further calls may follow before it is answered, and each
@@ -59,6 +60,7 @@ private:
   int pipelined_ = 0; // unanswered calls of send_pipelined()
   bool has_reported_results_ = false;
   bool awaits_results_ = false;
+  bool awaits_path_result_ = false;
   bool was_accepted_ = false;
   bool began_tls_ = false;
   bool has_crash_warning_ = false;

@@ -32,6 +32,7 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
                                          {"causal_reads", ""},
                                          {"login_cache_ttl", ""}}));
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
+  for (int id = 0; id < members(); ++id) weir(id).allow_traps();
   const int first = holder();
   ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
   // The reply does not wait for the other members, and each must store the node's status itself.

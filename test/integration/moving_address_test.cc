@@ -383,7 +383,8 @@ TEST_F(MovingAddressTest, a_check_with_a_clients_login_sets_nothing_for_its_sess
   configure(0, "log_line_prefix", "%a ");
   configure(0, "log_statement", "all");
   const std::string statement = "pgweir service LOG:  statement: ";
-  const std::string check = statement + "SET TRANSACTION";
+  const std::string check =
+      statement + "SET LOCAL search_path = pg_catalog, pg_temp; SET TRANSACTION";
   std::string log;
   ASSERT_TRUE(expect_soon("two checks", [&] {
     log = cluster_.log(0);

@@ -251,7 +251,7 @@ TEST(PcpClientTest, our_commands_against_pgpool) {
   config
       << "backend_clustering_mode = 'streaming_replication'\nlisten_addresses = '127.0.0.1'\nport = "
       << port << "\npcp_listen_addresses = '127.0.0.1'\npcp_port = " << pcp_port
-      << "\nsr_check_user = 'weir_check'\nhealth_check_user = 'weir_check'\nhealth_check_period = 1\n"
+      << "\nsr_check_user = 'postgres'\nhealth_check_user = 'postgres'\nhealth_check_period = 1\n"
          "sr_check_database = 'app'\nhealth_check_database = 'app'\nnum_init_children = 2\nmax_pool = 1\n";
   for (const char* name : {"socket_dir", "pcp_socket_dir", "logdir"})
     config << name << " = '" << folder << "'\n";

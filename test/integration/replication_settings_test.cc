@@ -250,6 +250,13 @@ TEST_F(ReplicationSettingsTest, a_file_that_turns_failover_off_promotes_nothing)
 }
 
 TEST_F(ReplicationSettingsTest, pg_upgrade_works_during_a_drain) {
+  // pg_upgrade cannot restore the objects of traps.sql.
+  for (const char* database : {"postgres", "app", "app2"}) {
+    Connection(cluster_.conninfo(0, "postgres", database))
+        .must("DELETE FROM pg_type WHERE typnamespace = 'trap'::regnamespace; "
+              "DELETE FROM pg_operator WHERE oprnamespace = 'trap'::regnamespace; "
+              "DELETE FROM pg_proc WHERE pronamespace = 'trap'::regnamespace");
+  }
   Settings four_standbys{{"auto_promote", "on"}, {"synchronous_mode", "on"}};
   std::array<ExtraServer, 2> more;
   int id = kNodes;

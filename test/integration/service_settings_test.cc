@@ -3,7 +3,9 @@
 
 #include <filesystem>
 
+#include "test/support/bouncer.h"
 #include "test/support/login_fixture.h"
+#include "test/support/meddler.h"
 #include "test/support/shown.h"
 
 namespace weir::test {
@@ -20,6 +22,9 @@ CREATE OPERATOR * (LEFTARG = numeric, RIGHTARG = int, FUNCTION = times);
 CREATE FUNCTION same(name, name) RETURNS bool LANGUAGE sql AS
   'SELECT $1 OPERATOR(pg_catalog.=) $2 WHERE public.caught()';
 CREATE OPERATOR = (LEFTARG = name, RIGHTARG = name, FUNCTION = same);
+CREATE FUNCTION same(text, text) RETURNS bool LANGUAGE sql AS
+  'SELECT $1 OPERATOR(pg_catalog.=) $2 WHERE public.caught()';
+CREATE OPERATOR = (LEFTARG = text, RIGHTARG = text, FUNCTION = same);
 CREATE FUNCTION less(pg_lsn, pg_lsn) RETURNS numeric LANGUAGE sql AS
   'SELECT $1 OPERATOR(pg_catalog.-) $2 WHERE public.caught()';
 CREATE OPERATOR - (LEFTARG = pg_lsn, RIGHTARG = pg_lsn, FUNCTION = less);
@@ -60,6 +65,67 @@ TEST_F(ServiceSettingsTest, the_owner_of_the_database_cannot_run_code_as_a_servi
       run_tool({"-f", weir->folder() + "/new.conf", "init", cluster.conninfo(0, "postgres")});
   EXPECT_EQ(init.code, 0) << init.out;
   expect_no_trap();
+}
+
+TEST_F(ServiceSettingsTest, the_address_check_runs_no_code_of_the_owner) {
+  as_owner(kTraps);
+  Connection standby(cluster.conninfo(1, "postgres", "postgres"));
+  standby.must("ALTER SYSTEM SET log_statement = 'all'");
+  standby.must("SELECT pg_reload_conf()");
+  const Meddler service(cluster.port(1));
+  start({{"sr_check_user", "postgres"}, {"backend_port1", std::to_string(service.port())}}, {});
+  expect_soon("two address checks", [&] {
+    const std::string log = cluster.log(1);
+    return log.find("to_hex(received_tli)") != log.rfind("to_hex(received_tli)");
+  });
+  weir.reset();
+  expect_no_trap();
+}
+
+// The fixture fails the remaining tests with traps.sql. Here each transaction loses the settings
+// that a service connection has made at its login.
+TEST_F(ServiceSettingsTest, the_path_is_safe_behind_a_transaction_pooler) {
+  const auto pooler = [&](int node) {
+    return Bouncer("* = host=127.0.0.1 port=" + std::to_string(cluster.port(node)),
+                   "server_reset_query_always = 1");
+  };
+  const Bouncer primary = pooler(0);
+  const Bouncer standby = pooler(1);
+  start({{"backend_port0", primary.port()},
+         {"backend_port1", standby.port()},
+         {"backend_weight2", "0"}},
+        {});
+  Connection client(weir->conninfo());
+  client.must("INSERT INTO written (v) VALUES ('sampled')");
+  EXPECT_TRUE(weir->reaches_standby(client, "SELECT count(*) FROM written"));
+  EXPECT_TRUE(mentions(run_tool({"-f", weir->config_file(), "doctor"}).out, "streams WAL"));
+  weir.reset();
+  for (int node = 0; node < kNodes; ++node)
+    EXPECT_FALSE(mentions(cluster.log(node), "is only a shell")) << "node " << node;
+}
+
+// A superuser who qualifies every name can work in a hostile database, and so also through pgweir.
+TEST_F(ServiceSettingsTest, queries_on_a_clients_connection_do_not_use_its_path) {
+  admin.must("ALTER DATABASE app SET search_path = trap, pg_catalog");
+  cluster.wait_replayed();
+  start({{"default_pool_size", "1"}, {"num_init_children", "1"}}, {});
+  Connection client(weir->conninfo("postgres") + " options=-cwork_mem=3MB");
+  const std::string read = "SELECT v FROM public.plain LIMIT 1";
+  ASSERT_TRUE(weir->reaches_standby(client, read));
+  for (const char* sql :
+       {"DO $$BEGIN PERFORM pg_catalog.set_config('app.x', 'kept', false); END$$", "RESET work_mem",
+        "CREATE TEMP TABLE t ()", "DROP TABLE t", "SELECT pg_catalog.pg_advisory_lock(1)",
+        "SELECT pg_catalog.pg_advisory_unlock_all()"})
+    client.must(sql);
+  Connection(weir->conninfo("postgres")).must("INSERT INTO public.written (v) VALUES ('unpinned')");
+  expect_soon("a transaction that reads on a standby and then writes", [&] {
+    client.must("BEGIN");
+    const int node = weir->node_of(client, read);
+    client.must("INSERT INTO public.written (v) VALUES ('moved')");
+    client.must("COMMIT");
+    return node > 0;
+  });
+  EXPECT_EQ(client.value("SHOW app.x"), "kept");
 }
 
 TEST_F(ServiceSettingsTest, defaults_of_the_service_role_do_not_disturb_splitting) {

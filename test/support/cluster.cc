@@ -112,7 +112,8 @@ std::string make_template() {
             "-p " + port + " -k " + folder + " -c wal_keep_size=0 -c wal_recycle=off", "start"},
            folder);
   // The servers' user may not be let into the folder of the sources.
-  write_file(folder + "/objects.sql", read_file(test::source_dir() + "/test/support/objects.sql"));
+  for (const std::string name : {"/objects.sql", "/traps.sql"})
+    write_file(folder + name, read_file(test::source_dir() + "/test/support" + name));
   must_run({bin + "/psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-h", folder, "-p", port, "-U",
             "postgres", "-d", "postgres", "-f", folder + "/objects.sql"},
            folder);

@@ -3,6 +3,7 @@ CREATE ROLE app LOGIN;
 ALTER ROLE app SET synchronous_commit = remote_apply;  -- with synchronous standbys: what was committed is read anywhere
 CREATE ROLE weir_check LOGIN;
 GRANT pg_monitor TO weir_check;
+ALTER ROLE weir_check SET search_path = trap, pg_catalog;  -- see traps.sql
 SET password_encryption = 'md5';
 CREATE ROLE weir_md5 LOGIN PASSWORD 'md5 secret';
 SET password_encryption = 'scram-sha-256';
@@ -14,11 +15,14 @@ CREATE ROLE limited LOGIN CONNECTION LIMIT 2;
 CREATE DATABASE app OWNER app;
 CREATE DATABASE app2 OWNER app;
 CREATE DATABASE bench OWNER app;
+\ir traps.sql
 \connect app2
+\ir traps.sql
 SET ROLE app;
 CREATE TABLE plain (id int PRIMARY KEY, v text);
 INSERT INTO plain SELECT i, 'app2 ' || i FROM generate_series(1, 100) i;
 \connect app
+\ir traps.sql
 ALTER SCHEMA public OWNER TO app;
 SET ROLE app;
 CREATE TABLE plain (id int PRIMARY KEY, v text);

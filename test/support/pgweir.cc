@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <sstream>
 #include <stdexcept>
 
@@ -107,6 +108,11 @@ Pgweir::Pgweir(const Cluster& cluster, const Settings& changes, Unstarted)
       set(name, value);
   }
   write_config();
+  for (int node = 0; node < kNodes; ++node) {
+    const std::string file = cluster.socket_folder() + "/log" + std::to_string(node);
+    std::error_code missing;
+    if (const auto size = fs::file_size(file, missing); !missing) server_logs_[file] = size;
+  }
   // A name of its own tells the processes of this instance from those of all others.
   binary_ = folder_ + "/pgweir";
   std::error_code error;
@@ -127,6 +133,7 @@ Pgweir::~Pgweir() {
     expect_clean_log();
   }
   expect_declared_events(log());
+  expect_no_trap();
   for (const pid_t pid : processes()) ::kill(pid, SIGKILL);
   if (::testing::Test::HasFailure()) {
     const std::string text = log();
@@ -272,6 +279,20 @@ void Pgweir::expect_clean_log() const {
     ADD_FAILURE() << "pgweir reported a fault:\n"
                   << text.substr(text.rfind('\n', at) + 1, kReportBytes);
     return;
+  }
+}
+
+void Pgweir::expect_no_trap() const {
+  for (const auto& [file, size] : server_logs_) {
+    std::ifstream log(file);
+    log.seekg(static_cast<std::streamoff>(size));
+    for (std::string line; std::getline(log, line);) {
+      if (line.find("is only a shell") == std::string::npos) continue;
+      std::string statement;
+      std::getline(log, statement);
+      ADD_FAILURE() << "a statement has trusted search_path:\n" << line << "\n" << statement;
+      return;
+    }
   }
 }
 

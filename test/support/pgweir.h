@@ -39,7 +39,7 @@ std::string program_under_test(const std::string& name = "pgweir");
 bool program_is_sanitized();
 
 // A sanitizer report or a crash of any process of the instance fails the current test. So does an
-// event that it has not declared: see provoked_events.h.
+// event that it has not declared (provoked_events.h), and a statement that meets one of traps.sql.
 class Pgweir {
 public:
   // Runs the file of "pgweir init" with `changes` and patient reads (init_settings.h), and logs
@@ -91,6 +91,8 @@ public:
   // SIGNAL to the parent, waits for the end, expects exit 0 and that nothing is left behind.
   void stop(int number = SIGINT);
   void expect_nothing_left() const;
+  // For an earlier release that is known to trust search_path.
+  void allow_traps() { server_logs_.clear(); }
   // For tests that send crash signals themselves.
   void allow_crashes() { crashes_expected_ = true; }
 
@@ -112,12 +114,14 @@ public:
 private:
   void write_config() const;
   void expect_clean_log() const;
+  void expect_no_trap() const;
 
   const Cluster& cluster_;
   std::string folder_;
   std::string binary_;
   int port_ = 0;
   Settings settings_;
+  std::map<std::string, std::size_t> server_logs_; // their sizes before this instance
   ChildProcess process_;
   bool crashes_expected_ = false;
 };

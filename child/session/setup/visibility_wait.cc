@@ -21,8 +21,10 @@ std::string numbers_in(const InternalResult& result, std::string_view separators
 std::string recent_commits_sql() {
   return fmt::format(
       "SELECT pg_catalog.concat(a, ':', b, ':', (SELECT pg_catalog.string_agg(x::pg_catalog.text, ',') "
-      "FROM pg_catalog.generate_series(GREATEST(a, b - {}), b - 1) x "
-      "WHERE pg_catalog.txid_status(x) <> 'committed')) FROM pg_catalog.txid_current_snapshot() s, "
+      "FROM pg_catalog.generate_series(GREATEST(a, b OPERATOR(pg_catalog.-) {}), "
+      "b OPERATOR(pg_catalog.-) 1) x "
+      "WHERE pg_catalog.txid_status(x) OPERATOR(pg_catalog.<>) 'committed')) "
+      "FROM pg_catalog.txid_current_snapshot() s, "
       "pg_catalog.txid_snapshot_xmin(s) a, pg_catalog.txid_snapshot_xmax(s) b",
       kRecentTransactions);
 }
@@ -35,8 +37,9 @@ std::string committed_among_hidden(std::string_view snapshot) {
       "SELECT pg_catalog.string_agg(x::pg_catalog.text, ',') "
       "FROM pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) m, LATERAL ("
       "SELECT pg_catalog.unnest('{{{}}}'::pg_catalog.int8[]) UNION ALL "
-      "SELECT pg_catalog.generate_series({}, m - 1)) s (x) "
-      "WHERE CASE WHEN x < m THEN pg_catalog.txid_status(x) = 'committed' END",
+      "SELECT pg_catalog.generate_series({}, m OPERATOR(pg_catalog.-) 1)) s (x) "
+      "WHERE CASE WHEN x OPERATOR(pg_catalog.<) m "
+      "THEN pg_catalog.txid_status(x) OPERATOR(pg_catalog.=) 'committed' END",
       snapshot.substr(second + 1), snapshot.substr(first + 1, second - first - 1));
 }
 
