@@ -38,6 +38,12 @@ struct LoginFailure {
   bool is_refusal() const {
     return kind == Kind::Refused || kind == Kind::NeedPassword || kind == Kind::NoToken;
   }
+  // The server does not accept this user or secret, so only a new login of the client can help.
+  // A pooler in front of the server reports that as 08P01.
+  bool rejects_credentials() const {
+    if (kind == Kind::NeedPassword) return true;
+    return kind == Kind::Refused && (!authenticated || error.sqlstate.starts_with("28"));
+  }
   // The server asked for a password and rejected it. PAM, which RDS uses, reports 28000.
   bool is_wrong_password() const {
     const bool asked = method != auth::AskedMethod::Unknown && method != auth::AskedMethod::Trust;

@@ -180,6 +180,11 @@ private:
   void logged_in(const LoginFailure* failure) {
     if (failure != nullptr) {
       const bool server_is_away = failure->is_outage();
+      const bool has_clients_login = !place_.user.empty();
+      if (has_clients_login && failure->rejects_credentials()) {
+        for (Subscriber* subscriber : subscriptions_.everybody())
+          subscriber->on_login_rejected(failure->error);
+      }
       close();
       if (!server_is_away) refuse(failure->error.one_line());
       return;

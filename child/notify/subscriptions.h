@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "child/notify/notification_queue.h"
+#include "common/base/error.h"
 
 namespace weir::child {
 
@@ -19,6 +20,9 @@ public:
   // On a channel that it has subscribed to; or, with an empty channel, a notice to all that listen.
   // Must not subscribe, or give anything up, before it returns.
   virtual void on_notification(const NotificationPtr& notification) = 0;
+  // The server rejects the credentials that the subscribers have logged in with, so nothing more
+  // will arrive. The same restriction applies.
+  virtual void on_login_rejected(const Error& /*error*/) {}
 
 protected:
   ~Subscriber() = default;

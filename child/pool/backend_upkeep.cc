@@ -277,6 +277,8 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   if (failure.kind == LoginFailure::Kind::Saturated || services_.cluster.is_primary(node)) return;
   RefusalBackoff& refusal = group.refusal ? *group.refusal : group.refusal.emplace();
   const bool again = refusal.on_failure(services_.runtime.loop().now(), secret);
+  // A client must learn of an outdated password, so that it can log in again.
+  if (failure.error.sqlstate == sqlstate::kInvalidPassword) refusal.forget_secret();
   // What concerns the whole server health sees as well, and says so: here only if it does not.
   if (refusal.logged() || !usual || (!failure.is_refusal() && !again) ||
       !services_.cluster.node_accepts(node))

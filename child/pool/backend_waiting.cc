@@ -343,6 +343,10 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
   Group& group = *job.backend->home;
   if (failure.is_refusal()) group.secret_known = false;
   if (can_share_instead(job, failure)) return share_instead(std::move(job), failure);
+  // One new login repairs all clients, so the others go on sharing while this one is disconnected.
+  const bool was_sharing = group.reuse_only_until != Monotonic{};
+  if (was_sharing && failure.error.sqlstate == sqlstate::kInvalidPassword)
+    group.reuse_only_until = services_.runtime.loop().now() + kReusePeriod;
   const std::string_view reason = log_server_failure(services_.runtime, *job.backend, failure);
   // A login check without a password has succeeded if it learns the server's method.
   const bool has_learned_method =
@@ -360,13 +364,18 @@ void BackendCache::login_failed(Connector::Job job, const LoginFailure& failure)
 }
 
 // A password may change or expire, or server_password_command may fail, while the pool's
-// connections live on. In session pooling, a connection rarely becomes free.
+// connections live on. In session pooling, a connection rarely becomes free. A client with an old
+// password tries only one more login, and is then disconnected: its pool has become too small, and
+// can grow again only after a client has logged in.
 bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailure& failure) const {
   const config::Route& route = *job.backend->home->route;
   const bool has_old_password = failure.error.sqlstate == sqlstate::kInvalidPassword;
+  const Monotonic now = services_.runtime.loop().now();
+  const bool may_wait_on =
+      now - job.waiting.since < kReusePeriod || now < job.backend->home->reuse_only_until;
   const bool is_excused = failure.kind == LoginFailure::Kind::NoToken ||
                           (route.forces_user() && failure.is_wrong_password()) ||
-                          (route.shares_connections() && has_old_password);
+                          (route.shares_connections() && has_old_password && may_wait_on);
   return is_excused && job.waiting.waiter != nullptr &&
          can_reuse(job.waiting.request, job.waiting.key);
 }

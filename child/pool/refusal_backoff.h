@@ -26,6 +26,7 @@ public:
   bool retry_is_due(Monotonic now) const { return blocks_reads_ && now >= retry_at_; }
   // For the retry. Without one, only a client can retry: call let_clients_retry().
   const std::optional<auth::Secret>& secret() const { return secret_; }
+  void forget_secret() { secret_.reset(); }
   void let_clients_retry() { blocks_reads_ = false; }
 
   bool logged() const { return logged_; }

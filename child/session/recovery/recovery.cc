@@ -2,6 +2,7 @@
 
 #include <cctype>
 
+#include "child/backend/access_cache.h"
 #include "child/pool/leases.h"
 #include "child/protocol/local_replies.h"
 #include "child/protocol/pgbouncer_errors.h"
@@ -56,6 +57,15 @@ bool is_still_standby(const ClientContext& client, const Backend& backend) {
 // A read aside returns to its transaction, unless it could crash the primary too.
 Rerun rerun_of_lost_read(const Attempt& attempt, bool may_have_crashed) {
   return attempt.aside() && !may_have_crashed ? Rerun::OnPrimary : Rerun::Elsewhere;
+}
+
+// For a secret that a standby has rejected. If the primary has just accepted it, the standby has
+// not replayed the new password yet.
+bool has_outdated_secret(const ClientContext& client) {
+  const BackendKey& key = client.identity.key;
+  const AccessCache& access = client.services.access;
+  const auto secret = client.services.credentials.for_server(key.target(), client.secret);
+  return !access.find(access.id(key, secret));
 }
 
 // pgweir itself closed the connection, for example to enforce a lowered limit.
@@ -421,8 +431,11 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
             with_holders(std::move(error), failure.holders, !client_.shares_connections())};
   }
   if (!primary) return on_standby_failed(node, failure);
-  if (failure.login.is_refusal() && client_.services.runtime.pgbouncer_errors())
-    return {Action::Disconnect, failure.login.error};
+  // An application's pool would keep a connection that only returns errors (rule 62).
+  const bool ends_session = client_.services.runtime.pgbouncer_errors()
+                                ? failure.login.is_refusal()
+                                : failure.login.rejects_credentials();
+  if (ends_session) return {Action::Disconnect, failure.login.error};
   core_.attempt.choose_again();
   const bool waits =
       is_one_of(failure.login.kind, Login::Unreachable, Login::NotUsable, Login::Timeout) &&
@@ -433,6 +446,9 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
 
 Recovery::Verdict Recovery::on_standby_failed(int node, const AcquireFailure& failure) {
   core_.attempt.exclude(node);
+  if (client_.standby_only && failure.login.error.sqlstate == sqlstate::kInvalidPassword &&
+      has_outdated_secret(client_))
+    return {Action::Disconnect, failure.login.error};
   // It waits for a standby as other clients wait for the primary.
   const bool is_refused = failure.kind == AcquireFailure::Kind::Login && failure.login.is_refusal();
   if ((client_.standby_only || core_.attempt.avoids_primary()) && !is_refused)

@@ -221,6 +221,13 @@ void ListenState::on_notification(const NotificationPtr& notification) {
   on_event_();
 }
 
+// A client that is only about to listen uses its own connection instead.
+void ListenState::on_login_rejected(const Error& error) {
+  if (!listens()) return;
+  state_->login_error = error;
+  on_event_();
+}
+
 void ListenState::deliver() {
   constexpr std::size_t kWriteSize = 64U << 10U;
   std::string& out = client_.services.runtime.message_room();

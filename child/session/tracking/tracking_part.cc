@@ -55,6 +55,8 @@ std::optional<Error> TrackingPart::fatal_error() const {
     return make_fatal(
         sqlstate::kProgramLimitExceeded, "too many notifications are queued for this client",
         "The queue exceeded shared_listen_buffer while the client was not reading or was in a transaction.");
+  if (listen.active() && listen.login_error() && core_.between_transactions())
+    return listen.login_error();
   if (listen.is_stranded() && core_.between_transactions())
     return make_fatal(sqlstate::kAdminShutdown, "database configuration changed",
                       "The database has another server now, on which the session does not listen.");
