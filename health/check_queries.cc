@@ -295,9 +295,12 @@ constexpr std::array kQueryTexts{
     QueryText{
         CheckQuery::SettingsVersion, "read pg_conf_load_time() and pg_db_role_setting",
         "SELECT pg_catalog.concat(pg_catalog.pg_conf_load_time(), pg_catalog.pg_is_in_recovery(), "
-        "pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE'), pg_catalog.count(*), ':', "
-        "pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8)) FROM pg_catalog.pg_db_role_setting",
-        [](ResultRow row, ProbeAnswer& answer) { answer.settings_version = row.text(0); }},
+        "pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE')), "
+        "pg_catalog.concat(pg_catalog.count(*), ':', pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8)) FROM pg_catalog.pg_db_role_setting",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.role_settings_version = row.text(1);
+          answer.settings_version = fmt::format("{}{}", row.text(0), row.text(1));
+        }},
     QueryText{CheckQuery::StartTime, "read the server's start time",
               "SELECT (EXTRACT(EPOCH FROM pg_catalog.pg_postmaster_start_time()) * "
               "1000000)::pg_catalog.int8, "

@@ -280,12 +280,18 @@ private:
     for (const std::string& text : report->warnings) log::warning("node {}: {}", id, text);
   }
 
-  // After a change, the children check the defaults of each user at its next login.
+  // After a change, the children check the defaults of each user: see login_defaults.h.
   void follow_defaults(int id, const ProbeAnswer& answer) {
     const std::string_view now = answer.facts.defaults.view();
     const bool is_primary =
         answer.in_recovery == 0 && (id == nodes_seen_.primary || primary_defaults_.empty());
-    if (!is_primary || now.empty()) return;
+    if (!is_primary) return;
+    const std::string& version = answer.role_settings_version;
+    if (!version.empty()) {
+      const std::string before = std::exchange(role_settings_version_, version);
+      if (!before.empty() && before != version) ++context_.mapping->status().role_settings_changes;
+    }
+    if (now.empty()) return;
     if (!primary_defaults_.empty() && primary_defaults_ != now)
       ++context_.mapping->status().login_changes;
     primary_defaults_ = now;
@@ -324,6 +330,7 @@ private:
   Orphans orphans_;
   WalSampler sampler_;
   std::string primary_defaults_; // see server_defaults.h
+  std::string role_settings_version_;
   shmem::NodeView nodes_seen_;
   std::vector<Watched> nodes_;
   SignalEvent on_hup_;

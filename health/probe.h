@@ -80,7 +80,8 @@ struct ProbeAnswer {
   shmem::ReplicationFacts facts;
   std::int64_t server_time = 0; // in epoch microseconds
   bool has_lazy_logins = false;
-  std::string settings_version; // see SettingsSurvey
+  std::string settings_version;      // see SettingsSurvey
+  std::string role_settings_version; // the part of it that covers pg_db_role_setting
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;

@@ -227,6 +227,7 @@ public:
   std::uint32_t generation = 0; // of its group's settings when it was opened
   // changes of logins (login_defaults.h) that it was opened behind, for certain
   std::uint64_t login_change = 0;
+  std::uint64_t defaults = 0; // the DefaultsId of its login
   ledger::LeaseId lease = -1; // its place in the account of all connections; -1: it needs none
   UsageCounts::Hold hold;     // for the statement that acquired it, while a session has it
   std::uint64_t running = 0;  // the fingerprint of the statement that its transaction runs now

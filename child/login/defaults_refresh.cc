@@ -15,9 +15,12 @@ void DefaultsRefresh::start(LoginInfo& info, const ClientIdentity& client,
   Job& job = jobs_.emplace_back(Job{client, nullptr});
   job.identity.key.fixed.clear();
   LoginResult authenticated;
-  authenticated.secret = secret;
-  // After a failure, the entry is due again.
-  const auto done = [&job](const Result<LoginResult>&) {
+  authenticated.secret = services_.credentials.for_server(info.target, secret);
+  // After a failure, the entry is due again. Repeating a wrong password could lock the account.
+  const auto done = [&job, entry = LoginInfoPtr(&info)](const Result<LoginResult>& result) {
+    constexpr std::chrono::minutes kPauseAfterRefusal{10};
+    if (!result && result.error().sqlstate.starts_with("28"))
+      entry->refreshed_at += kPauseAfterRefusal;
     job.login->abandon();
     job.is_done = true;
   };

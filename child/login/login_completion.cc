@@ -64,8 +64,10 @@ void LoginCompletion::proceed() {
       !info_->has_parameters() || lacks_defaults() || !identity_.key.fixed.empty();
   if (needs_backend && backend_ == nullptr) return open_backend(false);
   if (lacks_defaults()) return ask_defaults();
-  if (!defaults_checked_ && !replicates && services_.logins.is_stale(*info_))
-    return check_defaults();
+  const bool may_have_changed =
+      services_.logins.is_stale(*info_) ||
+      (purpose_ == Purpose::Refresh && services_.logins.predates_role_settings(*info_));
+  if (!defaults_checked_ && !replicates && may_have_changed) return check_defaults();
   services_.logins.load_reported(*info_, result_.verified_at);
   clean_name();
   if (!startup_checked_ && !replicates) return check_startup_set();
@@ -203,6 +205,7 @@ void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>&
 // The fingerprint is current only on a connection to the primary that was opened after `changes`.
 void LoginCompletion::note_fingerprint(std::string fingerprint, std::uint64_t changes) {
   if (!services_.cluster.is_primary(backend_->node()) || backend_->login_change < changes) return;
+  info_->fingerprint_unreadable = fingerprint.empty();
   info_->fingerprint = std::move(fingerprint);
   info_->checked_change = changes;
   info_->check_again = false;
@@ -221,24 +224,34 @@ void LoginCompletion::check_defaults() {
   if (backend_->applied != 0) return undo_settings();
   std::string query;
   wire::encode_query(query, ask_fingerprint(identity_.key.user));
-  run(std::move(query), 1, [this, changes = services_.logins.changes()](InternalResult& result) {
-    defaults_checked_ = true;
-    const bool answered = !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
-    const std::string found = answered ? result.rows[0][0].value_or("") : "";
-    const bool is_same = identity_.key.is_default()
-                             ? found == info_->fingerprint
-                             : role_part(found) == role_part(info_->fingerprint);
-    if (found.empty() || !is_same) return defaults_have_changed(changes);
-    if (identity_.key.fixed.empty()) {
-      info_->checked_change = changes;
-      info_->check_again = false;
-    }
-    proceed();
-  });
+  run(std::move(query), 1,
+      [this, changes = services_.logins.changes(),
+       role_settings = services_.logins.role_settings_changes()](InternalResult& result) {
+        defaults_checked_ = true;
+        info_->checked_role_settings = role_settings;
+        const bool answered =
+            !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
+        const std::string found = answered ? result.rows[0][0].value_or("") : "";
+        const bool is_same = identity_.key.is_default()
+                                 ? found == info_->fingerprint
+                                 : role_part(found) == role_part(info_->fingerprint);
+        if (found.empty() || !is_same) return defaults_have_changed(found, changes);
+        if (identity_.key.fixed.empty()) {
+          info_->checked_change = changes;
+          info_->check_again = false;
+        }
+        proceed();
+      });
 }
 
-void LoginCompletion::defaults_have_changed(std::uint64_t changes) {
-  services_.logins.forget_defaults(*info_, changes);
+void LoginCompletion::defaults_have_changed(std::string_view fingerprint, std::uint64_t changes) {
+  const bool was_announced = info_->checked_change < changes;
+  if (was_announced) {
+    services_.logins.forget_defaults(*info_, changes);
+    info_->fingerprint = role_part(fingerprint);
+  } else {
+    services_.logins.on_new_fingerprint(*info_, fingerprint);
+  }
   asked_defaults_ = false; // an older connection has reported outdated values
 
   if (BackendCache::is_out_of_date(*backend_)) services_.backends.release(std::move(backend_));
@@ -274,6 +287,8 @@ void LoginCompletion::welcome() {
     services_.logins.share(*info_);
     give_backend_back();
   }
+  // These credentials work, so a refresh need not wait after a refusal of earlier ones.
+  info_->refreshed_at = std::min(info_->refreshed_at, services_.runtime.loop().now());
   result_.info = info_;
   result_.backend = std::move(backend_);
   done_(std::move(result_));

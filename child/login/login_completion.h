@@ -51,7 +51,7 @@ private:
   void undo_settings();
   void replay(ReplayMessages messages, std::function<void(const ParameterList&)> applied);
   void check_defaults();
-  void defaults_have_changed(std::uint64_t changes);
+  void defaults_have_changed(std::string_view fingerprint, std::uint64_t changes);
   void clean_name();
   void welcome();
   bool lacks_facts() const;

@@ -188,8 +188,8 @@ struct BackendGroup {
     outdated_by = cause;
   }
   // (login_defaults.h)
-  std::uint64_t oldest_change = 0;   // ... nor those that were opened before this change of logins
-  std::uint64_t compared_change = 0; // a standby: it was seen to have replayed that one
+  std::uint64_t oldest_change = 0; // ... nor those that were opened before this change of logins
+  std::optional<Monotonic> defaults_seen_at; // when a standby first showed that it has that change
 };
 
 } // namespace weir::child

@@ -7,6 +7,7 @@
 
 #include "child/pool/backend_cache.h"
 #include "child/pool/hand_over.h"
+#include "child/state/login_defaults.h"
 #include "common/base/invariant.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -207,7 +208,7 @@ void BackendCache::login_has_changed(const LoginInfo& info) {
     if (key.target != info.target) break;
     group->outdate(CloseCause::DefaultsChanged);
     group->oldest_change = info.oldest_change;
-    group->compared_change = 0;
+    group->defaults_seen_at.reset();
     close_idle(*group, CloseCause::DefaultsChanged);
   }
   serve_later();
@@ -379,8 +380,11 @@ void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements
   Group& owner = group(backend->key(), backend->node());
   backend->home = &owner;
   ++owner.total;
-  if (backend->applied == 0 && !services_.logins.entry(owner.key.target).has_parameters())
-    learn_login(*backend);
+  const LoginInfo& info = services_.logins.entry(owner.key.target);
+  // One of the two children has not noticed a change yet.
+  if (defaults_differ(backend->defaults, defaults_id(info.fingerprint)))
+    return discard(std::move(backend), CloseCause::DefaultsChanged);
+  if (backend->applied == 0 && !info.has_parameters()) learn_login(*backend);
   if (!has_statements) return store(std::move(backend));
   run_reset(std::move(backend), {"DEALLOCATE ALL"});
 }

@@ -289,7 +289,7 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   case DefaultsDiffer:
     group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;
     return reject(std::move(job), CloseCause::DefaultsChanged, false);
-  case DefaultsMatch: return replace_after_comparison(std::move(job));
+  case Outdated: return replace_after_comparison(std::move(job));
   case Opened: break;
   }
   note_taken(group);
@@ -326,7 +326,7 @@ void BackendCache::reject(Connector::Job job, CloseCause cause, bool requeue) {
   waiter->on_backend_failed(group.key.node, {});
 }
 
-// The standby has the new defaults, so the request gets the next connection there. One that must
+// The server has the new defaults, so the request gets the next connection there. One that must
 // not wait goes to another node only if the pool has no room for that connection.
 void BackendCache::replace_after_comparison(Connector::Job job) {
   BackendWaiter* waiter = job.waiting.waiter;

@@ -7,6 +7,7 @@
 #include "child/backend/role_finder.h"
 #include "child/backend/server_log.h"
 #include "child/pool/baseline_query.h"
+#include "child/protocol/retry.h"
 #include "child/state/login_defaults.h"
 #include "common/base/log.h"
 #include "common/base/service_settings.h"
@@ -133,28 +134,52 @@ bool Connector::skip_host(Backend& backend) {
                              [&](const std::string& host) { return !failing.contains(host); });
 }
 
-// A standby may not have replayed the latest ALTER ROLE or ALTER DATABASE: see login_defaults.h.
+// Only streaming replication gives all servers the same roles. See login_defaults.h.
 void Connector::compare_defaults(Attempt& attempt) {
   Backend& backend = *attempt.backend;
-  const std::uint64_t changes = services_.logins.changes();
-  const int primary = services_.cluster.nodes().primary;
-  if (changes == 0 || primary < 0 || services_.cluster.is_primary(backend.node()) ||
-      backend.home->compared_change == changes)
+  if (!backend.servers()->knows_roles() || !backend.key().replication.empty())
     return finish(attempt, Outcome::Opened);
-  const LoginInfoPtr info(&services_.logins.entry(backend.key().target()));
-  // The primary has not been checked yet. If its defaults differ, this connection becomes outdated.
-  if (info->checked_change != changes) backend.login_change = info->checked_change;
-  if (info->checked_change != changes || info->fingerprint.empty())
+  if (services_.logins.entry(backend.key().target()).fingerprint_unreadable)
     return finish(attempt, Outcome::Opened);
-  auto compare = [this, &attempt, info, changes](const InternalResult& result) {
+  auto compare = [this, &attempt](const InternalResult& result) {
     if (result.lost) return query_lost(attempt, result, "the query for its default settings");
-    const bool same = result.rows.size() == 1 && result.rows[0].size() == 1 &&
-                      role_part(result.rows[0][0].value_or("")) == role_part(info->fingerprint);
-    if (same && info->checked_change == changes) attempt.backend->home->compared_change = changes;
-    if (!same) info->check_again = true; // the change may have been made directly on the primary
-    finish(attempt, same ? Outcome::DefaultsMatch : Outcome::DefaultsDiffer);
+    LoginInfo& info = services_.logins.entry(attempt.backend->key().target());
+    if (result.error && !is_transient(result.error->sqlstate)) info.fingerprint_unreadable = true;
+    const bool is_answered = result.rows.size() == 1 && result.rows[0].size() == 1;
+    const std::string found = is_answered ? result.rows[0][0].value_or("") : "";
+    finish(attempt, judge_defaults(*attempt.backend, info, found));
   };
-  query(attempt, ask_fingerprint(backend.key().user), compare);
+  // A standby would reject a serializable default.
+  query(attempt,
+        "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " + ask_fingerprint(backend.key().user),
+        compare);
+}
+
+// The fingerprint is read after the login, so it does not prove that the login had a recent change.
+Connector::Outcome Connector::judge_defaults(Backend& backend, LoginInfo& info,
+                                             std::string_view fingerprint) {
+  BackendGroup& group = *backend.home;
+  backend.defaults = defaults_id(fingerprint);
+  if (backend.login_change < group.oldest_change) return Outcome::Outdated;
+  const bool differs = defaults_differ(backend.defaults, defaults_id(info.fingerprint));
+  if (services_.cluster.is_primary(backend.node())) {
+    if (!differs) return Outcome::Opened;
+    services_.logins.on_new_fingerprint(info, fingerprint);
+    return Outcome::Outdated;
+  }
+  if (services_.cluster.nodes().primary < 0) return Outcome::Opened; // nothing can settle a doubt
+  if (differs) {
+    info.check_again = true; // the change may have been made directly on the primary
+    return Outcome::DefaultsDiffer;
+  }
+  // If the next check of the primary finds other defaults, this connection becomes outdated.
+  backend.login_change =
+      std::min(backend.login_change, std::max(info.checked_change, info.oldest_change));
+  if (group.oldest_change == 0 || backend.defaults == 0) return Outcome::Opened;
+  const bool follows_replay =
+      group.defaults_seen_at && *group.defaults_seen_at <= backend.connected_at;
+  group.defaults_seen_at = group.defaults_seen_at.value_or(now());
+  return follows_replay ? Outcome::Opened : Outcome::Outdated;
 }
 
 void Connector::check(Job job) {

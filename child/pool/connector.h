@@ -1,6 +1,6 @@
 // Makes server connections ready for use, and paces the logins to each node:
 //
-//   new connection:  log in -> identify a standby -> connect_query -> compare a standby's defaults
+//   new connection:  log in -> identify a standby -> connect_query -> compare its defaults
 //   idle connection: server_check_query
 //
 // Each step is limited by connect_timeout. Connector owns a connection and its request until it
@@ -25,10 +25,9 @@ public:
     LoginFailed,
     CheckPassed,
     CheckFailed,
-    HostSkipped, // connect_query has failed, and the entry has another host to try
-    // After a comparison the connection is unusable: its login may predate the standby's replay.
-    DefaultsMatch,
-    DefaultsDiffer,
+    HostSkipped,    // connect_query has failed, and the entry has another host to try
+    Outdated,       // its login may predate a change of the defaults, which the next one will have
+    DefaultsDiffer, // a standby has other defaults than the primary is known to have
   };
   struct Job {
     std::unique_ptr<Backend> backend; // `home` is set
@@ -96,6 +95,7 @@ private:
   void read_baseline(Attempt& attempt);
   bool skip_host(Backend& backend);
   void compare_defaults(Attempt& attempt);
+  Outcome judge_defaults(Backend& backend, LoginInfo& info, std::string_view fingerprint);
   void query(Attempt& attempt, std::string_view sql, std::function<void(InternalResult&)> then);
   void query_lost(Attempt& attempt, const InternalResult& result, std::string_view what);
   void finish(Attempt& attempt, Outcome outcome, const LoginFailure& failure = {});

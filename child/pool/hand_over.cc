@@ -69,6 +69,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.sent_ms = monotonic_milliseconds(services_.runtime.loop().now());
   parcel.uses = backend->uses;
   parcel.login_change = backend->login_change;
+  parcel.defaults = backend->defaults;
   parcel.parameters.assign(backend->parameters.begin(), backend->parameters.end());
   if (backend->image != nullptr) parcel.image = *backend->image;
   parcel.baseline = backend->baseline;
@@ -162,6 +163,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->connected_at = Monotonic(Milliseconds(std::min(parcel.connected_ms, now_ms)));
   backend->uses = parcel.uses;
   backend->login_change = parcel.login_change;
+  backend->defaults = parcel.defaults;
   backend->generation = group.generation;
   backend->drawn_by = parcel.has_drawn ? Backend::kSeveral : 0;
   backend->image = cache_.images().intern(std::move(parcel.image));

@@ -60,6 +60,7 @@ struct Parcel {
   parser::SettingBits custom_settings = 0;
   std::uint64_t ignored_replies = 0; // see Backend::anticipate()
   Sighting sighting = {};
+  std::uint64_t defaults = 0;
   bool operator==(const Parcel& other) const;
 };
 

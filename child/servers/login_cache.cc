@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "child/state/login_defaults.h"
 #include "common/auth/scram.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
@@ -63,6 +64,7 @@ LoginInfo& LoginCache::entry(const DatabaseTarget& target) {
   if (slot == nullptr) {
     slot = LoginInfoPtr(new LoginInfo);
     slot->target = target;
+    slot->checked_role_settings = role_settings_changes();
     configure(*slot, runtime_, groups_);
     if (slot->route->server && slot->route->server->automatic && !slot->servers->replicates())
       log::info("registered new auto-database: {}", target.database);
@@ -78,6 +80,10 @@ const LoginInfo* LoginCache::find(const DatabaseTarget& target) const {
 
 std::uint64_t LoginCache::changes() const {
   return runtime_.context().mapping->status().login_changes.load(std::memory_order_acquire);
+}
+
+std::uint64_t LoginCache::role_settings_changes() const {
+  return runtime_.context().mapping->status().role_settings_changes;
 }
 
 void LoginCache::invalidate() {
@@ -121,6 +127,14 @@ void LoginCache::forget_defaults(LoginInfo& info, std::uint64_t change) {
   info.startup_sets.clear();
   info.oldest_change = std::max(info.oldest_change, change);
   on_new_defaults_(info);
+}
+
+void LoginCache::on_new_fingerprint(LoginInfo& info, std::string_view fingerprint) {
+  invalidate();
+  forget_defaults(info, changes());
+  info.fingerprint = role_part(fingerprint);
+  info.refresh_is_due = true;
+  info.refreshed_at = {};
 }
 
 void LoginCache::share(LoginInfo& info) {
@@ -200,8 +214,13 @@ bool LoginCache::has_user(const std::string& user) const {
 
 bool LoginCache::needs_refresh(const LoginInfo& info) const {
   if (!info.ready() || info.check_again) return true;
-  // Other defaults can wait for the next login, because only the servers apply them.
-  return is_stale(info) && server_timeouts(SessionState(), info.timeouts) != ServerTimeouts();
+  if (!is_stale(info) && !predates_role_settings(info)) return false;
+  // A reload has given a host= entry another server, and has replaced its connections already.
+  const bool is_rerouted = info.fingerprint.empty() && !info.servers->replicates();
+  // In session pooling a session keeps its connections, and so its defaults. But pgweir enforces
+  // the timeouts among them itself.
+  return (info.route->shares_connections() && !is_rerouted) ||
+         server_timeouts(SessionState(), info.timeouts) != ServerTimeouts();
 }
 
 void LoginCache::expire(Monotonic now, const Release& release) {

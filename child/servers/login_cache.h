@@ -50,6 +50,9 @@ public:
   void merge(LoginInfo& info, const PairFacts& facts, ParameterList& reported);
   // Discards the defaults and startup sets: they are different since `change`.
   void forget_defaults(LoginInfo& info, std::uint64_t change);
+  // The primary has shown this fingerprint instead of the entry's, and the other children may not
+  // know of a change yet.
+  void on_new_fingerprint(LoginInfo& info, std::string_view fingerprint);
 
   static constexpr std::chrono::minutes kUnusedLifetime{5};
   static constexpr std::size_t kMaxEntries = 10000;
@@ -68,6 +71,11 @@ public:
   void invalidate();
   bool is_stale(const LoginInfo& info) const {
     return info.check_again || info.checked_change < changes();
+  }
+  // The same for changes that may have been made directly on the primary.
+  std::uint64_t role_settings_changes() const;
+  bool predates_role_settings(const LoginInfo& info) const {
+    return info.servers->replicates() && info.checked_role_settings < role_settings_changes();
   }
 
 private:

@@ -15,7 +15,11 @@ void SessionParts::follow_defaults() {
   if (login.refresh_is_due && !client_.check_deferred)
     client_.services.defaults_refresh.start(login, client_.identity, client_.secret);
   const bool is_between_transactions = core.transaction.idle() && core.exchange.at_sync_point();
-  if (core.parsing.lacks_defaults() && login.defaults_known && is_between_transactions) {
+  const auto has_old_defaults = [&](Backend& one) {
+    return one.login_change < login.oldest_change;
+  };
+  const bool follows = core.parsing.predates_defaults() && is_between_transactions;
+  if (follows && core.connections.find(has_old_defaults) == nullptr) {
     tracking.on_login();
     core.timers.schedule();
   }

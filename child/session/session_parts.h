@@ -29,7 +29,9 @@ public:
       pooling.change_route();
     if (core.transaction.has_unread_locals()) [[unlikely]]
       return setup.capture_locals();
-    if (client_.login->refresh_is_due || core.parsing.lacks_defaults()) [[unlikely]]
+    if (pooling.has_mixed_defaults() && core.transaction.idle()) [[unlikely]]
+      pooling.replace_outdated();
+    if (client_.login->refresh_is_due || core.parsing.predates_defaults()) [[unlikely]]
       follow_defaults();
     routing.on_batch();
     return recovery.on_batch();

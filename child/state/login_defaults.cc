@@ -40,6 +40,10 @@ std::string_view role_part(std::string_view fingerprint) {
   return fingerprint.substr(0, fingerprint.find('|'));
 }
 
+DefaultsId defaults_id(std::string_view fingerprint) {
+  return fingerprint.empty() ? 0 : std::hash<std::string_view>()(role_part(fingerprint)) | 1U;
+}
+
 std::string ask_fingerprint(std::string_view user) {
   return "SELECT " + fingerprint_of_defaults(user);
 }

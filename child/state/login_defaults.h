@@ -1,10 +1,13 @@
-// What the server gives a session at login by ALTER ROLE ... SET and ALTER DATABASE ... SET, and
-// how pgweir notices that it has changed: a statement that may have done so is known by its command
-// tag, and counted in shared memory once its transaction is over (ServerStatus::login_changes). The
-// next client of a (database, user) that logs in then has the primary asked for a fingerprint of
-// what is set for the two. If it is another than before, the connections that were opened until
-// then serve nobody new. A standby gets new connections of the pair only once it has the same
-// fingerprint: it may not have replayed the change yet. Pure.
+// The defaults that ALTER ROLE ... SET and ALTER DATABASE ... SET give a session at its login. A
+// server connection keeps them for life, so pgweir compares a *fingerprint* of them. Pure.
+//
+// - A command tag shows that a statement may have changed them (ServerStatus::login_changes), and
+//   a health check notices a change made directly (ServerStatus::role_settings_changes). The next
+//   login or DefaultsRefresh then reads the fingerprint on the primary.
+// - Each new pooled connection to a streaming cluster reads it too (Connector).
+// - If the primary has another one than before, the pool replaces all of its connections. A standby
+//   gets new ones only when it has replayed the change.
+// - Sessions hold older connections for a while, so each uses only those that agree (PoolingPart).
 #pragma once
 
 #include <cstdint>
@@ -29,6 +32,15 @@ LoginChange login_change_of(std::string_view command_tag);
 // same. The rest covers the server's own defaults, and needs a connection without other settings.
 std::string ask_fingerprint(std::string_view user);
 std::string_view role_part(std::string_view fingerprint);
+
+// A hash of a role_part(). 0: unknown.
+using DefaultsId = std::uint64_t;
+DefaultsId defaults_id(std::string_view fingerprint);
+// An unknown one differs from nothing, so that a role that may not read the catalog keeps its
+// split.
+inline bool defaults_differ(DefaultsId a, DefaultsId b) {
+  return a != b && a != 0 && b != 0;
+}
 
 // What defaults_query() finds beside the defaults of a new connection.
 struct LoginFindings {

@@ -68,6 +68,9 @@ struct LoginInfo : PairFacts,
   bool check_again = false;        // a standby has told another one
   std::uint64_t oldest_change = 0; // connections that were opened before it have other defaults
 
+  std::uint64_t checked_role_settings = 0; // ServerStatus::role_settings_changes at the last check
+  bool fingerprint_unreadable = false;     // so new connections do not ask for it
+
   // The server has refused the query for the defaults. Logins then go on without them.
   bool defaults_unreadable = false;
   bool refresh_is_due = false; // see DefaultsRefresh

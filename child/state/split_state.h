@@ -65,8 +65,13 @@ public:
   const lb::NodeSet& unconfirmed() const { return unconfirmed_; }
   void confirm(int node) { unconfirmed_.reset(static_cast<std::size_t>(node)); }
 
+  // The DefaultsId of the connections that have run its statements; 0 before the first.
+  std::uint64_t defaults() const { return defaults_; }
+  void set_defaults(std::uint64_t defaults) { defaults_ = defaults; }
+
   // The transaction has ended.
   void clear() {
+    defaults_ = 0;
     anchor_ = Anchor::None;
     reads_ = Reads::Undecided;
     idle_timeout_ = IdleTimeout::Unseen;
@@ -77,6 +82,7 @@ public:
 private:
   lb::NodeSet unconfirmed_;
   std::uint64_t connection_ = 0; // Backend::serial
+  std::uint64_t defaults_ = 0;
   Monotonic anchored_at_{};
   Anchor anchor_ = Anchor::None;
   Reads reads_ = Reads::Undecided;

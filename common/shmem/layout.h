@@ -84,6 +84,9 @@ struct ServerStatus {
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h
   std::atomic<std::uint64_t> login_changes{0};
+  // Changes of pg_db_role_setting that the primary's health check has seen. No login waits for
+  // them.
+  std::atomic<std::uint64_t> role_settings_changes{0};
   std::atomic<std::int64_t> pooler_changed_at{0};  // PoolerState::changed_at, after it is published
   std::atomic<std::uint64_t> connection_serial{0}; // children number clients and server connections
   // Clients that children have disconnected for max_total_client_state_size.

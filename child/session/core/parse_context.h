@@ -14,8 +14,11 @@ public:
   // Call after the session's settings may have changed. Increases version().
   void refresh();
   std::uint64_t version() const { return version_; }
-  // At the last refresh(), the defaults of the login were unknown.
-  bool lacks_defaults() const { return !std::get<2>(inputs_); }
+  // The defaults of the login have been checked, read or forgotten since the last refresh().
+  bool predates_defaults() const {
+    return std::get<1>(inputs_) != client_.login->checked_change ||
+           std::get<2>(inputs_) != client_.login->defaults_known;
+  }
   ContextId id() const { return id_; }
   // The names of the settings that the session has changed.
   std::span<const std::string> own_settings() const { return own_settings_; }

@@ -2,6 +2,7 @@
 
 #include "child/pool/leases.h"
 #include "child/protocol/statement_identity.h"
+#include "child/routing/tie_use.h"
 #include "common/base/invariant.h"
 #include "common/base/sqlstate.h"
 
@@ -125,6 +126,34 @@ Step PoolingPart::reuse(Backend& backend) {
     core_.connections.report_foreign_setting(backend);
   }
   return Step::Next;
+}
+
+Step PoolingPart::avoid_other_defaults(const Backend& backend, const Batch& batch) {
+  const bool has_no_choice =
+      backend.node() == core_.transaction.node() || !core_.exchange.at_sync_point();
+  const bool only_ends = core_.transaction.status() == 'E' || begins_with_end(batch);
+  if (has_no_choice || only_ends) return Step::Next;
+  has_mixed_defaults_ = true;
+  if (!client_.is_home(backend) && !client_.is_primary(backend)) {
+    core_.attempt.exclude(backend.node());
+    core_.attempt.override_reason(lb::Reason::OtherDefaults);
+    return Step::Restart;
+  }
+  // An anchor has the transaction's defaults, so this one has none.
+  return Step::refuse(core_.as_transaction_loss(make_error(
+      sqlstate::kSerializationFailure, "the transaction cannot continue on another server",
+      "It began on a standby, and meanwhile ALTER ROLE or ALTER DATABASE has changed its settings.",
+      "Nothing was committed. Retry the transaction.")));
+}
+
+void PoolingPart::replace_outdated() {
+  has_mixed_defaults_ = false;
+  const auto may_go = [this](Backend& one) {
+    return BackendCache::is_out_of_date(one) && !core_.connections.is_busy(one) &&
+           is_replaceable(one);
+  };
+  while (Backend* outdated = core_.connections.find(may_go))
+    close(*outdated, CloseCause::DefaultsChanged);
 }
 
 // The session would lose nothing with this connection.

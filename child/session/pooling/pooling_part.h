@@ -4,6 +4,7 @@
 
 #include "child/session/setup/setup_part.h"
 #include "child/session/statistics/statistics_part.h"
+#include "child/state/login_defaults.h"
 
 namespace weir::child {
 
@@ -33,6 +34,20 @@ public:
   void on_unserved(bool is_queued);
   // Whether the batch can use a connection that the session holds already.
   Step reuse(Backend& backend);
+  // A transaction uses only connections with the same role and database defaults, and so does a
+  // session while it holds a connection to the primary. True if `backend` has other ones.
+  bool has_other_defaults(const Backend& backend) const {
+    const DefaultsId used = core_.transaction.idle() ? 0 : core_.transaction.split().defaults();
+    if (used != 0) return defaults_differ(backend.defaults, used);
+    if (core_.connections.all().size() == 1) return false;
+    const Backend* primary = core_.connections.primary();
+    return primary != nullptr && defaults_differ(backend.defaults, primary->defaults);
+  }
+  // For such a connection. Restart: the batch avoids it. Refuse: the transaction cannot continue.
+  Step avoid_other_defaults(const Backend& backend, const Batch& batch);
+  // After that, replaces the outdated connections whose loss the session would not notice.
+  bool has_mixed_defaults() const { return has_mixed_defaults_; }
+  void replace_outdated();
   // No transaction starts on a connection above a lowered limit, unless it is pinned.
   bool is_evicted(const Backend& backend);
   void close(Backend& backend, CloseCause cause);
@@ -56,6 +71,7 @@ private:
   RoutingComponents& routing_;
   SetupComponents& setup_;
   StatementRecorder& recorder_;
+  bool has_mixed_defaults_ = false;
 };
 
 } // namespace weir::child

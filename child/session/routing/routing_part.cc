@@ -17,7 +17,6 @@ Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
   return tracking_.check(batch, plan);
 }
 
-// The transaction is rolled back on all servers, and the batch is answered as after a lost one.
 Step RoutingPart::end_in_conflict(Error error) {
   if (!core_.exchange.at_sync_point()) return core_.reach_sync_point();
   if (error.severity == Severity::Fatal) return Step::disconnect(std::move(error));

@@ -135,6 +135,7 @@ void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
 }
 
 void SplitRules::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (is_in_transaction(batch)) split_.set_defaults(backend.defaults);
   if (!client_.is_writable(backend)) {
     if (core_.attempt.reads_tables() && applies(batch, core_.attempt.target()))
       split_.add_read(backend.node());

@@ -61,7 +61,10 @@ struct ScriptedServer {
 
 // Node 0 is the primary and node 1 a standby.
 struct ConnectorTest : SessionFixture, BackendWaiter {
-  ConnectorTest() {
+  explicit ConnectorTest(const std::string& settings = {})
+      : context(configure("backend_hostname0 = h\nbackend_port0 = 1\nconnect_timeout = 1000\n"
+                          "server_check_delay = 0\n" +
+                          settings)) {
     const auto view = std::make_unique<shmem::NodeView>();
     view->count = 2;
     view->primary = 0;
@@ -76,9 +79,10 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   void on_backend(std::unique_ptr<Backend> backend) override { job.backend = std::move(backend); }
   void on_backend_failed(int, const AcquireFailure&) override { ADD_FAILURE(); }
 
-  void open(int node = 0) {
+  void open(int node = 0, std::uint64_t login_change = 0) {
     Connector::Job next{std::make_unique<Backend>(services, node, key), {}};
     next.backend->home = &group;
+    next.backend->login_change = login_change;
     next.waiting.waiter = this;
     connector.open(std::move(next));
   }
@@ -90,8 +94,7 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
     return outcome;
   }
 
-  process::RoleContext& context = configure(
-      "backend_hostname0 = h\nbackend_port0 = 1\nconnect_timeout = 1000\nserver_check_delay = 0\n");
+  process::RoleContext& context;
   Runtime runtime{context};
   ScriptedServer server{runtime.loop()};
   SharedRows rows{context};
@@ -189,21 +192,38 @@ TEST_F(ConnectorTest, ACheckMustLeaveTheConnectionIdle) {
   EXPECT_EQ(play({ready('T')}), CheckFailed);
 }
 
-TEST_F(ConnectorTest, AStandbyIsUsedOnlyAfterItsDefaultsHaveMatched) {
-  logins.invalidate();
-  LoginInfo& info = logins.entry(key.target());
-  info.checked_change = logins.changes();
-  info.fingerprint = "new";
-  for (const wire::TextValue value : {"old", "new"}) {
-    std::string data_row;
-    wire::encode_data_row(data_row, {&value, 1});
-    open(1);
-    EXPECT_EQ(play({login_ok(), ready('I', data_row)}),
-              value == "new" ? DefaultsMatch : DefaultsDiffer);
+struct ConnectorDefaultsTest : ConnectorTest {
+  ConnectorDefaultsTest() : ConnectorTest("sr_check_user = checker\n") {
+    info.fingerprint = "new|";
   }
+  Connector::Outcome open_with(int node, const wire::TextValue& fingerprint) {
+    std::string data_row;
+    wire::encode_data_row(data_row, {&fingerprint, 1});
+    open(node, logins.changes());
+    std::deque<std::string> replies{login_ok(), ready('I', data_row)};
+    if (node != 0) replies.insert(replies.begin() + 1, ready()); // its identity
+    return play(std::move(replies));
+  }
+
+  LoginInfo& info = logins.entry(key.target());
+};
+
+TEST_F(ConnectorDefaultsTest, AStandbyIsUsedOnlyAfterItHasShownAChange) {
+  EXPECT_EQ(open_with(1, "new"), Opened);
+  logins.invalidate();
+  group.oldest_change = logins.changes();
+  EXPECT_EQ(open_with(1, "old"), DefaultsDiffer);
   EXPECT_TRUE(info.check_again);
-  open(1);
-  EXPECT_EQ(play({login_ok()}), Opened);
+  EXPECT_EQ(open_with(1, "new"), Outdated);
+  EXPECT_EQ(open_with(1, "new"), Opened);
+}
+
+TEST_F(ConnectorDefaultsTest, AChangeOnThePrimaryIsAnnouncedOnce) {
+  EXPECT_EQ(open_with(0, "new|other server defaults"), Opened);
+  EXPECT_EQ(open_with(0, "newer"), Outdated);
+  EXPECT_EQ(open_with(0, "newer"), Opened);
+  EXPECT_EQ(logins.changes(), 1U);
+  EXPECT_TRUE(info.refresh_is_due);
 }
 
 TEST_F(ConnectorTest, TheCacheChecksAnIdleConnectionOfASaturatedServer) {
