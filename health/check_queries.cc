@@ -64,9 +64,6 @@ constexpr std::array kQueryTexts{
           answer.insert_lsn = row.number(1);
           answer.timeline = row.number<std::uint32_t>(2);
         }},
-    QueryText{CheckQuery::NextTransaction, "read the next transaction ID",
-              "SELECT pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot())",
-              [](ResultRow row, ProbeAnswer& answer) { answer.next_xid = row.number(0); }},
     QueryText{CheckQuery::ReplayPosition, "read the replayed WAL position",
               "SELECT pg_catalog.pg_last_wal_replay_lsn() - '0/0'::pg_catalog.pg_lsn",
               [](ResultRow row, ProbeAnswer& answer) {
@@ -400,7 +397,7 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
   if (in_recovery) {
     queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
   } else {
-    queries.insert(queries.end(), {WritePosition, NextTransaction, Commits});
+    queries.insert(queries.end(), {WritePosition, Commits});
     if (target.has_logical_slots) queries.push_back(SlotFaults);
     // After a promotion this is where its timeline forked, but only until the server restarts.
     if (was_in_recovery_) queries.push_back(ReplayPosition);

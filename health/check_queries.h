@@ -24,7 +24,6 @@ inline constexpr const char* kRoleQuery = "SELECT pg_catalog.pg_is_in_recovery()
 
 enum class CheckQuery : std::uint8_t {
   WritePosition,
-  NextTransaction,
   ReplayPosition,
   ReceivePosition,
   ReplayTime,

@@ -270,7 +270,6 @@ void NodeWatch::store_role_and_position(const ProbeAnswer& answer) {
   }
   seen_.insert_lsn = answer.insert_lsn;
   seen_.promoted_at_lsn = writable ? answer.facts.replayed : 0;
-  seen_.next_xid = answer.next_xid;
   if (answer.max_connections > 0) {
     seen_.max_connections = answer.max_connections;
     seen_.synchronous = !answer.facts.synchronous_list.view().empty();

@@ -64,7 +64,6 @@ struct ProbeAnswer {
   int in_recovery = -1;
   std::uint64_t lsn = 0; // writable: current position; standby: greatest of received and replayed
   std::uint64_t insert_lsn = 0;    // of a writable server
-  std::uint64_t next_xid = 0;      // no transaction has begun that has this number or a higher one
   std::int32_t receiver_pid = -1;  // of a standby that receives WAL; 0: it does not; -1: unknown
   bool restores = false;           // restore_command is set
   std::uint64_t segment_bytes = 0; // wal_segment_size

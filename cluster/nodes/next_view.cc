@@ -175,7 +175,6 @@ struct ViewBuilder {
     const bool held = old.at(id).holds_place;
     const bool awaited = held && view.primary < 0 && node.status == NodeStatus::Suspect;
     node.holds_place = id == view.primary || awaited;
-    if (node.holds_place) node.first_xid = held ? old.at(id).first_xid : seen(id).next_xid;
     if (basis == RoleBasis::NodeOrder) node.role = id == view.primary ? NodeRole::Primary : others;
     const bool is_assumed = node.holds_place && node.role_source == RoleSource::Unreported;
     if (node.always_primary || is_assumed) node.role = NodeRole::Primary;

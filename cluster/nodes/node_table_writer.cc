@@ -25,8 +25,8 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
     return std::tie(n.hostname.chars, n.address.chars, n.reason.chars, n.application_name.chars,
                     n.detached_by.chars, n.port, n.weight, n.status, n.admin, n.exclusion, n.role,
                     n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
-                    n.saturated, n.was_away, n.frozen, n.seen_connected, n.first_xid,
-                    n.in_transition, n.storage_stalled, n.endpoint);
+                    n.saturated, n.was_away, n.frozen, n.seen_connected, n.in_transition,
+                    n.storage_stalled, n.endpoint);
   };
   return a.count == b.count && a.primary == b.primary &&
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);

@@ -75,8 +75,6 @@ struct Observation {
   // It is from a standby's control file, which can lag behind its WAL.
   bool timeline_may_be_higher = false;
   std::uint64_t system = 0; // the identifier that all servers of one cluster have, 0: not known
-  // of a writable server: the number of its next transaction, at the time of the last answer
-  std::uint64_t next_xid = 0;
   std::int32_t max_connections = 0; // as the server offers, 0: not known
   // for superusers, and what other programs have: not for pgweir
   std::int32_t reserved_connections = 0;

@@ -1,4 +1,6 @@
 // pgweir in front of two servers that Debian's Patroni manages.
+#include <future>
+
 #include "test/support/etcd_server.h"
 #include "test/support/replication_fixture.h"
 #include "test/support/scoped_folder.h"
@@ -50,6 +52,10 @@ public:
         << read_file(folder_.path("log"));
   }
   void freeze() const { process_.signal(SIGSTOP); }
+  void freeze_sender() const {
+    ::kill(std::stoi(Connection(conninfo()).value("SELECT pid FROM pg_stat_replication")), SIGSTOP);
+  }
+  // An immediate shutdown kills a frozen process after five seconds.
   void stop_server() const {
     run(folder_.command(
         {postgres_bin() + "/pg_ctl", "stop", "-m", "immediate", "-D", folder_.path("data")}));
@@ -62,6 +68,18 @@ private:
   ChildProcess process_;
 };
 
+Settings in_front_of(const Patroni& first, const Patroni& second, Settings settings) {
+  settings.insert({{"backend_port0", first.port},
+                   {"backend_port1", second.port},
+                   {"backend_hostname2", ""},
+                   {"backend_port2", ""},
+                   {"backend_weight2", ""},
+                   {"sr_check_user", "'postgres'"},
+                   {"sr_check_database", "'postgres'"},
+                   {"health_check_user", ""}});
+  return settings;
+}
+
 TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable) {
   EtcdServer etcd;
   etcd.start();
@@ -70,16 +88,7 @@ TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable
   first.start("first", etcd);
   second.start("second", etcd);
   first.expect("SELECT state FROM pg_stat_replication", "streaming");
-  Pgweir weir(Cluster::shared(),
-              {{"backend_port0", first.port},
-               {"backend_port1", second.port},
-               {"backend_hostname2", ""},
-               {"backend_port2", ""},
-               {"backend_weight2", ""},
-               {"sr_check_user", "'postgres'"},
-               {"sr_check_database", "'postgres'"},
-               {"health_check_user", ""},
-               {"synchronous_mode", "on"}},
+  Pgweir weir(Cluster::shared(), in_front_of(first, second, {{"synchronous_mode", "on"}}),
               Pgweir::Unstarted{});
   weir.launch();
   ASSERT_TRUE(weir.wait_ready());
@@ -100,6 +109,59 @@ TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable
   EXPECT_EQ(Connection(first.conninfo()).value("SHOW synchronous_standby_names"), "");
   first.stop_server();
   EXPECT_EQ(client.value("SELECT count(*) FROM rows"), "1");
+}
+
+TEST(PatroniTest, resolve_commit_is_right_when_another_proxy_writes_first) {
+  EtcdServer etcd;
+  etcd.start();
+  Patroni first;
+  Patroni second;
+  first.start("first", etcd);
+  second.start("second", etcd);
+  first.expect("SELECT state FROM pg_stat_replication", "streaming");
+  const Settings settings =
+      in_front_of(first, second, {{"resolve_commit", "on"}, {"server_loss_action", "error"}});
+  Pgweir slow(Cluster::shared(), settings, Pgweir::Unstarted{});
+  Pgweir fast(Cluster::shared(), settings, Pgweir::Unstarted{});
+  for (Pgweir* weir : {&slow, &fast}) {
+    weir->launch();
+    ASSERT_TRUE(weir->wait_ready());
+  }
+  Connection server(first.conninfo());
+  server.must("CREATE TABLE rows (name text)");
+  server.must("ALTER SYSTEM SET synchronous_standby_names = 'absent'");
+  first.freeze();
+  server.must("SELECT pg_reload_conf()");
+  first.expect("SHOW synchronous_standby_names", "absent");
+
+  const auto begin_commit = [&](Connection& client, const std::string& name) {
+    client.must("BEGIN");
+    client.must("INSERT INTO rows VALUES ('" + name + "')");
+    return std::async(std::launch::async, [&client] { return client.exec("COMMIT"); });
+  };
+  Connection replicated(slow.conninfo("postgres", "postgres"));
+  Connection lost(slow.conninfo("postgres", "postgres"));
+  auto replicated_commit = begin_commit(replicated, "replicated");
+  second.expect("SELECT count(*) FROM rows", "1");
+  first.freeze_sender();
+  auto lost_commit = begin_commit(lost, "lost");
+  first.expect("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'", "2");
+  first.stop_server();
+
+  // One proxy's clients write on the new leader before the other proxy has checked it.
+  const auto signal_slow = [&, processes = slow.processes()](int signal) {
+    for (const pid_t pid : processes) ::kill(pid, signal);
+  };
+  signal_slow(SIGSTOP);
+  second.expect("SELECT pg_is_in_recovery()", "f");
+  Connection other(fast.conninfo("postgres", "postgres"));
+  for (int i = 0; i < 3; ++i) other.must("INSERT INTO rows VALUES ('other')");
+  signal_slow(SIGCONT);
+
+  EXPECT_EQ(replicated_commit.get().tag, "COMMIT");
+  EXPECT_EQ(lost_commit.get().sqlstate, "40003");
+  EXPECT_EQ(other.value("SELECT string_agg(name, ' ') FROM rows WHERE name <> 'other'"),
+            "replicated");
 }
 
 class PatroniSessionTest : public ReplicationFixture {};

@@ -75,6 +75,40 @@ TEST_P(CommitTest, in_the_extended_protocol_too) {
   client.must("INSERT INTO kept VALUES ('next')");
 }
 
+TEST_P(CommitTest, a_transaction_that_has_reused_its_id_proves_nothing) {
+  start("on");
+  Connection client(weir_->conninfo());
+  client.must("INSERT INTO kept VALUES ('replicated')");
+  cluster_.wait_replayed();
+  Connection super(cluster_.conninfo(0, "postgres", "postgres"));
+  super.must("ALTER SYSTEM SET synchronous_standby_names = 'absent'");
+  super.must("SELECT pg_reload_conf()");
+  for (const int node : {1, 2}) {
+    Connection standby(cluster_.conninfo(node, "postgres"));
+    standby.must("ALTER SYSTEM SET primary_conninfo = ''");
+    standby.must("SELECT pg_reload_conf()");
+  }
+  expect_soon("no standby receives WAL",
+              [&] { return super.value("SELECT count(*) FROM pg_stat_replication") == "0"; });
+  client.must("BEGIN");
+  const std::string xid = client.value("INSERT INTO kept VALUES ('lost') RETURNING txid_current()");
+  auto commit = std::async(std::launch::async, [&] { return client.exec("COMMIT"); });
+  expect_soon("the commit waits", [&] {
+    return super.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "1";
+  });
+
+  // Another client writes on the new primary before pgweir has checked it.
+  const pid_t health = weir_->processes_named("health").at(0);
+  ::kill(health, SIGSTOP);
+  cluster_.kill_hard(0);
+  cluster_.promote(1);
+  Connection other(cluster_.conninfo(1));
+  EXPECT_EQ(other.value("INSERT INTO kept VALUES ('other') RETURNING txid_current()"), xid);
+  ::kill(health, SIGCONT);
+  EXPECT_EQ(commit.get().sqlstate, "40003");
+  EXPECT_EQ(client.value("SELECT count(*) FROM kept WHERE id = 'lost'"), "0");
+}
+
 TEST_P(CommitTest, without_it_the_client_has_to_look) {
   start("off");
   make_commits_wait();

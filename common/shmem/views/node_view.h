@@ -86,10 +86,8 @@ struct Node {
   bool storage_stalled = false; // it answers, but cannot commit
   bool seen_connected = false;  // a client was served there: Pgpool's "up" as opposed to "waiting"
   std::int64_t changed_at = 0;  // epoch seconds of the last change of status or role
-  // of the primary: the next transaction's number before anybody could write there; 0: not known
-  std::uint64_t first_xid = 0;
-  bool in_transition = false; // a change of the primary explains why it is out of service
-  ServerEndpoint endpoint;    // as the health check finds it; without a server if it cannot log in
+  bool in_transition = false;   // a change of the primary explains why it is out of service
+  ServerEndpoint endpoint; // as the health check finds it; without a server if it cannot log in
 
   bool fenced() const { return admin == NodeAdmin::Fenced; }
   bool detached() const { return admin == NodeAdmin::Detached || fenced(); }

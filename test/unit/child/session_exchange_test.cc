@@ -114,7 +114,7 @@ TEST_F(RecoveryTest, ARefusedBeginLeavesAFailedTransaction) {
 TEST_F(CommitResolverTest, AnswersALostCommit) {
   run_sql("BEGIN", "BEGIN", 'T');
   EXPECT_TRUE(has(send(primary, msg::query("COMMIT")), CommitResolver::kXidQuery));
-  commit.on_xid_row(as_bytes(std::string("\0\1\0\0\0\2", 6) + "42"));
+  commit.on_xid_row(as_bytes(std::string("\0\2\0\0\0\2", 6) + "42" + std::string(4, '\xff')));
   ASSERT_EQ(recovery.on_lost(primary, true, kLost).action, ResolveCommit);
   EXPECT_TRUE(has(commit.query(standby, {})->messages, "txid_status(42)"));
   EXPECT_FALSE(commit.answer("committed"));

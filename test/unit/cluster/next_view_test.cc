@@ -203,31 +203,6 @@ TEST(NextView, Fenced) {
   EXPECT_FALSE(next(view, "SPS").nodes[0].fenced());
 }
 
-// LETTERS with a timeline and a next transaction's number for each node.
-NodeView next_on(const NodeView& old, const std::string& letters,
-                 const std::vector<std::uint32_t>& timelines, std::uint64_t next_xid = 0) {
-  std::vector<Observation> seen = observed(letters);
-  for (std::size_t id = 0; id < seen.size(); ++id) {
-    seen[id].timeline = timelines[id];
-    seen[id].next_xid = next_xid;
-  }
-  return next_view(old, backends(letters.size()), Clustering::Streaming, true, seen, 100);
-}
-
-TEST(NextView, TheFirstNumberOfAPrimary) {
-  NodeView view = next_on({}, "PSS", {1, 1, 1}, 100);
-  EXPECT_EQ(view.nodes[0].first_xid, 100U);
-  view = next_on(view, "PSS", {1, 1, 1}, 200);
-  EXPECT_EQ(view.nodes[0].first_xid, 100U) << "those after it are of clients";
-  view = next_on(view, "pSS", {1, 1, 1}, 200);
-  view = next_on(view, "pPS", {1, 2, 1}, 300);
-  EXPECT_EQ(view.nodes[1].first_xid, 300U);
-  EXPECT_EQ(view.nodes[0].first_xid, 0U);
-  view = next_on(view, "pwS", {1, 2, 1}, 300);
-  view = next_on(view, "pPS", {1, 2, 1}, 400);
-  EXPECT_EQ(view.nodes[1].first_xid, 300U) << "it was the primary all the time";
-}
-
 // Without roles, the first node that is up is the primary.
 TEST(NextView, ByPlace) {
   struct Place {
