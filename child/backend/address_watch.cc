@@ -13,9 +13,19 @@ namespace {
 constexpr Milliseconds kAddressTick{250};
 static_assert(2 * kAddressTick.count() < shmem::EndpointRow::kInUseMs);
 
-std::uint64_t key_of(const ServerAddress& server) {
-  return (std::hash<std::string>()(server.address) + 2 * static_cast<std::uint64_t>(server.port)) |
-         1U;
+std::uint64_t key_of(const ServerAddress& server, std::uint64_t entry) {
+  const std::uint64_t port = 2 * static_cast<std::uint64_t>(server.port);
+  return (std::hash<std::string>()(server.address) + port + 2 * entry) | 1U;
+}
+
+bool is_direct(const ServerEndpoint& endpoint) {
+  return endpoint.server.id != 0 && !endpoint.forwarded;
+}
+
+// The latest connection to its address has reached another server than the entry is known for.
+bool is_in_doubt(const KnownEndpoint& known, const Sighting& latest) {
+  const bool are_standbys = known.server.in_recovery && latest.in_recovery;
+  return known.server.id == 0 || (known.server.id != latest.id && !are_standbys && !known.balances);
 }
 
 ServerEndpoint endpoint_in(const QueryRows& rows, const ServerAddress& server) {
@@ -55,14 +65,20 @@ template <typename Visit> void AddressWatch::for_each_connection(Visit visit) co
   }
 }
 
-shmem::EndpointRow* AddressWatch::row_of(const ServerAddress& server) {
+shmem::EndpointRow* AddressWatch::find_row(const ServerAddress& server, std::uint64_t entry) {
   shmem::EndpointRow* row =
-      services_.runtime.context().mapping->endpoints().find(key_of(server), now_ms());
+      services_.runtime.context().mapping->endpoints().find(key_of(server, entry), now_ms());
   if (row == nullptr && !std::exchange(warned_of_full_table_, true))
     log::warning("too many server addresses are in use, so pgweir cannot notice if {}:{} moves to "
                  "another server; run RECONNECT after such a move",
                  server.host, server.port);
   return row;
+}
+
+// An address that is the server's own leads all entries to that server.
+shmem::EndpointRow* AddressWatch::row_of(const KnownEndpoint& known, const ServerAddress& server) {
+  shmem::EndpointRow* row = address_row(server);
+  return row == nullptr || is_direct(row->endpoint()) ? row : find_row(server, known.entry);
 }
 
 std::string_view AddressWatch::query_for(const Backend& backend) {
@@ -79,10 +95,8 @@ std::string_view AddressWatch::query_for(const Backend& backend) {
 
 // Also true if the address cannot be watched.
 bool AddressWatch::is_known_to_be_direct(const ServerAddress& server) {
-  const shmem::EndpointRow* row = row_of(server);
-  if (row == nullptr) return true;
-  const ServerEndpoint last = row->endpoint();
-  return last.server.id != 0 && !last.forwarded;
+  const shmem::EndpointRow* row = address_row(server);
+  return row == nullptr || is_direct(row->endpoint());
 }
 
 void AddressWatch::on_answer(Backend& backend, std::string_view query, const InternalResult& result,
@@ -91,8 +105,7 @@ void AddressWatch::on_answer(Backend& backend, std::string_view query, const Int
   const ServerEndpoint found = endpoint_in(result.rows, backend.server);
   if (found.server.id != 0) {
     backend.sighting = completed(found.server, known.server);
-    if (shmem::EndpointRow* row = known.by_health ? nullptr : row_of(backend.server))
-      record(*row, found, known, backend.server);
+    if (!known.by_health) record(found, known, backend.server);
   } else if (!result.error || !is_transient(result.error->sqlstate)) {
     on_rejected(known, backend.server, query,
                 result.error ? result.error->one_line() : "no valid row");
@@ -114,7 +127,7 @@ void AddressWatch::on_rejected(KnownEndpoint& known, const ServerAddress& server
 void AddressWatch::watch(const Backend& backend, const std::optional<auth::Secret>& secret) {
   KnownEndpoint& known = *backend.endpoint();
   if (!needs_watch(known, backend.node(), backend.server)) return;
-  const shmem::EndpointRow* row = row_of(backend.server);
+  const shmem::EndpointRow* row = row_of(known, backend.server);
   if (row == nullptr) return;
   adopt(*row, known);
   Watched& watched = watched_[&known];
@@ -127,19 +140,22 @@ void AddressWatch::watch(const Backend& backend, const std::optional<auth::Secre
 
 bool AddressWatch::needs_watch(const KnownEndpoint& known, int node,
                                const ServerAddress& server) const {
-  const bool is_direct = known.server.id != 0 && !known.forwarded;
-  const bool can_check = services_.runtime.config().address_check_period > 0 &&
-                         known.limit.detail(now_ms()) != SightingDetail::None;
+  const bool is_on = services_.runtime.config().address_check_period > 0;
   const bool is_old_address = node != shmem::kDirectNode &&
                               services_.cluster.nodes().at(node).address.view() != server.address;
-  return can_check && !known.by_health && !is_direct && !is_old_address;
+  return is_on && !known.by_health && !is_direct(known) && !is_old_address;
 }
 
-void AddressWatch::record(shmem::EndpointRow& row, const ServerEndpoint& found,
-                          const KnownEndpoint& known, const ServerAddress& address) {
-  const Sighting before = row.endpoint().server;
-  row.record(found, known.purpose, now_ms());
-  if (standing_of(before, row.endpoint(), known.purpose) == Standing::Current) return;
+void AddressWatch::record(const ServerEndpoint& found, const KnownEndpoint& known,
+                          const ServerAddress& address) {
+  shmem::EndpointRow* shared = address_row(address);
+  if (shared == nullptr) return;
+  shared->record(found, known.purpose, now_ms());
+  shmem::EndpointRow* row = row_of(known, address);
+  if (row == nullptr || row == shared) return;
+  const Sighting before = row->endpoint().server;
+  row->record(found, known.purpose, now_ms());
+  if (standing_of(before, row->endpoint(), known.purpose) == Standing::Current) return;
   const bool may_be_restart =
       before.in_recovery == found.server.in_recovery && !has_other_history(before, found.server);
   if (!may_be_restart)
@@ -150,7 +166,7 @@ void AddressWatch::record(shmem::EndpointRow& row, const ServerEndpoint& found,
 
 void AddressWatch::on_wake() {
   const auto has_news = [this](const auto& entry) {
-    const shmem::EndpointRow* row = row_of(entry.second.server);
+    const shmem::EndpointRow* row = row_of(*entry.first, entry.second.server);
     return row != nullptr && row->endpoint().server != entry.first->server;
   };
   if (std::ranges::any_of(watched_, has_news)) tick();
@@ -183,20 +199,18 @@ void AddressWatch::tick() {
   for_each_connection([&](const Backend& backend) {
     if (backend.alive()) connected[backend.endpoint().get()].insert(backend.sighting.id);
   });
-  const std::int64_t period_ms = 1000 * services_.runtime.config().address_check_period;
   std::erase_if(watched_, [&](const auto& entry) {
     const Watched& watched = entry.second;
     return !connected.contains(entry.first) ||
            !needs_watch(*watched.known, watched.node, watched.server);
   });
   for (auto& [known, watched] : watched_) {
-    shmem::EndpointRow* row = row_of(watched.server);
+    shmem::EndpointRow* row = row_of(*known, watched.server);
     if (row == nullptr) continue;
     adopt(*row, *watched.known);
-    if (connected[known].contains(known->server.id)) row->note_in_use(now_ms());
-    const bool may_check = !watched.checking && services_.runtime.loop().now() >= watched.retry_at;
-    if (may_check && row->claim_check(now_ms(), period_ms)) check(watched);
+    if (known->forwarded && connected[known].contains(known->server.id)) row->note_in_use(now_ms());
   }
+  check_due_entries();
   if (!watched_.empty()) timer_.arm(kAddressTick);
   const News news = std::exchange(news_, News::None);
   if (news == News::None) return;
@@ -204,7 +218,31 @@ void AddressWatch::tick() {
   on_change_(news == News::Replaced);
 }
 
+// The entries of an address take turns in its check.
+void AddressWatch::check_due_entries() {
+  const std::int64_t period_ms = 1000 * services_.runtime.config().address_check_period;
+  std::map<shmem::EndpointRow*, Watched*> next_of_address;
+  for (auto& [known, watched] : watched_) {
+    const bool may_check = !watched.checking &&
+                           services_.runtime.loop().now() >= watched.retry_at &&
+                           known->limit.detail(now_ms()) != SightingDetail::None;
+    shmem::EndpointRow* shared = may_check ? address_row(watched.server) : nullptr;
+    if (shared == nullptr || is_direct(*known)) continue;
+    if (is_in_doubt(*known, shared->endpoint().server)) {
+      shmem::EndpointRow* own = row_of(*known, watched.server);
+      if (own != nullptr && own->claim_check(now_ms(), period_ms)) check(watched);
+    } else if (Watched*& next = next_of_address[shared];
+               next == nullptr || watched.checked_at < next->checked_at) {
+      next = &watched;
+    }
+  }
+  for (const auto& [shared, next] : next_of_address) {
+    if (shared->claim_check(now_ms(), period_ms)) check(*next);
+  }
+}
+
 void AddressWatch::check(Watched& watched) {
+  watched.checked_at = services_.runtime.loop().now();
   const KnownEndpoint* key = watched.known.get();
   watched.checking = true;
   const std::string_view sql = sighting_query(watched.known->limit.detail(now_ms()));
@@ -225,9 +263,9 @@ void AddressWatch::on_checked(Watched& watched, std::string_view query,
                               const Result<QueryRows>& rows) {
   watched.checking = false;
   const ServerEndpoint found = rows ? endpoint_in(*rows, watched.server) : ServerEndpoint{};
-  if (shmem::EndpointRow* row = found.server.id != 0 ? row_of(watched.server) : nullptr) {
+  if (found.server.id != 0) {
     watched.retry_at = {};
-    record(*row, found, *watched.known, watched.server);
+    record(found, *watched.known, watched.server);
     return timer_.arm(Milliseconds::zero());
   }
   if (rows) return;

@@ -5,6 +5,10 @@
 // are such connections to a forwarded address, one of the children opens a new connection every
 // address_check_period, with the login of a recent client. An address that is the server's own
 // costs one query on the first connection, and nothing afterwards.
+//
+// Entries that share a forwarded address may reach different servers, so each has its own row in
+// the EndpointTable, and only that row decides about its connections. The address has a row too,
+// with the latest finding of any entry. While they agree with it, one check stands for all.
 #pragma once
 
 #include <map>
@@ -47,6 +51,7 @@ private:
     std::shared_ptr<KnownEndpoint> known;
     bool checking = false;
     Monotonic retry_at{}; // after a failed check
+    Monotonic checked_at{};
   };
 
   struct Unpooled {
@@ -55,15 +60,18 @@ private:
   };
 
   template <typename Visit> void for_each_connection(Visit visit) const;
-  shmem::EndpointRow* row_of(const ServerAddress& server);
+  shmem::EndpointRow* find_row(const ServerAddress& server, std::uint64_t entry);
+  shmem::EndpointRow* address_row(const ServerAddress& server) { return find_row(server, 0); }
+  shmem::EndpointRow* row_of(const KnownEndpoint& known, const ServerAddress& server);
   bool is_known_to_be_direct(const ServerAddress& server);
   void on_rejected(KnownEndpoint& known, const ServerAddress& server, std::string_view query,
                    std::string_view cause) const;
   bool needs_watch(const KnownEndpoint& known, int node, const ServerAddress& server) const;
-  void record(shmem::EndpointRow& row, const ServerEndpoint& found, const KnownEndpoint& known,
+  void record(const ServerEndpoint& found, const KnownEndpoint& known,
               const ServerAddress& address);
   void adopt(const shmem::EndpointRow& row, KnownEndpoint& known);
   void tick();
+  void check_due_entries();
   void check(Watched& watched);
   void on_checked(Watched& watched, std::string_view query, const Result<QueryRows>& rows);
   std::int64_t now_ms() const { return monotonic_milliseconds(services_.runtime.loop().now()); }

@@ -110,7 +110,11 @@ Standing Backend::standing_of_other_server() const {
 }
 
 void Backend::find_endpoint() {
-  endpoint_ = services_.cluster.endpoints().of(node_, server.address, server.port);
+  Endpoints& endpoints = services_.cluster.endpoints();
+  const std::string& database = route_->server ? route_->server->dbname : key_.database;
+  endpoint_ = node_ == shmem::kDirectNode
+                  ? endpoints.of_entry(server.address, server.port, server.host, database)
+                  : endpoints.of(node_);
   if (sighting.id == 0) sighting = endpoint_->server;
 }
 

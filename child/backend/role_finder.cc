@@ -66,6 +66,12 @@ void RoleFinder::offer(const BackendKey& key, const std::optional<auth::Secret>&
   if (!timer_.armed()) timer_.arm(Milliseconds::zero());
 }
 
+// A privilege can be granted later.
+bool RoleFinder::asks_only_role() const {
+  return rejected_at_ &&
+         services_.runtime.loop().now() - *rejected_at_ < Milliseconds(SightingLimit::kMemoryMs);
+}
+
 void RoleFinder::query_due_nodes() {
   const shmem::NodeView& view = services_.cluster.nodes();
   if (!login_) return;
@@ -88,7 +94,7 @@ void RoleFinder::query(int node) {
   running_.set(static_cast<std::size_t>(node));
   ServiceQuery query{
       login_->key,
-      std::string(role_only_ ? "SELECT pg_catalog.pg_is_in_recovery()" : kIdentityQuery),
+      std::string(asks_only_role() ? "SELECT pg_catalog.pg_is_in_recovery()" : kIdentityQuery),
       {},
       ledger::ServiceUse::Lookup};
   query.as_client = {node, services_.credentials.for_server(login_->key.target(), login_->secret)};
@@ -109,7 +115,10 @@ void RoleFinder::on_answer(int node, const Result<QueryRows>& rows, Monotonic as
   }
   const bool query_failed =
       !rows && rows.error().severity != Severity::Fatal && !is_transient(rows.error().sqlstate);
-  if (query_failed && !std::exchange(role_only_, true)) return;
+  if (query_failed && !asks_only_role()) {
+    rejected_at_ = services_.runtime.loop().now();
+    return;
+  }
   if (!services_.cluster.node_accepts(node)) return; // the health check reports that
   if (retry_at_.insert_or_assign(node, services_.runtime.loop().now() + kRoleRetry).second)
     log::warning("node {}: cannot query its role with a client's login: {}", node,

@@ -26,6 +26,7 @@ private:
     std::optional<auth::Secret> secret;
   };
 
+  bool asks_only_role() const;
   void query_due_nodes();
   void query(int node);
   void on_answer(int node, const Result<QueryRows>& rows, Monotonic asked_at);
@@ -35,8 +36,8 @@ private:
   ServiceClient& client_;
   std::optional<Login> login_;
   NodeMask running_;
-  std::map<int, Monotonic> retry_at_; // of the nodes whose last query failed
-  bool role_only_ = false;            // a server has rejected kIdentityQuery
+  std::map<int, Monotonic> retry_at_;    // of the nodes whose last query failed
+  std::optional<Monotonic> rejected_at_; // when a server last rejected kIdentityQuery
   Timer timer_;
   CallbackGuard guard_;
 };

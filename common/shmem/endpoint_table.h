@@ -46,11 +46,12 @@ private:
 
 class EndpointTable {
 public:
-  static constexpr std::size_t kRows = 2048;
+  static constexpr std::size_t kRows = 16384;
   // A row that nobody has asked for during this time can be given to another address.
   static constexpr std::int64_t kIdleMs = 60'000;
 
-  // `key` is a hash of the address, and not 0. Null if there is no room. Do not keep the result.
+  // `key` is a hash of the address and its user, and not 0. Null if there is no room. Do not keep
+  // the result.
   EndpointRow* find(std::uint64_t key, std::int64_t now);
 
 private:
