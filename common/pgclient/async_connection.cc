@@ -90,10 +90,14 @@ bool AsyncConnection::send_pipelined(const char* statement) {
 
 void AsyncConnection::read_pipeline() {
   if (std::exchange(has_reported_results_, false)) results_.clear();
+  bool was_null = false;
   while (PQisBusy(get()) == 0) {
     LibpqResult result(PQgetResult(get()));
-    if (PQstatus(get()) != CONNECTION_OK) return handler_(Outcome::Lost);
-    if (result == nullptr) continue; // it precedes the Sync's result
+    // One null precedes the Sync's result. After two errors in a row, a libpq before 15.6 loses its
+    // place in the pipeline and returns nothing else.
+    const bool is_stuck = std::exchange(was_null, result == nullptr) && result == nullptr;
+    if (is_stuck || PQstatus(get()) != CONNECTION_OK) return handler_(Outcome::Lost);
+    if (result == nullptr) continue;
     if (PQresultStatus(result.get()) != PGRES_PIPELINE_SYNC) {
       results_.push_back(std::move(result));
       continue;
