@@ -145,10 +145,12 @@ void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) cons
   server.next_probe_us =
       now_us + std::clamp(replay.writes.lag_us / kLagPerProbe, kLeastProbeGap, kLongestProbeGap);
 
+  // Without a horizon, it lacks even the oldest position that this child knows.
+  const std::int64_t lag_us = replay.flush_horizon_us != 0 ? now_us - replay.flush_horizon_us : -1;
   const shmem::ReplicationDelay delay{
       .bytes =
           static_cast<std::int64_t>(history.flushed() - std::min(history.flushed(), replay.lsn)),
-      .microseconds = replay.flushes.lag_us != 0 ? now_us - replay.flush_horizon_us : 0,
+      .microseconds = replay.flushes.lag_us != 0 ? lag_us : 0,
       .measured_at = client_.now_ms()};
   if (lb::judge_delay(delay, client_.policy().delay_limit(), delay.measured_at) ==
       lb::DelayVerdict::Within)
