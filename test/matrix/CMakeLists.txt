@@ -1,14 +1,16 @@
 # Every kind of client at once, through one event after another. test/core runs the short form.
 function(matrix_test name)
   add_test(NAME matrix.${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/matrix.py ${ARGN})
-  set_tests_properties(matrix.${name} PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 1200 LABELS matrix SKIP_RETURN_CODE 77)
+  set_tests_properties(matrix.${name} PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 1800 LABELS matrix SKIP_RETURN_CODE 77)
 endfunction()
 
 foreach(file init pair services pgpool pgbouncer)
   matrix_test(file.${file} --file ${file})
+  matrix_test(generous.${file} --file ${file} --generous)
 endforeach()
 foreach(driver psycopg jdbc node)
   matrix_test(driver.${driver} --driver ${driver})
+  matrix_test(generous.${driver} --driver ${driver} --generous)
 endforeach()
 foreach(control direct primary)
   matrix_test(control.${control} --control ${control})

@@ -12,6 +12,7 @@ import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.sql.SQLWarning;
 import java.sql.Statement;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -22,7 +23,10 @@ import org.postgresql.PGNotification;
 import org.postgresql.PGStatement;
 
 public class MatrixDriver {
+  private static final String LISTENER_LOST = "0";
+
   private Connection connection;
+  private boolean lostListener;
 
   public static void main(String[] arguments) throws IOException {
     int port = Integer.parseInt(arguments[0]);
@@ -72,12 +76,18 @@ public class MatrixDriver {
         for (PGNotification one : connection.unwrap(PGConnection.class).getNotifications()) {
           values.add(one.getParameter());
         }
+        noteWarnings(connection.getWarnings());
+        connection.clearWarnings();
+        if (lostListener) values.add(LISTENER_LOST);
       }
       case "begin" -> {
         connection.setReadOnly(request[1].equals("READ ONLY"));
         connection.setAutoCommit(false);
       }
       case "commit", "rollback" -> end(request[0].equals("commit"));
+      case "closed" -> {
+        if (connection.isClosed()) values.add("1");
+      }
       default -> throw new IllegalArgumentException(request[0]);
     }
   }
@@ -97,6 +107,13 @@ public class MatrixDriver {
       int position = 0;
       for (String value : parameters(request)) statement.setLong(++position, Long.parseLong(value));
       if (statement.execute()) collect(statement, values);
+      noteWarnings(statement.getWarnings());
+    }
+  }
+
+  private void noteWarnings(SQLWarning first) {
+    for (SQLWarning one = first; one != null; one = one.getNextWarning()) {
+      lostListener |= "01000".equals(one.getSQLState());
     }
   }
 

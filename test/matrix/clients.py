@@ -1,14 +1,16 @@
 """The kinds of client. Each function makes one request on a Session."""
+import re
 import time
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Callable
 
-from drivers import DatabaseError
+from drivers import LISTENER_LOST, DatabaseError
 from machine import wait_for
 
 SCHEMA = """
 GRANT CREATE ON SCHEMA public TO owner;
+CREATE SCHEMA second AUTHORIZATION owner;
 SET ROLE owner;
 CREATE TABLE item AS SELECT id, 10 * id AS price FROM generate_series(1, 9) id;
 ALTER TABLE item ADD PRIMARY KEY (id);
@@ -26,15 +28,40 @@ CREATE TABLE document AS SELECT id AS tenant FROM item;
 ALTER TABLE document ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON document
   USING (tenant::text = current_setting('app.tenant'));
-GRANT SELECT ON ALL TABLES IN SCHEMA public TO PUBLIC;
-GRANT INSERT ON entry TO PUBLIC;
+CREATE TABLE payment (id bigint);
+CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  INSERT INTO entry (id) VALUES (NEW.id);
+  PERFORM pg_catalog.set_config('audit.last', NEW.id::pg_catalog.text, false);
+  RETURN NEW;
+END $$;
+CREATE TRIGGER audit AFTER INSERT ON payment
+  FOR EACH ROW EXECUTE FUNCTION audit();
+-- These exist in two schemas, and their values show which one was used.
+CREATE TABLE edition AS SELECT 1 AS edition;
+CREATE TABLE receipt (edition int DEFAULT 1);
+CREATE TABLE second.edition AS SELECT 2 AS edition;
+CREATE TABLE second.receipt (edition int DEFAULT 2);
+GRANT USAGE ON SCHEMA second TO PUBLIC;
+GRANT SELECT ON ALL TABLES IN SCHEMA public, second TO PUBLIC;
+GRANT INSERT ON entry, payment, receipt, second.receipt TO PUBLIC;
 """
+# This user logs in again only when one of its connections was closed.
+LONG_LIVED_USER = "service"
+# These have their own search_path. The others get the database's, with its
+# traps, and so does everything that pgweir runs on their connections.
+FRIENDLY_USERS = ("admin", "analyst", "app", "owner")
 # The judge finds the reads with this column in the servers' logs, which does
 # not affect their routing. They read no table that the clients write.
 PROBE = " AS probe "
 LOOKUP = f"SELECT price{PROBE}FROM item WHERE id = $1"
 INSERT = "INSERT INTO entry (id) VALUES ($1)"
 CHECK_VIOLATION = "23514"
+
+
+def qualified(sql):
+    """Rewrites a client's statement so that it springs no trap."""
+    sql = sql.replace(" = ", " OPERATOR(pg_catalog.=) ")
+    return re.sub(r"\b(count\(|set_config\(|text\b)", r"pg_catalog.\1", sql)
 
 
 def look_up(session, method="query"):
@@ -156,6 +183,37 @@ def prepared(session):
         session.acknowledge(insert(session, "prepared"))
 
 
+def audited(session):
+    """After the trigger has run, pgweir must query the session's state."""
+    row = session.new_row()
+    session.call("query", "INSERT INTO payment VALUES ($1)", row)
+    session.acknowledge(row)
+
+
+def long_lived_read(session):
+    look_up(session, "prepared")
+    session.note_editions(
+        session.call("prepared", "SELECT edition FROM edition"))
+
+
+def long_lived_transaction(session):
+    """All its statements must use the same search_path."""
+    read = "SELECT edition FROM edition"
+    session.call("begin", "")
+    look_up(session)
+    editions = session.call("query", read)
+    writes = session.midpoint() or session.turn % 3 == 0
+    editions += session.call("query", read)
+    rows = []
+    if writes:
+        editions += session.call(
+            "query", "INSERT INTO receipt DEFAULT VALUES RETURNING edition")
+        rows.append(insert(session))
+    session.call("commit")
+    session.acknowledge(*rows)
+    session.note_editions(editions)
+
+
 def write_rows(session, method, sql):
     rows = [session.new_row() for _ in range(3)]
     session.call(method, sql, *rows)
@@ -174,11 +232,16 @@ def cursor(session):
 
 
 def listen(session):
+    def has_arrived():
+        received = session.call("notifications")
+        if LISTENER_LOST in received:  # as bad as a lost connection
+            raise DatabaseError("01000", "notifications may have been lost")
+        return session.turn in received
+
     if session.turn_on_connection == 1:
         session.call("query", f"LISTEN {session.name}")
     session.call("query", f"NOTIFY {session.name}, '{session.turn}'")
-    wait_for("the notification",
-             lambda: session.turn in session.call("notifications"))
+    wait_for("the notification", has_arrived)
 
 
 def short_connection(session):
@@ -197,6 +260,11 @@ class Client:
     may_write: bool = False  # they are in a transaction without READ ONLY
     holds: bool = False  # it calls Session.midpoint() in each request
     pin: str = ""  # its reason in SHOW PINS
+    keeps_state: bool = False  # a server has some of it between requests
+
+    @property
+    def is_long_lived(self):
+        return self.user == LONG_LIVED_USER
 
 
 CLIENTS = {
@@ -221,8 +289,13 @@ CLIENTS = {
         lambda s: write_rows(s, "copy", "COPY entry (id) FROM STDIN"),
         splits=False),
     "cursor": Client(cursor, holds=True),
-    "listen": Client(listen, splits=False, pin="listen"),
+    "listen": Client(listen, splits=False, pin="listen", keeps_state=True),
     "short_connection": Client(short_connection),
+    "audited": Client(audited, "guest", splits=False, keeps_state=True),
+    "guest_tenant": Client(tenant, "guest", may_write=True, holds=True),
+    "long_lived_read": Client(long_lived_read, LONG_LIVED_USER),
+    "long_lived": Client(long_lived_transaction, LONG_LIVED_USER,
+                         may_write=True, holds=True),
 }
 # During each event, a user that has never logged in starts this client.
 FIRST_LOGIN = single_read

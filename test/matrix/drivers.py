@@ -15,6 +15,8 @@ from machine import HOST, ROOT
 from servers import DATABASE
 
 HERE = Path(__file__).resolve().parent
+# notifications() returns this for the warning that a shared listener was lost.
+LISTENER_LOST = 0
 
 
 class DatabaseError(Exception):
@@ -44,10 +46,16 @@ class Libpq:
     def __init__(self, *login):
         self._connection = pq.PGconn.connect(conninfo(*login).encode())
         self._prepared = {}
+        self._notifications = []
+        self._connection.notice_handler = self._on_notice
         if self._connection.status != pq.ConnStatus.OK:
             message = self._connection.error_message.decode()
             self.close()
             raise DatabaseError(None, message)
+
+    def _on_notice(self, notice):
+        if notice.error_field(pq.DiagnosticField.SQLSTATE) == b"01000":
+            self._notifications.append(LISTENER_LOST)
 
     def _values(self, result):
         if result.status == pq.ExecStatus.FATAL_ERROR:
@@ -107,8 +115,10 @@ class Libpq:
     @translated_errors()
     def notifications(self):
         self._connection.consume_input()
-        return [int(one.extra)
-                for one in iter(self._connection.notifies, None)]
+        payloads = [int(one.extra)
+                    for one in iter(self._connection.notifies, None)]
+        warnings, self._notifications = self._notifications, []
+        return warnings + payloads
 
     def begin(self, mode=""):
         self.query(f"BEGIN {mode}".strip())
@@ -118,6 +128,9 @@ class Libpq:
 
     def rollback(self):
         self.query("ROLLBACK")
+
+    def closed(self):
+        return self._connection.status != pq.ConnStatus.OK
 
     def close(self):
         self._connection.finish()
@@ -132,6 +145,11 @@ class Psycopg:
         self._notifications = []
         self._connection.add_notify_handler(
             lambda one: self._notifications.append(int(one.payload)))
+        self._connection.add_notice_handler(self._on_notice)
+
+    def _on_notice(self, notice):
+        if notice.sqlstate == "01000":
+            self._notifications.append(LISTENER_LOST)
 
     @staticmethod
     def _placeholders(sql):
@@ -178,6 +196,9 @@ class Psycopg:
         self._connection.rollback()
         self._connection.autocommit = True
 
+    def closed(self):
+        return self._connection.closed
+
     def close(self):
         self._connection.close()
 
@@ -187,6 +208,7 @@ class Remote:
 
     A request is one line: the method's name and its arguments, separated by
     tabs. The reply is "ok" and the values, or "error", SQLSTATE and message.
+    The method "closed" returns one value for true, and none for false.
     """
 
     def __init__(self, driver_port, port, user, password, name):

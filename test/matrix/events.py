@@ -4,18 +4,21 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 from typing import Callable, Optional
 
-from drivers import DatabaseError
+from clients import CLIENTS, LONG_LIVED_USER
+from drivers import DatabaseError, Libpq
 from machine import wait_for
-from servers import send_signal, wait_for_exit
+from servers import DATABASE, send_signal, wait_for_exit
 from stage import EventFailed
 
 HEALTH_CHECK_PERIOD = 10  # seconds, with every file
+DEFAULTS_DELAY = 15  # seconds until all sessions must have a changed default
 IDLE_TIMEOUT = "idle_in_transaction_session_timeout"
+ROLE = f"ROLE {LONG_LIVED_USER}"
 
 
 def reload(stage):
@@ -104,6 +107,58 @@ def changed_password(stage):
         partial(apply, stage.load.passwords["app"], verifier))
     apply("changed", "changed")
     stage.last(3)
+
+
+def directly(stage, sql):
+    stage.primary.sql(sql)
+
+
+def through_pgweir(stage, sql):
+    """Another user runs it, so that the long-lived user does not log in."""
+    stage.sql(sql, user="admin")
+
+
+def same_password(stage, run):
+    """The salt changes, so the keys of earlier logins no longer work."""
+    password = stage.load.passwords[LONG_LIVED_USER]
+    run(stage, f"ALTER {ROLE} PASSWORD '{password}'")
+    stage.cluster.wait_for_replay()
+
+
+def changed_path(stage, run, target, replaces=True):
+    """Moves the long-lived user to the second schema, and back.
+
+    Each time, only some servers get new connections. A split transaction can
+    then find an old and a new one.
+    """
+    load = stage.load
+
+    def change(clause, edition, servers):
+        load.edition_due = float("inf")
+        load.edition = edition
+        stage.amid_transactions(run, stage, f"ALTER {target} {clause}")
+        stage.cluster.wait_for_replay()
+        stage.replace_connections(servers if replaces else [])
+        load.edition_due = time.time() + DEFAULTS_DELAY
+        # One of three transactions writes. A late client reports itself.
+        wait_for("the new search_path", lambda: all(
+            one.editions[-4:] == [edition] * 4
+            or one.began > load.edition_due + 1 for one in load.long_lived))
+
+    path = stage.cluster.search_path
+    change(f"SET search_path = second, {path}", 2, [stage.primary])
+    change("RESET search_path" if target.startswith("ROLE")
+           else f"SET search_path = {path}", 1, stage.cluster.standbys)
+
+
+def audited_burst(stage):
+    """At any moment, pgweir is querying the state of some session."""
+    client = replace(CLIENTS["audited"], user="analyst")
+    with ExitStack() as burst:
+        for number in range(8):
+            burst.callback(stage.load.remove, stage.load.add(
+                f"burst{number}", client, Libpq, stage.ports[0], pause=0))
+        stage.last(5)
 
 
 def stall(stage, what, where, seconds):
@@ -278,6 +333,8 @@ class Event:
     control: Optional[str] = "direct"
     # The clients that fail once in the control too. --control verifies that.
     breaks: tuple[str, ...] = ()
+    # Each long-lived client may be disconnected once, and log in again.
+    outdates_logins: bool = False
     short: bool = False  # part of the short form
     needs_pcp: bool = False
     moves_services: bool = False  # only these run with that file
@@ -318,6 +375,20 @@ EVENTS = {
     "statement_timeout": Event(lambda s: changed_default(
         s, "DATABASE shop", "statement_timeout", "10min")),
     "password": Event(changed_password),
+    "role_path": Event(lambda s: changed_path(s, through_pgweir, ROLE), None),
+    "direct_role_path": Event(lambda s: changed_path(s, directly, ROLE), None,
+                              short=True),
+    "direct_database_path": Event(
+        lambda s: changed_path(s, directly, f"DATABASE {DATABASE}"), None),
+    "quiet_role_path": Event(
+        lambda s: changed_path(s, through_pgweir, ROLE, replaces=False), None),
+    "quiet_direct_role_path": Event(
+        lambda s: changed_path(s, directly, ROLE, replaces=False), None),
+    "same_password": Event(lambda s: same_password(s, through_pgweir),
+                           outdates_logins=True),
+    "direct_same_password": Event(lambda s: same_password(s, directly),
+                                  outdates_logins=True, short=True),
+    "audited_burst": Event(audited_burst),
     "slow_logins_primary_1s": Event(
         lambda s: stall(s, "logins", "primary", 1), short=True),
     "slow_logins_primary_5s": Event(
@@ -344,3 +415,22 @@ EVENTS = {
     **{event.__name__: Event(event, None, ("listen",), moves_services=True)
        for event in (moved_from_writable, moved_from_demoted)},
 }
+# The short form judges each pair once, which saves a return to normal. The
+# first event of a pair must break no client.
+PAIRS = [("migration", "failing_migration"),
+         ("direct_role_path", "direct_same_password")]
+
+
+def joined(events):
+    """Turns each of PAIRS into one event, which is named FIRST+SECOND."""
+    def both(first, second, stage):
+        first.apply(stage)
+        second.apply(stage)
+
+    events, names = dict(events), {}
+    for first, second in PAIRS:
+        if first in events and second in events:
+            names[second] = f"{first}+{second}"
+            events[second] = replace(events[second], apply=partial(
+                both, events.pop(first), events[second]))
+    return {names.get(name, name): event for name, event in events.items()}

@@ -1,10 +1,11 @@
-"""The three rules that hold after every event.
+"""The rules that hold after every event.
 
 data:   Every acknowledged write exists once, and no read is wrong or stale.
 errors: Nothing fails that succeeds in the control, except what was open on
         a lost server.
 normal: The clients' reads, the pins, the connections and the status return
         to normal by themselves.
+traps:  No statement uses an object that a database's owner could define.
 """
 import re
 import time
@@ -24,6 +25,9 @@ PAST_PROBLEMS = {"node_errors", "node_slow"}
 # The markers of test/support/pgweir.cc.
 CRASH = re.compile(r".*(?:Sanitizer|runtime error:|check failed|PANIC"
                    r"| by signal (?:[4-8]|11|31) \().*")
+# The error of test/support/traps.sql, and the start of its statement.
+TRAP = re.compile(r"<(.*?)> ERROR:  (.*is only a shell.*)"
+                  r"(?:(?s:.*?)STATEMENT:  (.{,200}))?")
 
 Fault = namedtuple("Fault", "rule client text time", defaults=[None])
 
@@ -44,14 +48,15 @@ class Judge:
     def __init__(self, stage, patience):
         self.stage, self.load, self.patience = stage, stage.load, patience
         self.wrong_rows = set()  # each is reported once
-        self.crashes = set()
+        self.crashes, self.sprung_traps = set(), set()
         self.excused = 0  # failures that the last event explains
 
-    def verdict(self, breaks=()):
+    def verdict(self, breaks=(), outdates_logins=False):
         """Returns the faults since the last verdict."""
         faults = self.wait_until_normal()
-        return [*self.check_failures(breaks), *self.check_writes(),
-                *self.check_logs(), *faults]
+        return [*self.check_failures(breaks, outdates_logins),
+                *self.check_writes(), *self.check_logs(), *self.check_traps(),
+                *faults]
 
     def check_writes(self):
         acknowledged = self.load.acknowledged.copy()
@@ -63,7 +68,11 @@ class Judge:
                         f"row {row} is stored {stored[row]} times")
         self.wrong_rows |= wrong
 
-    def check_failures(self, breaks):
+    def check_failures(self, breaks, outdates_logins):
+        # With the password in a file, pgweir can derive the new keys itself.
+        outdated = set(self.load.long_lived if outdates_logins
+                       and self.stage.proxies
+                       and not self.stage.file.passwords else ())
         expected = {one for one in self.load.sessions
                     if any(one.client is CLIENTS[name] for name in breaks)}
         self.excused = 0
@@ -73,6 +82,11 @@ class Judge:
                     session in expected or any(
                         was_open(failure, one) for one in self.stage.losses)):
                 expected.discard(session)
+                self.excused += 1
+                continue
+            if (isinstance(error, DatabaseError) and session in outdated
+                    and session.connected > failure.failed):
+                outdated.discard(session)
                 self.excused += 1
                 continue
             rule = "data" if isinstance(error, WrongResult) else "errors"
@@ -88,6 +102,13 @@ class Judge:
             for line in lines - self.crashes:
                 yield Fault("errors", "pgweir", line)
             self.crashes |= lines
+
+    def check_traps(self):
+        sprung = {one for server in self.stage.cluster.servers for one
+                  in TRAP.findall(server.log.read_text(errors="replace"))}
+        for client, error, statement in sorted(sprung - self.sprung_traps):
+            yield Fault("traps", client, f"{error}: {statement}")
+        self.sprung_traps |= sprung
 
     def wait_until_normal(self):
         """Returns what is still not normal when the patience has run out."""

@@ -2,9 +2,10 @@
 import itertools
 import threading
 import time
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 
+from clients import FRIENDLY_USERS, qualified
 from drivers import DatabaseError
 from machine import wait_for
 
@@ -20,7 +21,7 @@ class Failure:
     session: "Session"
     statement: str
     error: Exception
-    # When the request began, or the connection of a pinned client.
+    # When the request began, or the connection if it keeps state.
     open_since: float
     sent: float
     failed: float
@@ -35,12 +36,18 @@ class Load:
         self.failures = []
         self.acknowledged = {}  # the name of the client, by row
         self.latest_rows = {}  # by Session.visibility_scope()
+        # The edition that search_path selects, and when all must use it.
+        self.edition, self.edition_due = 1, 0.0
         self.row_numbers = itertools.count(1)
         self.may_continue = threading.Event()
         self.may_continue.set()
 
-    def add(self, name, client, connect, port):
-        session = Session(self, name, client, connect, port)
+    @property
+    def long_lived(self):
+        return [one for one in self.sessions if one.client.is_long_lived]
+
+    def add(self, name, client, connect, port, pause=PAUSE):
+        session = Session(self, name, client, connect, port, pause)
         self.sessions.append(session)
         session.start()
         return session
@@ -73,6 +80,16 @@ class Load:
             self.may_continue.set()
 
     @contextmanager
+    def between_requests(self, sessions):
+        with ExitStack() as paused:
+            for session in sessions:
+                if not session.request_lock.acquire(timeout=60):
+                    raise TimeoutError(f"{session.name} still waits for "
+                                       f"{session.statement}")
+                paused.callback(session.request_lock.release)
+            yield
+
+    @contextmanager
     def no_logins(self):
         sessions = list(self.sessions)
         for session in sessions:
@@ -87,13 +104,15 @@ class Load:
 class Session(threading.Thread):
     """One client. After an error it goes on to its next request."""
 
-    def __init__(self, load, name, client, connect, port):
+    def __init__(self, load, name, client, connect, port, pause):
         super().__init__(name=name, daemon=True)
         self.load, self.client = load, client
-        self.connect, self.port = connect, port
+        self.connect, self.port, self.pause = connect, port, pause
         self.stopping = threading.Event()
         self.login_lock = threading.Lock()
+        self.request_lock = threading.Lock()
         self.connection = None
+        self.editions = []  # one for each request that used one
         self.turn = self.turn_on_connection = 0
         self.is_held = False
         self.statement = ""
@@ -103,14 +122,15 @@ class Session(threading.Thread):
 
     def run(self):
         while not self.stopping.is_set():
-            self.turn += 1
-            self.began = time.time()
-            try:
-                self._request()
-            except Exception as error:  # a thread has no caller to report it
-                self.report(error)
-                self._roll_back()
-            self.stopping.wait(PAUSE)
+            with self.request_lock:
+                self.turn += 1
+                self.began = time.time()
+                try:
+                    self._request()
+                except Exception as error:  # a thread has no caller
+                    self.report(error)
+                    self._roll_back()
+            self.stopping.wait(self.pause)
         self.disconnect()
 
     def _request(self):
@@ -133,7 +153,10 @@ class Session(threading.Thread):
                 self.connection.rollback()
                 self.connection.query("SELECT 1")
                 return
-        self.disconnect()
+        # Many pools keep every connection that is still open.
+        if (not self.client.is_long_lived or not self.connection
+                or self.connection.closed()):
+            self.disconnect()
 
     def disconnect(self):
         if self.connection:
@@ -141,6 +164,8 @@ class Session(threading.Thread):
         self.connection = None
 
     def call(self, method, *arguments):
+        if arguments and self.client.user not in FRIENDLY_USERS:
+            arguments = (qualified(arguments[0]), *arguments[1:])
         self.statement = " ".join(map(str, (method, *arguments)))
         self.sent = time.time()
         return getattr(self.connection, method)(*arguments)
@@ -150,6 +175,15 @@ class Session(threading.Thread):
         if result != values:
             raise WrongResult(f"got {result} instead of {values}")
 
+    def note_editions(self, editions):
+        """Checks what the statements of one transaction have returned."""
+        if len(set(editions)) != 1:
+            raise WrongResult(f"one transaction used the schemas {editions}")
+        self.editions.append(editions[0])
+        if (editions[0] != self.load.edition
+                and self.began > self.load.edition_due):
+            raise WrongResult("it still has the earlier search_path")
+
     def report(self, error):
         """Records a request's first error. Later ones follow from it."""
         if self._reported_turn == self.turn and isinstance(error,
@@ -158,7 +192,7 @@ class Session(threading.Thread):
         self._reported_turn = self.turn
         self.load.failures.append(Failure(
             self, self.statement, error,
-            self.connected if self.client.pin else self.began,
+            self.connected if self.client.keeps_state else self.began,
             self.sent, time.time()))
 
     def midpoint(self):

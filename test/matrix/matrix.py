@@ -10,11 +10,12 @@ import time
 from pathlib import Path
 from subprocess import TimeoutExpired
 
+import generous
 from drivers import DRIVERS, DatabaseError
-from events import EVENTS
+from events import EVENTS, joined
 from files import FILES
 from judge import Fault, Judge
-from known_faults import KNOWN_FAULTS, OMITTED_CLIENTS, missed_faults
+from known_faults import RELEASES, Release, missed_faults
 from machine import ROOT, Machine
 from proxies import install
 from report import LogExcerpts, print_faults
@@ -34,19 +35,31 @@ def parse_arguments():
         "PGWEIR_TEST_BINARY", ROOT / "build/release/pgweir"))
     add("--file", choices=FILES, default="init")
     add("--driver", choices=DRIVERS, default="libpq")
+    add("--generous", action=argparse.BooleanOptionalAction,
+        help="add the settings of generous.py; the short form does by default")
+    add("--no-traps", dest="traps", action="store_false",
+        help="leave the databases' search_path as it is")
     add("--control", choices=("direct", "primary"),
         help="run the events with that control: no pgweir, or route = primary")
-    add("--known-faults", choices=KNOWN_FAULTS, metavar="RELEASE",
+    add("--known-faults", choices=RELEASES, metavar="RELEASE",
         help="succeed if the known faults of that release are found")
     add("--set", action="append", default=[], metavar="NAME=VALUE",
         help="add a parameter to the file")
     add("--patience", type=float, default=60, metavar="SECONDS",
         help="how long the return to normal may take")
+    add("--keep-going", action="store_true",
+        help="run the events even if the clients fail before the first")
     add("--keep-logs", type=Path, metavar="FOLDER")
     options = parser.parse_args()
     if options.known_faults:
-        options.events = [one.event
-                          for one in KNOWN_FAULTS[options.known_faults]]
+        options.events = [one.event for one
+                          in RELEASES[options.known_faults].faults
+                          if one.event]
+        options.keep_going = True
+    if options.generous is None:
+        options.generous = options.short
+    if options.generous and generous.mismatches():
+        sys.exit("\n".join(generous.mismatches()))
     for pattern in options.events:
         if not any(re.fullmatch(pattern, name) for name in EVENTS):
             parser.error(f"no event matches {pattern}")
@@ -68,11 +81,13 @@ def apply_event(stage, judge, event):
     faults = []
     try:
         event.apply(stage)
+        stage.first_login()
+        stage.replace_connections(stage.cluster.servers)
     except (EventFailed, DatabaseError, RuntimeError, TimeoutError,
             TimeoutExpired) as error:
         faults.append(Fault("errors", "event", str(error)))
     stage.first_login()
-    faults += judge.verdict(event.breaks)
+    faults += judge.verdict(event.breaks, event.outdates_logins)
     while stage.afterwards:
         stage.afterwards.pop()()
         faults += judge.verdict()
@@ -99,12 +114,17 @@ def run(machine, options, events):
     if options.control != "direct":
         install(machine, options.binary)
     stage = Stage(machine, FILES[options.file], options.control, len(events))
-    stage.start(DRIVERS[options.driver](machine),
-                dict(one.split("=", 1) for one in options.set),
-                OMITTED_CLIENTS.get(options.known_faults, ()))
+    release = RELEASES.get(options.known_faults, Release())
+    settings = {**(generous.VALUES if options.generous else {}),
+                **release.settings,
+                **dict(one.split("=", 1) for one in options.set)}
+    stage.start(DRIVERS[options.driver](machine), settings,
+                release.omitted_clients, release.has_traps and options.traps)
     judge = Judge(stage, options.patience)
     faults = {"start": run_step("start", stage, judge, judge.verdict)}
-    for name, event in {} if faults["start"] else events.items():
+    if faults["start"] and not options.keep_going:
+        return faults
+    for name, event in events.items():
         faults[name] = run_step(name, stage, judge,
                                 lambda: apply_event(stage, judge, event))
         if any(fault.client == "status" for fault in faults[name]):
@@ -122,6 +142,8 @@ def keep_logs(machine, folder):
 def main():
     options = parse_arguments()
     events = selected_events(options)
+    if options.short:
+        events = joined(events)
     if options.list:
         print(*events, sep="\n")
         return 0

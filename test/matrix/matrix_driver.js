@@ -5,6 +5,8 @@ const net = require('net');
 const readline = require('readline');
 const { Client, Query } = require('pg');
 
+const LISTENER_LOST = 0;
+
 class Session {
   received = [];
 
@@ -12,6 +14,7 @@ class Session {
     this.client = new Client({ host, port, database, user, password, application_name: name });
     this.client.on('error', (error) => { this.lost ??= error; });
     this.client.on('notification', (one) => this.received.push(one.payload));
+    this.client.on('notice', (one) => { if (one.code === '01000') this.received.push(LISTENER_LOST); });
     await this.client.connect();
   }
 
@@ -56,6 +59,8 @@ class Session {
   commit() { return this.query('COMMIT'); }
 
   rollback() { return this.query('ROLLBACK'); }
+
+  closed() { return this.lost ? [1] : []; }
 }
 
 async function serve(socket) {

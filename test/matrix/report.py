@@ -4,7 +4,8 @@ from collections import defaultdict
 from datetime import datetime
 
 LOG_LINES = 40  # of each log
-ROUTINE = re.compile(r"LOG:  (statement|execute )|DETAIL:  [Pp]arameters"
+ROUTINE = re.compile(r"LOG:  (statement|execute )"
+                     r"|DETAIL:  ([Pp]arameters|prepare)"
                      r"|entry_id_check|Failing row|STATEMENT:|^\s")
 
 

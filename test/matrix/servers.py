@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psycopg
 
-from machine import HOST, PASSWORD, wait_for
+from machine import HOST, PASSWORD, ROOT, wait_for
 
 DATABASE = "shop"
 SETTINGS = f"""
@@ -159,6 +159,7 @@ class Server:
         with psycopg.connect(host=HOST, port=self.port, dbname=database,
                              user="postgres", password=PASSWORD,
                              application_name="matrix",
+                             options="-c search_path=public",
                              autocommit=True) as connection:
             cursor = connection.execute(sql)
             return cursor.fetchall() if cursor.description else []
@@ -189,6 +190,7 @@ class Cluster:
         self.servers = [Server(machine, node, port) for node, port
                         in enumerate((machine.primary, *machine.standbys))]
         self.primary = self.servers[0]
+        self.search_path = "public"
 
     @property
     def standbys(self):
@@ -209,6 +211,15 @@ class Cluster:
         self.primary.sql(f"CREATE DATABASE {DATABASE}")
         self.primary.sql(
             f"ALTER DATABASE {DATABASE} SET log_statement = 'all'")
+
+    def set_traps(self):
+        """Covers the clients' database, and the one of pgweir's checks."""
+        self.search_path = "trap, pg_catalog, public"
+        for database in (DATABASE, "postgres"):
+            self.primary.sql((ROOT / "test/support/traps.sql").read_text(),
+                             database)
+            self.primary.sql(f"ALTER DATABASE {database} "
+                             f"SET search_path = {self.search_path}")
 
     def wait_for_replay(self):
         (position,), = self.primary.sql("SELECT pg_current_wal_flush_lsn()")

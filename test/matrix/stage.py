@@ -1,16 +1,18 @@
 """The servers, proxies and clients of one run, as the events use them."""
+import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import Optional
 
-from clients import CLIENTS, FIRST_LOGIN, SCHEMA, Client
+from clients import (CLIENTS, FIRST_LOGIN, FRIENDLY_USERS, LONG_LIVED_USER,
+                     SCHEMA, Client)
 from drivers import DatabaseError, Libpq
 from load import Load
 from machine import PASSWORD, wait_for
 from proxies import start_proxies
-from servers import DATABASE, Cluster, Server, wait_for_exit
+from servers import DATABASE, Cluster, Server, send_signal, wait_for_exit
 from services import Services
 
 
@@ -38,17 +40,23 @@ class Stage:
         self.afterwards = []  # these undo the event once it has been judged
         self.splits_transactions = False
         self._new_users = [f"user{number}" for number in range(event_count)]
-        users = {"owner", *(one.user for one in CLIENTS.values()),
+        users = {*FRIENDLY_USERS, *(one.user for one in CLIENTS.values()),
                  *self._new_users}
         self.load = Load("strict" if control else file.causal_reads,
                          dict.fromkeys(users, PASSWORD))
 
-    def start(self, connect, settings, omitted_clients):
+    def start(self, connect, settings, omitted_clients, has_traps):
         self.cluster.start()
         self.primary.sql("".join(
             f"CREATE ROLE {user} LOGIN PASSWORD '{password}';"
             for user, password in self.load.passwords.items()))
+        self.primary.sql("ALTER ROLE admin CREATEROLE; "
+                         f"GRANT {LONG_LIVED_USER} TO admin WITH ADMIN OPTION")
         self.primary.sql(SCHEMA, DATABASE)
+        for user in FRIENDLY_USERS:
+            self.primary.sql(f"ALTER ROLE {user} SET search_path = public")
+        if has_traps:
+            self.cluster.set_traps()
         self.splits_transactions = (
             not self.control
             and settings.get("transaction_routing") != "primary")
@@ -95,6 +103,27 @@ class Stage:
         """Lets the present condition last, with a first login in it."""
         self.first_login()
         time.sleep(seconds)
+
+    def replace_connections(self, servers):
+        """Ends the long-lived user's idle server connections, as age would.
+
+        RECONNECT would also reset what pgweir has cached about the user, and
+        hide the faults of other users' connections.
+        """
+        def is_listed(server_pids):
+            return any(int(row["remote_pid"]) in server_pids
+                       for proxy in self.proxies
+                       for row in proxy.console("SHOW SERVERS"))
+        if not self.proxies:
+            return
+        with self.load.between_requests(self.load.long_lived):
+            pids = [pid for server in servers for pid, in server.sql(
+                "SELECT pid FROM pg_stat_activity WHERE state = 'idle' AND "
+                f"usename = '{LONG_LIVED_USER}'")]
+            send_signal(pids, signal.SIGTERM)
+            # A request that is sent before that would rightly be lost.
+            wait_for("pgweir to notice the closed connections",
+                     lambda: not is_listed(pids))
 
     def end_event(self):
         if self.newcomer:
