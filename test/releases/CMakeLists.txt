@@ -10,7 +10,9 @@ foreach(commit IN LISTS releases)
     ENVIRONMENT PGWEIR_PREVIOUS_BINARY=${programs}/${commit}/pgweir)
 endforeach()
 
-# The matrix must find the faults of this release. They do not heal, so waiting longer for them only costs time.
-add_test(NAME releases.matrix.b4f89c3a COMMAND ${PROJECT_SOURCE_DIR}/test/matrix/matrix.py
-  --known-faults b4f89c3a --patience 20 --binary ${programs}/b4f89c3a/pgweir)
-set_tests_properties(releases.matrix.b4f89c3a PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 1200 SKIP_RETURN_CODE 77)
+# The matrix must find the faults of these releases. They do not heal, so waiting longer for them only costs time.
+foreach(commit b4f89c3a fd0d0737)
+  add_test(NAME releases.matrix.${commit} COMMAND ${PROJECT_SOURCE_DIR}/test/matrix/matrix.py
+    --known-faults ${commit} --patience 20 --binary ${programs}/${commit}/pgweir)
+  set_tests_properties(releases.matrix.${commit} PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 1200 SKIP_RETURN_CODE 77)
+endforeach()
