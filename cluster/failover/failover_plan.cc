@@ -53,6 +53,17 @@ Standby standby_of(int id, const Observation& seen, const FailoverPolicy& policy
           seen.replication.replayed};
 }
 
+// These have all followed the lost primary, so an unknown timeline is not an earlier one.
+void assume_latest_timeline(std::vector<Standby>& standbys,
+                            const std::vector<Observation>& observations) {
+  std::uint32_t latest = 0;
+  for (const Standby& standby : standbys) latest = std::max(latest, standby.timeline);
+  for (Standby& standby : standbys) {
+    const Observation& seen = observations.at(static_cast<std::size_t>(standby.id));
+    if (seen.timeline == 0 || seen.timeline_may_be_higher) standby.timeline = latest;
+  }
+}
+
 bool contains(const std::vector<int>& list, int id) {
   return std::find(list.begin(), list.end(), id) != list.end();
 }
@@ -170,6 +181,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
     }
     healthy.push_back(standby);
   }
+  assume_latest_timeline(healthy, observations);
   if (healthy.empty() && stopped >= 0)
     return nothing(fmt::format(
         "node {0} had stopped streaming before the primary was lost, and may lack "

@@ -145,6 +145,7 @@ TEST(FailoverPlan, who_takes_the_place) {
           Row{"equal: the lowest id", "p1:500 S1:500 S1:500", "promote 1"},
           Row{"the most WAL", "p1:500 S1:400 S1:500", "promote 2"},
           Row{"the highest timeline before that", "p2:500 S1:500 S2:400", "promote 2"},
+          Row{"an unknown timeline is not the lowest", "p2:500 S2:400 S0:500", "promote 2"},
           Row{"not the one that is down", "p1:500 s1:500 S1:500", "promote 2"},
           Row{"not the one that is detached", "p1:500 S1:500d S1:500", "promote 2"},
           Row{"a standby that DISALLOW_TO_FAILOVER keeps attached may rise", "p1:500 S1:500n",
