@@ -85,9 +85,13 @@ public:
     if (listens() && is_superseded(backend))
       return lose(make_error(sqlstate::kConnectionFailure, "the database may have another server"));
     const int primary = place_.servers->writer();
-    // The transactions that finish on a drained primary may still notify.
-    const bool may_stay = services_.cluster.node_accepts(backend.node()) ||
-                          services_.cluster.drained_primary() == backend.node();
+    // A silent primary may answer again, and the transactions that finish on a drained one may
+    // still notify.
+    const shmem::NodeView& nodes = services_.cluster.nodes();
+    const bool is_in_service =
+        backend.node() == shmem::kDirectNode ||
+        (nodes.has(backend.node()) && nodes.at(backend.node()).admin == shmem::NodeAdmin::Ready);
+    const bool may_stay = is_in_service || services_.cluster.drained_primary() == backend.node();
     if (may_stay && !backend.has_moved() && (primary < 0 || primary == backend.node())) return;
     lose(make_error(
         sqlstate::kConnectionFailure,

@@ -543,6 +543,21 @@ TEST(ListeningRestartTest, clients_outlive_a_restart_of_the_primary) {
   EXPECT_EQ(outline(listener.ask(query("SELECT 7"))), "T D:7 C:SELECT 1 Z:I");
 }
 
+TEST(ListeningRestartTest, no_notification_is_lost_while_the_primary_is_silent) {
+  Cluster cluster;
+  Pgweir weir(cluster, kSettings);
+  RawClient listener(weir.port());
+  listener.login();
+  listener.ask(query("LISTEN a"));
+  Connection direct(cluster.conninfo(0));
+  cluster.freeze(0);
+  expect_soon("the health check fails", [&] { return weir.logged(") is down"); });
+  cluster.thaw(0);
+  direct.must("NOTIFY a, 'x'");
+  ASSERT_FALSE(weir.logged("lost the shared LISTEN connection"));
+  EXPECT_EQ(listener.read_to('A').size(), 1U);
+}
+
 TEST(ListeningRestartTest, clients_follow_to_another_primary) {
   Cluster cluster;
   Pgweir weir(cluster, kSettings);
