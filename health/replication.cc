@@ -49,12 +49,14 @@ std::string missing_positions_message(const config::Config& config) {
 }
 
 void Replication::tick(const config::Config& config, int primary, Monotonic now) {
+  const Monotonic last_tick = std::exchange(ticked_at_, now).value_or(now);
+  if (!std::exchange(primary_has_answered_, false))
+    hold_measurements(config, std::chrono::floor<Milliseconds>(now - last_tick));
   if (primary != primary_) {
     primary_ = primary;
     meter_.clear();
     rows_.fill({});
-    for (std::size_t id = 0; id < config.backends.size() && id < shmem::kMaxNodes; ++id)
-      observations_.publish_delay(static_cast<int>(id), {});
+    if (primary >= 0) observations_.publish_delay(primary, {});
     next_ = now;
   }
   const bool measures =
@@ -66,6 +68,16 @@ void Replication::tick(const config::Config& config, int primary, Monotonic now)
   next_ = now + period;
   if (!config.replication_delay_source_cmd.empty()) return run_command(config);
   due_.fill(true);
+}
+
+void Replication::hold_measurements(const config::Config& config, Milliseconds time) {
+  const std::int64_t now = monotonic_milliseconds(monotonic_now());
+  for (int id = 0; std::cmp_less(id, config.backends.size()) && id < shmem::kMaxNodes; ++id) {
+    shmem::ReplicationDelay delay;
+    if (!observations_.read_delay(id, delay) || delay.measured_at == 0) continue;
+    delay.measured_at = std::min(delay.measured_at + time.count(), now);
+    observations_.publish_delay(id, delay);
+  }
 }
 
 // What it does not tell is not known, and what was known before grows old.
@@ -96,13 +108,24 @@ void Replication::run_command(const config::Config& config) {
 
 bool Replication::answered(const config::Config& config, int node, const ProbeAnswer& answer,
                            bool several_servers) {
-  if (answer.answer != shmem::Answer::Ok || answer.in_recovery < 0 || primary_ < 0) return false;
+  if (answer.answer != shmem::Answer::Ok || answer.in_recovery < 0) return false;
+  if (primary_ < 0) {
+    // A standby that lagged when the primary was lost can still catch up.
+    const bool has_caught_up = answer.in_recovery == 1 && last_primary_lsn_ != 0 &&
+                               answer.facts.replayed >= last_primary_lsn_;
+    if (has_caught_up)
+      observations_.publish_delay(node,
+                                  {0, 0, monotonic_milliseconds(answer.answered), several_servers});
+    return false;
+  }
   const auto index = static_cast<std::size_t>(node);
   const std::int64_t asked = monotonic_microseconds(answer.asked);
   const std::int64_t came = monotonic_microseconds(answer.answered);
+  primary_has_answered_ |= node == primary_;
   if (node == primary_ && answer.in_recovery == 0) {
     if (answer.replication) learn_rows(config, *answer.replication);
     if (answer.lsn == 0) return false; // unknown
+    last_primary_lsn_ = answer.lsn;
     const auto replay_lag = [this](int id) { return row(id).replay_lag; };
     for (const DelayMeter::Measured& measured :
          meter_.primary_answered(answer.lsn, asked, came, replay_lag))

@@ -24,7 +24,8 @@ public:
       : observations_(observations), command_(loop) {}
 
   // Each second: what is due is measured with the next answers. PRIMARY: the node table's, -1: none
-  // known. Another one than before makes every delay unknown until it is measured anew.
+  // known. A measurement does not age while no primary answers: lag cannot be measured then, and a
+  // threshold would end all reads just when only the standbys can serve them.
   void tick(const config::Config& config, int primary, Monotonic now);
 
   // A node has answered. True: the primary shall be asked once more, for a standby's sample to be
@@ -39,6 +40,7 @@ public:
   const ReplicationRow& row(int node) const { return rows_.at(static_cast<std::size_t>(node)); }
 
 private:
+  void hold_measurements(const config::Config& config, Milliseconds time);
   void learn_rows(const config::Config& config, const std::vector<ReplicationRow>& rows);
   void run_command(const config::Config& config);
   void publish(const config::Config& config, const DelayMeter::Measured& measured);
@@ -48,6 +50,9 @@ private:
   command::Command command_;    // replication_delay_source_cmd
   bool command_failed_ = false; // the last one: its reason is logged once
   int primary_ = -1;
+  bool primary_has_answered_ = false;  // since the last tick
+  std::uint64_t last_primary_lsn_ = 0; // 0: unknown
+  std::optional<Monotonic> ticked_at_;
   Monotonic next_{}; // when the delays are due again
   std::array<bool, shmem::kMaxNodes> due_{};
   std::array<bool, shmem::kMaxNodes> partial_{};

@@ -266,7 +266,8 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.primary = id == view_.primary;
     state.weight = node.weight;
     state.totals = mapping_.totals(id);
-    if (!state.primary && state.up()) mapping_.observations().read_delay(id, state.lag);
+    if (view_.primary >= 0 && !state.primary && state.up())
+      mapping_.observations().read_delay(id, state.lag);
     shmem::CheckCounts checks;
     mapping_.observations().read_checks(id, checks);
     state.failed_checks = checks.failed;

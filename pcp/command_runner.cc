@@ -167,7 +167,8 @@ std::string CommandRunner::node_info(const Request& request) {
   std::vector<admin::NodeFacts> facts(static_cast<std::size_t>(view.count));
   for (std::size_t id = 0; id < facts.size(); ++id) {
     context_.mapping->observations().read(static_cast<int>(id), facts[id].observation);
-    context_.mapping->observations().read_delay(static_cast<int>(id), facts[id].delay);
+    if (view.primary >= 0)
+      context_.mapping->observations().read_delay(static_cast<int>(id), facts[id].delay);
   }
   return node_info_answer(
       view, facts, {request.id, streaming(), config_->delay_threshold_by_time > 0}, reply_form());

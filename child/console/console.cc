@@ -52,6 +52,8 @@ std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
       facts[id].hindrance =
           hindrance(services.cluster.delays()[id], services.runtime.policy().delay_limit(),
                     services.runtime.loop().now());
+    // Only routing uses a measurement from before an outage.
+    if (services.cluster.nodes().primary < 0) facts[id].delay = {};
   }
   return facts;
 }

@@ -165,17 +165,14 @@ std::span<const shmem::ReplicationDelay> Cluster::delays() {
   return {delays_.data(), count};
 }
 
-// Lag cannot be measured while a drained primary restarts, but it cannot grow either.
 void Cluster::read_delay(int node) {
   shmem::ReplicationDelay& delay = delays_[static_cast<std::size_t>(node)];
-  const shmem::ReplicationDelay last = delay;
   runtime_.context().mapping->observations().read_delay(node, delay);
   if (has_client_positions() && runtime_.config().replication_delay_source_cmd.empty())
     delay = {0, 0, monotonic_milliseconds(runtime_.loop().now()), true};
-  if (drained_primary_ < 0) return;
-  if (delay.measured_at == 0)
-    delay = last.measured_at != 0 ? last : shmem::ReplicationDelay{0, 0, 0};
-  delay.measured_at = monotonic_milliseconds(runtime_.loop().now());
+  // Without a measurement from before a drain, there can be none until it ends.
+  if (drained_primary_ >= 0 && delay.measured_at == 0)
+    delay = {0, 0, monotonic_milliseconds(runtime_.loop().now())};
 }
 
 int Cluster::on_statement_start(int node) {
