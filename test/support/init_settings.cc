@@ -5,11 +5,17 @@ namespace {
 
 // These say how pgweir behaves, as opposed to where it and the servers are.
 Settings behavior() {
-  return {{"pool_mode", "transaction"},        {"default_pool_size", "20"},
-          {"causal_reads", "global"},          {"server_loss_action", "disconnect"},
-          {"health_check_timeout", "3"},       {"allow_clear_text_frontend_auth", "on"},
-          {"ssl_cert_match_dns_names", "off"}, {"http_allowed_hosts", "'localhost'"},
-          {"recovery_database", "'app'"}};
+  return {{"pool_mode", "transaction"},
+          {"default_pool_size", "20"},
+          {"causal_reads", "global"},
+          {"server_loss_action", "disconnect"},
+          {"health_check_timeout", "3"},
+          {"allow_clear_text_frontend_auth", "on"},
+          {"ssl_cert_match_dns_names", "off"},
+          {"http_allowed_hosts", "'localhost'"},
+          {"recovery_database", "'app'"},
+          {"delay_threshold_by_time", "5s"},
+          {"sr_check_period", "2"}};
 }
 
 } // namespace
@@ -38,6 +44,8 @@ Settings init_settings(const Cluster& cluster) {
 
 Settings with_patient_reads(Settings changes) {
   if (!changes.contains("causal_reads")) changes.emplace("causal_reads_timeout", "10s");
+  // Under a threshold, a standby gets no read before its first measurement.
+  changes.emplace("delay_threshold_by_time", "");
   return changes;
 }
 

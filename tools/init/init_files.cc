@@ -100,6 +100,11 @@ const char* causal_reads_lines(const InitPlan& plan) {
          "#causal_reads = strict            # also those through other proxies, and direct ones";
 }
 
+// Without WAL positions the lag is unknown, and a threshold would keep every read on the primary.
+constexpr const char* kLagLimitLines =
+    "delay_threshold_by_time = 5s      # a standby that lags more gets no reads\n"
+    "sr_check_period = 2               # seconds between two measurements of the lag\n";
+
 std::string server_tls_lines(const InitTls& tls) {
   std::string out = tls.sslmode.empty() ? "" : "server_tls_sslmode = " + tls.sslmode + '\n';
   for (const auto& [name, value] : {std::pair{"ca_file", tls.ca_file},
@@ -183,7 +188,7 @@ num_init_children = {}             # one for each core
 pool_mode = transaction
 default_pool_size = 20            # server connections per database, user and node
 {causal_reads}
-#load_balance_repeatable_read = on  # also balance READ ONLY transactions that are REPEATABLE READ
+{lag_limit}#load_balance_repeatable_read = on  # also balance READ ONLY transactions that are REPEATABLE READ
 server_loss_action = disconnect   # a transaction that loses its server ends as on a direct connection
 auto_promote = {}                # on: promote a standby when the primary fails
 synchronous_mode = {}            # on: commits wait for a standby; synchronous-mode.md lists what a failover can still lose
@@ -201,6 +206,7 @@ recovery_database = {database}
       fmt::arg("listen",
                plan.has_members() ? "'*'" : "'localhost'    # '*' for all; set up TLS first"),
       fmt::arg("causal_reads", causal_reads_lines(plan)),
+      fmt::arg("lag_limit", plan.has_wal_positions ? kLagLimitLines : ""),
       fmt::arg("database", conf_value(plan.database)),
       fmt::arg("authentication", authentication_lines(plan)));
   out += plan.packaged ? "pid_file_name = '/run/pgweir/pgweir.pid'\n"
