@@ -139,6 +139,13 @@ def changed_path(stage, run, target, replaces=True):
         stage.amid_transactions(run, stage, f"ALTER {target} {clause}")
         stage.cluster.wait_for_replay()
         stage.replace_connections(servers if replaces else [])
+        if stage.file.pools_sessions:
+            # As on a direct connection, a session keeps its defaults for as
+            # long as it has its server connection.
+            turns = {one: one.turn for one in load.long_lived}
+            wait_for("some transactions", lambda: all(
+                one.turn > turn + 4 for one, turn in turns.items()))
+            stage.replace_connections(stage.cluster.servers)
         load.edition_due = time.time() + DEFAULTS_DELAY
         # One of three transactions writes. A late client reports itself.
         wait_for("the new search_path", lambda: all(

@@ -15,6 +15,7 @@ class File:
     # The name and the line format of a file with the clients' passwords.
     passwords: Optional[tuple[str, str]] = None
     has_pcp: bool = True
+    pools_sessions: bool = False
     # The nodes are a writer's and a reader's address; see services.py.
     has_services: bool = False
 
@@ -60,6 +61,7 @@ FILES = {
     "pair": File("pgweir.conf", "strict", members=2),
     "services": File("pgweir.conf", "global", has_services=True),
     "pgpool": File("pgpool.conf", "session", PGPOOL, pool_size=30,
+                   pools_sessions=True,
                    passwords=("pool_passwd", "{}:TEXT{}\n")),
     "pgbouncer": File("pgbouncer.ini", "strict", PGBOUNCER, has_pcp=False,
                       passwords=("userlist.txt", '"{}" "{}"\n')),

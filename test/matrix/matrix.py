@@ -99,7 +99,7 @@ def run_step(name, stage, judge, step):
     requests = -sum(one.turn for one in stage.load.sessions)
     faults = step()
     requests += sum(one.turn for one in stage.load.sessions)
-    print(f"{'FAILED' if faults else 'ok':6} {name:26}"
+    print(f"{'FAILED' if faults else 'ok':6} {name:38}"
           f"{time.monotonic() - began:5.1f} s {requests:5} requests, "
           f"{judge.excused} excused")
     if faults:
