@@ -178,8 +178,9 @@ TEST_F(SynchronousTest, planned_work_changes_the_list_first) {
 }
 
 TEST_F(SynchronousTest, commits_do_not_wait_for_a_paused_standby_after_a_switchover) {
-  sql(2, "SELECT pg_wal_replay_pause()");
   start_mode("on");
+  sql(2, "SELECT pg_wal_replay_pause()");
+  expect_logged("replay is paused on node 2");
   ASSERT_TRUE(insert());
   EXPECT_TRUE(has_text(notice_of("SWITCHOVER TO 1"), "replay is paused on node 2"));
   EXPECT_FALSE(weir_->logged("commits are blocked"));
