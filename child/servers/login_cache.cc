@@ -130,7 +130,9 @@ void LoginCache::forget_defaults(LoginInfo& info, std::uint64_t change) {
 }
 
 void LoginCache::on_new_fingerprint(LoginInfo& info, std::string_view fingerprint) {
-  invalidate();
+  // A second announcement would make logins wait for the pool again.
+  const bool was_announced = info.checked_change < changes();
+  if (!was_announced) invalidate();
   forget_defaults(info, changes());
   info.fingerprint = role_part(fingerprint);
   info.refresh_is_due = true;
