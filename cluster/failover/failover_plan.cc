@@ -198,6 +198,15 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
   return std::nullopt;
 }
 
+// A lower bound for the position of a primary that has not answered since pgweir's start.
+std::uint64_t highest_position(const std::vector<Standby>& standbys, std::uint32_t timeline) {
+  std::uint64_t highest = 0;
+  for (const Standby& standby : standbys) {
+    if (standby.timeline == timeline) highest = std::max(highest, standby.lsn);
+  }
+  return highest;
+}
+
 FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>& observations,
                     const FailoverFacts& facts, const FailoverPolicy& policy,
                     const Candidates& candidates) {
@@ -216,7 +225,9 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
                                "to {}, so a promotion could lose acknowledged commits",
                                best.id, format_lsn(best.lsn), format_lsn(facts.floor)));
   }
-  const std::uint64_t lag = before.lsn > best.lsn ? before.lsn - best.lsn : 0;
+  const std::uint64_t reached =
+      before.lsn != 0 ? before.lsn : highest_position(others, best.timeline);
+  const std::uint64_t lag = reached > best.lsn ? reached - best.lsn : 0;
   if (const int away =
           before.synchronous && lag > 0 ? may_have_confirmed(view, observations, facts) : -1;
       away >= 0) {

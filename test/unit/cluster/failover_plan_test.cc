@@ -139,6 +139,18 @@ TEST(FailoverPlan, the_stored_primary_counts_after_a_restart) {
   }
 }
 
+TEST(FailoverPlan, after_a_restart_the_lag_is_measured_from_the_other_standbys) {
+  World made = world("p0:0@0 S1:400 S1:500");
+  for (std::size_t id = 0; id < 3; ++id) made.view.nodes[id].port = static_cast<int>(id) + 1;
+  const LastPrimary stored{":1", 1, 0, false, {":2"}};
+  const auto plan = [&](std::uint64_t max_lag) {
+    return told(
+        plan_failover(made.view, made.observations, {0, 1000, 0, {}, {}, stored}, {max_lag, {}}));
+  };
+  EXPECT_TRUE(plan(1000).starts_with("promote 1")) << plan(1000);
+  EXPECT_TRUE(plan(50).starts_with("nothing: the best standby, node 1, lacks")) << plan(50);
+}
+
 TEST(FailoverPlan, who_takes_the_place) {
   for (
       const Row& row : {
