@@ -64,10 +64,7 @@ void LoginCompletion::proceed() {
       !info_->has_parameters() || lacks_defaults() || !identity_.key.fixed.empty();
   if (needs_backend && backend_ == nullptr) return open_backend(false);
   if (lacks_defaults()) return ask_defaults();
-  const bool may_have_changed =
-      services_.logins.is_stale(*info_) ||
-      (purpose_ == Purpose::Refresh && services_.logins.predates_role_settings(*info_));
-  if (!defaults_checked_ && !replicates && may_have_changed) return check_defaults();
+  if (!replicates && must_check_defaults()) return check_defaults();
   services_.logins.load_reported(*info_, result_.verified_at);
   clean_name();
   if (!startup_checked_ && !replicates) return check_startup_set();
@@ -79,6 +76,13 @@ bool LoginCompletion::lacks_defaults() const {
   if (!info_->defaults_unreadable) return true;
   // A query that keeps failing must not make each login wait for the pool.
   return !asked_defaults_ && (backend_ != nullptr || purpose_ == Purpose::Refresh);
+}
+
+bool LoginCompletion::must_check_defaults() const {
+  if (defaults_checked_) return false;
+  // No client's login waits for the check after a direct change.
+  return services_.logins.is_stale(*info_) ||
+         (purpose_ == Purpose::Refresh && services_.logins.predates_role_settings(*info_));
 }
 
 bool LoginCompletion::another_login_asks_defaults() const {
@@ -296,8 +300,7 @@ void LoginCompletion::welcome() {
 
 // The login would need a server connection, unless another child has published these facts.
 bool LoginCompletion::lacks_facts() const {
-  if (!info_->ready()) return true;
-  if (!defaults_checked_ && services_.logins.is_stale(*info_)) return true;
+  if (!info_->ready() || must_check_defaults()) return true;
   return !startup_checked_ && !info_->startup_sets.contains(startup_set_);
 }
 

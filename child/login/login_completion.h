@@ -54,6 +54,7 @@ private:
   void defaults_have_changed(std::string_view fingerprint, std::uint64_t changes);
   void clean_name();
   void welcome();
+  bool must_check_defaults() const;
   bool lacks_facts() const;
   void load_shared_facts();
   void poll_facts_after(Milliseconds delay);
