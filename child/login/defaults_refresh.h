@@ -21,6 +21,9 @@ public:
   void stop();
 
 private:
+  // Repeating a wrong password could lock the account.
+  static constexpr std::chrono::minutes kPauseAfterRefusal{10};
+
   struct Job {
     ClientIdentity identity;
     std::unique_ptr<LoginCompletion> login;
@@ -28,7 +31,7 @@ private:
   };
 
   const LoginServices& services_;
-  std::list<Job> jobs_; // at most one for each pair
+  std::list<Job> jobs_; // at most one runs for each pair
 };
 
 } // namespace weir::child

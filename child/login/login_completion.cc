@@ -292,7 +292,8 @@ void LoginCompletion::welcome() {
     give_backend_back();
   }
   // These credentials work, so a refresh need not wait after a refusal of earlier ones.
-  info_->refreshed_at = std::min(info_->refreshed_at, services_.runtime.loop().now());
+  info_->no_refresh_before =
+      std::min(info_->no_refresh_before, services_.runtime.loop().now() + LoginInfo::kRefreshPause);
   result_.info = info_;
   result_.backend = std::move(backend_);
   done_(std::move(result_));

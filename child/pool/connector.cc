@@ -170,6 +170,7 @@ Connector::Outcome Connector::judge_defaults(Backend& backend, LoginInfo& info,
   if (services_.cluster.nodes().primary < 0) return Outcome::Opened; // nothing can settle a doubt
   if (differs) {
     info.check_again = true; // the change may have been made directly on the primary
+    info.refresh_is_due = now() >= info.no_refresh_before;
     return Outcome::DefaultsDiffer;
   }
   // If the next check of the primary finds other defaults, this connection becomes outdated.

@@ -136,7 +136,7 @@ void LoginCache::on_new_fingerprint(LoginInfo& info, std::string_view fingerprin
   forget_defaults(info, changes());
   info.fingerprint = role_part(fingerprint);
   info.refresh_is_due = true;
-  info.refreshed_at = {};
+  info.no_refresh_before = {};
 }
 
 void LoginCache::share(LoginInfo& info) {
@@ -231,7 +231,7 @@ void LoginCache::expire(Monotonic now, const Release& release) {
     if (now - info.shared_at >= shmem::LoginFacts::kLifetime / 2) share(info);
     if (info.use_count() > 1) {
       info.used_at = now;
-      info.refresh_is_due = needs_refresh(info) && now - info.refreshed_at >= kRefreshPause;
+      info.refresh_is_due = needs_refresh(info) && now >= info.no_refresh_before;
       return false;
     }
     const std::chrono::seconds lifetime = unused_lifetime(runtime_.config(), info);

@@ -77,6 +77,8 @@ public:
   bool predates_role_settings(const LoginInfo& info) const {
     return info.servers->replicates() && info.checked_role_settings < role_settings_changes();
   }
+  // The entry's sessions may have wrong defaults or lose their standbys until the primary is asked.
+  bool needs_refresh(const LoginInfo& info) const;
 
 private:
   struct UserFirst {
@@ -84,10 +86,6 @@ private:
       return a.user != b.user ? a.user < b.user : a < b;
     }
   };
-
-  static constexpr std::chrono::seconds kRefreshPause{5};
-  // Its sessions suffer until somebody asks a server.
-  bool needs_refresh(const LoginInfo& info) const;
 
   Runtime& runtime_;
   ServerGroups& groups_;

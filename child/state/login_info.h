@@ -74,7 +74,9 @@ struct LoginInfo : PairFacts,
   // The server has refused the query for the defaults. Logins then go on without them.
   bool defaults_unreadable = false;
   bool refresh_is_due = false; // see DefaultsRefresh
-  Monotonic refreshed_at{};
+  // Only a refresh that has left the entry in doubt delays the next one.
+  static constexpr std::chrono::seconds kRefreshPause{5};
+  Monotonic no_refresh_before{};
 
   // Any new server connection supplies these.
   bool has_parameters() const { return !parameters.empty(); }

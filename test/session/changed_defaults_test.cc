@@ -8,6 +8,28 @@ namespace {
 
 using namespace std::chrono_literals;
 
+// Until pgweir has asked the primary, it rejects each new connection to a standby.
+TEST(ChangedDefaults, a_change_soon_after_another_is_followed_as_quickly) {
+  Stage stage;
+  warm_up(stage);
+  Client client(stage);
+  for (const std::string size : {"5MB", "6MB", "7MB"}) {
+    stage.servers().direct(0).must(std::string("ALTER ROLE ") + Client::kUser +
+                                   " SET work_mem = '" + size + "'");
+    stage.servers().before_request(0);
+    for (Link& link : stage.network().links()) {
+      if (link.node() != 0 && link.user() == Client::kUser) link.terminate();
+    }
+    stage.run_for(10ms);
+    const Time start = stage.now();
+    const std::string expected = "T D:" + size + " C:SHOW Z:I";
+    while (client.node_of_read() == 0 || client.query("SHOW work_mem") != expected) {
+      ASSERT_LT(stage.now() - start, 1500ms) << size;
+      stage.run_for(100ms);
+    }
+  }
+}
+
 TEST(ChangedDefaults, the_check_waits_for_one_slow_login_instead_of_starting_more) {
   Stage stage;
   warm_up(stage);
