@@ -75,6 +75,7 @@ TopologyChange Cluster::refresh() {
   }
   withhold_drained(nodes_);
   let_through(nodes_, isolation_.passage());
+  if (drained_primary_ >= 0) drain_ended_at_ms_ = monotonic_milliseconds(runtime_.loop().now());
   drained_primary_ = find_drained_primary(nodes_);
   lacks_check_login_ = shmem::has_client_roles(nodes_);
   TopologyChange change;

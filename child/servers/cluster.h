@@ -57,6 +57,8 @@ public:
   bool is_primary(int node) const { return node == nodes_.primary || node == shmem::kDirectNode; }
   // The primary, while DRAIN NODE withholds it from nodes(); otherwise -1.
   int drained_primary() const { return drained_primary_; }
+  // When such a drain last ended, if none is active; on the monotonic clock.
+  std::optional<std::int64_t> drain_ended_at_ms() const { return drain_ended_at_ms_; }
   // A hash of the host, address and port that new connections use, equal in all children.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
   // Whether a connection that was made to `place` still leads to the node: it is the current place,
@@ -175,6 +177,7 @@ private:
   PrimaryHistory primary_history_;
   int last_primary_ = -1;
   int drained_primary_ = -1;
+  std::optional<std::int64_t> drain_ended_at_ms_;
   std::array<std::uint64_t, shmem::kMaxNodes> places_{};
   std::array<std::vector<std::uint64_t>, shmem::kMaxNodes> earlier_places_;
   std::uint64_t dropped_addresses_seen_ = 0;

@@ -29,6 +29,12 @@ public:
   const std::vector<EventLoop*>& loops(Opener opener) const { return loops_.at(opener); }
   // Every node is usable, and node 0 is the primary.
   bool is_healthy() const;
+  // An operator's command, whose answer is ignored.
+  void request(shmem::NodeAction action, int node) {
+    cluster_->run({.action = action, .node = node, .asked_by = {}},
+                  [](const shmem::NodeOutcome&) {});
+    cluster_->update();
+  }
   // The counts of SHOW EVENTS since the last call, as in "opened=1 retried.connection_lost=1".
   std::string take_events();
   admin::StatementReport statements() {

@@ -118,5 +118,32 @@ TEST(Timeouts, transaction_outage_timeout_lets_transactions_read_without_a_prima
   EXPECT_TRUE(took(read.took, 29s, 2s));
 }
 
+// The replies to a read and a write that begin while a drained primary is down for 90 s.
+std::string transaction_across_a_reboot(const Settings& settings) {
+  Stage stage(settings);
+  warm_up(stage);
+  Client client(stage);
+  stage.proxy().request(shmem::NodeAction::Drain, 0);
+  stage.run_for(3s);
+  stage.network().stop(0, 90s);
+  stage.hurry(true);
+  EXPECT_EQ(client.query("BEGIN"), "C:BEGIN Z:T");
+  client.send(msg::query(kPlainRead));
+  stage.run_for(88s);
+  stage.hurry(false);
+  stage.proxy().request(shmem::NodeAction::Attach, 0); // before the server is up
+  const std::string read = client.read_reply();
+  return read + " " + client.query("INSERT INTO audit (what) VALUES ('x')");
+}
+
+TEST(Timeouts, a_transaction_waits_for_a_drained_primary_as_a_write_does) {
+  EXPECT_EQ(transaction_across_a_reboot({}), "T D:row 1 C:SELECT 1 Z:T C:INSERT 0 1 Z:T");
+}
+
+TEST(Timeouts, unless_transaction_outage_timeout_is_set) {
+  const std::string replies = transaction_across_a_reboot({{"transaction_outage_timeout", "30s"}});
+  EXPECT_TRUE(replies.starts_with("T D:row 1 C:SELECT 1 Z:T E:")) << replies;
+}
+
 } // namespace
 } // namespace weir::test

@@ -74,8 +74,23 @@ bool SplitRules::expects_primary() const {
   const std::int64_t limit_ms = client_.config().transaction_outage_timeout;
   if (limit_ms == 0) return nodes.primary_lost_at_ms == 0 && is_admitted(core_, nodes.primary);
   const bool promotion_is_near = nodes.successor.node >= 0;
-  return nodes.primary_lost_at_ms == 0 || promotion_is_near ||
-         client_.now_ms() - nodes.primary_lost_at_ms < limit_ms;
+  if (nodes.primary_lost_at_ms == 0 || promotion_is_near) return true;
+  const std::optional<std::int64_t> began_at_ms = outage_began_at_ms();
+  return !began_at_ms || client_.now_ms() - *began_at_ms < limit_ms;
+}
+
+// A drain is planned, so it is no outage. It counts as one for an operator who has set the limit.
+std::optional<std::int64_t> SplitRules::outage_began_at_ms() const {
+  static const std::string name = "transaction_outage_timeout";
+  const config::Config& shared = client_.services.runtime.config();
+  const bool is_set =
+      shared.sources.contains(name) ||
+      client_.config().transaction_outage_timeout != shared.transaction_outage_timeout;
+  const std::int64_t lost_at_ms = client_.nodes().primary_lost_at_ms;
+  if (is_set) return lost_at_ms;
+  const Cluster& cluster = client_.services.cluster;
+  if (cluster.drained_primary() >= 0) return std::nullopt;
+  return std::max(lost_at_ms, cluster.drain_ended_at_ms().value_or(lost_at_ms));
 }
 
 bool SplitRules::needs_anchor(const Batch& batch) const {

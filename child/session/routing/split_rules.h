@@ -43,6 +43,7 @@ private:
   }
   bool applies(const Batch& batch, const lb::Target& target) const;
   bool expects_primary() const;
+  std::optional<std::int64_t> outage_began_at_ms() const;
 
   SessionCore& core_;
   const ClientContext& client_;
