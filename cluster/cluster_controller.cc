@@ -33,7 +33,7 @@ void ClusterController::update() {
   while (cluster_.drains.settle(cluster_.config(), cluster_.stored.primary(), cluster_.layout(),
                                 cluster_.proven_standbys()))
     cluster_.publish();
-  members.share_overdue_drain(cluster_.drains.is_overdue(cluster_.config()));
+  members.share_overdue_drain(cluster_.drains.is_overdue(), change_.has_own_timeout());
 
   // Then the decisions that need a current table. Each publishes what it changes.
   if (config::knows_roles(cluster_.config())) {

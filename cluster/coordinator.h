@@ -54,9 +54,9 @@ public:
   virtual std::int64_t share_pause(std::int64_t stamp) { return stamp; }
   // Offers this pgweir's shmem::ObstacleText, and returns the leader's.
   virtual std::string share_obstacle(const std::string& own) { return own; }
-  // Whether a DRAIN NODE of the primary has reached its timeout here. The other members then
-  // abandon their anchors too, as they do when agree() reaches the timeout of a switchover.
-  virtual void share_overdue_drain(bool /*is_overdue*/) {}
+  // Whether a DRAIN NODE of the primary has reached its TIMEOUT here. The other members then
+  // abandon their anchors too, as they do when agree() reaches the TIMEOUT of a switchover.
+  virtual void share_overdue_drain(bool /*is_overdue*/, bool /*switchover_has_timeout*/) {}
   // See synchronous_store.h.
   virtual void offer_synchronous(const shmem::SynchronousOffer& /*offer*/) {}
   virtual shmem::SharedSynchronous shared_synchronous() const { return {}; }

@@ -110,7 +110,7 @@ void EtcdCoordinator::published() {
   const shmem::NodeView& view = nodes_.view();
   const bool in_switchover = view.has(word_.lost) && view.primary < 0 &&
                              !word_.nodes.at(static_cast<std::size_t>(word_.lost)).down;
-  if (in_switchover && !drain_state(mapping_, view.epoch).drained) return;
+  if (in_switchover && !all_children_are_quiet(mapping_, view.epoch)) return;
   own_.applied = applied_serial_;
   notify();
 }
@@ -168,8 +168,10 @@ bool EtcdCoordinator::awaits_clients() const {
   return switching_ >= 0 && agreement_ && agreement_->serial > 0;
 }
 
-void EtcdCoordinator::share_overdue_drain(bool is_overdue) {
-  const bool overdue = is_overdue || (awaits_clients() && monotonic_now() >= agreement_->deadline);
+void EtcdCoordinator::share_overdue_drain(bool is_overdue, bool switchover_has_timeout) {
+  const bool switchover_is_overdue =
+      switchover_has_timeout && awaits_clients() && monotonic_now() >= agreement_->deadline;
+  const bool overdue = is_overdue || switchover_is_overdue;
   if (std::exchange(own_.overdue, overdue) != overdue) notify();
 }
 

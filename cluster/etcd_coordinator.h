@@ -33,7 +33,7 @@ public:
   void forward(const shmem::NodeRequest& request, const Answer& answer) override;
   std::int64_t share_pause(std::int64_t stamp) override;
   std::string share_obstacle(const std::string& own) override;
-  void share_overdue_drain(bool is_overdue) override;
+  void share_overdue_drain(bool is_overdue, bool switchover_has_timeout) override;
   void offer_synchronous(const shmem::SynchronousOffer& offer) override;
   shmem::SharedSynchronous shared_synchronous() const override { return word_.synchronous; }
   void synchronize() override;

@@ -254,7 +254,8 @@ private:
 
   void run_command() {
     const ChangeFailure failure = command_failure();
-    if (failure == ChangeFailure::Timeout && state_.step == Draining) return enter(Abandoning);
+    if (failure == ChangeFailure::Timeout && state_.step == Draining && limits_.abandons_readers)
+      return enter(Abandoning);
     // Until the promotion everything can be undone. After it, success outweighs a failure.
     const bool can_undo = state_.step < Promoting;
     if (failure != ChangeFailure::None && (can_undo || !step_is_done())) return abort(failure);

@@ -8,7 +8,7 @@
 //   Agreeing       x         x         x       the other members stop using the old primary
 //   Rechecking     x                           the target has their last commits (synchronous_mode)
 //   Draining                           x       new writes wait, and open transactions finish
-//   Abandoning                         x       after the timeout, those that only read are given up
+//   Abandoning                         x       after a TIMEOUT, those that only read are given up
 //   Fencing                  x         x       the old primary is fenced, or made read-only
 //   Following                          x       the target replays the last WAL
 //   Cascading                          x       the other standbys leave the old primary
@@ -126,6 +126,7 @@ struct ChangeLimits {
   Milliseconds command{0}; // from the start of the failover command to a writable server
   Milliseconds switchover{0};
   Milliseconds site_recovery{0}; // for the primary to return after all servers were down
+  bool abandons_readers = false; // at the end of `switchover`
 };
 
 struct Transition {

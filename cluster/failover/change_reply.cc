@@ -3,16 +3,20 @@
 namespace weir::cluster {
 namespace {
 
+bool awaited_clients(const ChangeState& state) {
+  return state.failed_step == ChangeStep::Draining || state.failed_step == ChangeStep::Abandoning;
+}
+
 std::string timeout_reply(const FailedChange& failed) {
   const ChangeState& state = failed.state;
   const auto limit = failed.limit.count();
   if (state.failed_step == ChangeStep::Probing)
     return fmt::format("node {} or node {} did not respond within {} s", state.primary,
                        state.target, limit);
-  if (state.failed_step == ChangeStep::Abandoning)
+  if (awaited_clients(state))
     return fmt::format("{} client{} had a transaction open on node {} for longer than {} s",
-                       failed.open_transactions, failed.open_transactions == 1 ? "" : "s",
-                       state.primary, limit);
+                       failed.awaited.count, failed.awaited.count == 1 ? "" : "s", state.primary,
+                       limit);
   return fmt::format("node {} did not replay all WAL of node {} within {} s", state.target,
                      state.primary, limit);
 }
@@ -34,7 +38,9 @@ std::string failed_switchover_reply(const FailedChange& failed) {
     return fmt::format("{} Cause: {}", stays, failed.error);
   if (state.failed_step >= ChangeStep::Promoting)
     return fmt::format("node {} did not become the primary in time: {}", state.target, stays);
-  return timeout_reply(failed) + "; the switchover is canceled";
+  const std::string reply = timeout_reply(failed) + "; the switchover is canceled";
+  if (!awaited_clients(state) || failed.awaited.count == 0) return reply;
+  return fmt::format("{}. It waited for {}", reply, failed.awaited.text());
 }
 
 } // namespace

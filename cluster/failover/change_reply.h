@@ -2,18 +2,18 @@
 #pragma once
 
 #include <chrono>
-#include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "cluster/failover/change_machine.h"
+#include "cluster/nodes/named_clients.h"
 
 namespace weir::cluster {
 
 struct FailedChange {
   const ChangeState& state; // after the command has ended
   std::string_view error;   // of the failed task
-  std::uint32_t open_transactions;
+  NamedClients awaited;
   std::chrono::seconds limit;
   bool target_fenced;
 };

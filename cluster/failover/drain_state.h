@@ -12,22 +12,14 @@ namespace weir::cluster {
 // abandon their anchors (shmem::NodeView::abandons_anchors), and to report what is left.
 inline constexpr Milliseconds kAbandonTime{2000};
 
-struct DrainState {
-  bool drained = true;
-  std::uint32_t clients = 0; // with an open transaction there
-};
-
 // `epoch` is that of the first node table in which the primary cannot be used. A child that has not
 // seen that table may still begin a transaction.
-inline DrainState drain_state(shmem::Mapping& mapping, std::uint64_t epoch) {
-  DrainState state;
+inline bool all_children_are_quiet(shmem::Mapping& mapping, std::uint64_t epoch) {
   for (int slot = 0; slot < mapping.children(); ++slot) {
     const shmem::ChildRow& row = mapping.child_row(slot);
-    if (row.pid == 0 || row.quiet_epoch.load(std::memory_order_acquire) >= epoch) continue;
-    state.drained = false;
-    state.clients += row.unfinished;
+    if (row.pid != 0 && row.quiet_epoch.load(std::memory_order_acquire) < epoch) return false;
   }
-  return state;
+  return true;
 }
 
 // Each child has counted its work by that node table or a later one.

@@ -181,7 +181,7 @@ ChangeFacts PrimaryChange::facts() const {
   facts.target_lost = is_lost(state_.target);
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
   facts.counted = all_children_counted(cluster_.host.mapping, cluster_.view().epoch);
-  facts.drained = drain_state(cluster_.host.mapping, held_epoch_).drained;
+  facts.drained = all_children_are_quiet(cluster_.host.mapping, held_epoch_);
   facts.unchanged =
       is_unchanged(cluster_.view(), seen, state_.target.number(), state_.primary.number());
   facts.needs_recheck =
@@ -199,13 +199,14 @@ ChangeLimits PrimaryChange::limits() const {
   const bool unseen_since_start =
       stored_ && cluster_.view().has(state_.primary.number()) &&
       cluster_.nodes.observations().at(state_.primary.index()).asked_at_ms == 0;
-  const std::int32_t requested = command_.request.timeout;
   return {.delay = unseen_since_start ? seconds(config.promote_startup_delay)
                                       : Milliseconds(config.promote_delay),
           .promotion = seconds(config.promote_timeout),
           .command = seconds(config.search_primary_node_timeout),
-          .switchover = seconds(requested > 0 ? requested : config.switchover_timeout),
-          .site_recovery = seconds(config.promote_startup_delay)};
+          .switchover =
+              seconds(has_own_timeout() ? command_.request.timeout : config.switchover_timeout),
+          .site_recovery = seconds(config.promote_startup_delay),
+          .abandons_readers = has_own_timeout()};
 }
 
 std::string PrimaryChange::progress() const {
@@ -231,8 +232,12 @@ void PrimaryChange::apply(Transition transition) {
   const ChangeState before = std::exchange(state_, std::move(transition.next));
   const bool switchover = before.runs_command() && before.kind == ChangeKind::Switchover;
   log_outage(before, transition.message);
-  if (before.step == ChangeStep::Abandoning)
-    open_transactions_ = drain_state(cluster_.host.mapping, held_epoch_).clients;
+  const bool awaited_clients =
+      before.step == ChangeStep::Draining || before.step == ChangeStep::Abandoning;
+  if (awaited_clients && before.step != state_.step) {
+    awaited_ = read_clients(cluster_.host.mapping, &shmem::ChildRow::awaited);
+    abandoned_ = read_clients(cluster_.host.mapping, &shmem::ChildRow::abandoned);
+  }
 
   // One node table carries the fence and the end of the hold, and is stored before the next task.
   std::string_view by = before.runs_command() ? command_.request.asked_by.view() : "failover";
@@ -459,7 +464,7 @@ void PrimaryChange::end_command(bool target_fenced) {
   const std::unique_ptr<SwitchoverSurvey> survey = std::move(survey_);
   if (state_.failure != ChangeFailure::None) {
     const std::string reply =
-        failure_reply({state_, task_error_, open_transactions_,
+        failure_reply({state_, task_error_, awaited_,
                        std::chrono::duration_cast<seconds>(limits().switchover), target_fenced});
     const bool has_cascaded =
         state_.kind == ChangeKind::Switchover && state_.failed_step >= ChangeStep::Cascading;
@@ -473,6 +478,7 @@ void PrimaryChange::end_command(bool target_fenced) {
     cascade_.reset();
     command_.reply = switchover_reply(state_, monotonic_now() - held_at_, has_follow_command);
     for (const std::string& warning : survey->warnings()) command_.reply += ". Note: " + warning;
+    command_.reply += abandoned_note(abandoned_);
     servers_->keep_source_closed([node = state_.replaced](const std::string& error) {
       if (!error.empty())
         log::warning("could not keep node {}, the old primary, read-only; it "

@@ -33,6 +33,9 @@ public:
   // Progress depends on time or on the children, so update() is needed again shortly.
   bool needs_polling() const;
 
+  // The command has a TIMEOUT. Only then does a switchover give up transactions.
+  bool has_own_timeout() const { return command_.request.timeout > 0; }
+
   ForkCheck& fork() { return fork_; }
   const ForkCheck& fork() const { return fork_; }
   const ChangeState& state() const { return state_; }
@@ -99,7 +102,9 @@ private:
   Monotonic held_at_{};
   Monotonic blockers_logged_at_{};
   std::uint64_t held_epoch_ = 0;
-  std::uint32_t open_transactions_ = 0; // when Abandoning failed
+  // When the wait for the clients ended.
+  NamedClients awaited_;
+  NamedClients abandoned_;
 };
 
 } // namespace weir::cluster

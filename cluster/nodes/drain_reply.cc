@@ -34,7 +34,7 @@ std::string drained_text(const DrainFacts& facts) {
   if (facts.work.pinned > 0)
     text += fmt::format(". A restart disconnects {} pinned client{} (SHOW PINS)", facts.work.pinned,
                         facts.work.pinned == 1 ? "" : "s");
-  return text;
+  return text + abandoned_note(facts.abandoned);
 }
 
 } // namespace

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "cluster/nodes/named_clients.h"
 #include "common/base/clock.h"
 #include "common/shmem/watchdog_board.h"
 
@@ -21,7 +22,8 @@ struct DrainFacts {
   shmem::Drain drain;
   bool is_primary = false;
   NodeWorkSum work;
-  bool counted_without_anchors = false;    // see shmem::NodeView::abandons_anchors
+  bool counted_without_anchors = false; // see shmem::NodeView::abandons_anchors
+  NamedClients abandoned;
   std::optional<shmem::PeerDrain> members; // with use_watchdog
   bool lacks_quorum = false;
   bool is_synchronous = false; // synchronous_mode has not removed it from the list yet

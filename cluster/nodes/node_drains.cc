@@ -71,7 +71,7 @@ bool NodeDrains::settle(const config::Config& config,
                         const std::optional<LastPrimary>& last_primary,
                         const ReplicationLayout& layout, const StandbyNames& proven) {
   watch_primary(last_primary);
-  bool changed = !nodes_.view().abandons_anchors && is_overdue(config);
+  bool changed = !nodes_.view().abandons_anchors && is_overdue();
   if (changed) {
     log::warning("the drain of node {} has timed out, and stops waiting for transactions that have "
                  "only read on standbys; a restart will fail their writes",
@@ -92,14 +92,12 @@ bool NodeDrains::settle(const config::Config& config,
   return false;
 }
 
-// Without a limit, one client that is idle in its transaction would hold all writes for ever.
-bool NodeDrains::is_overdue(const config::Config& config) const {
+bool NodeDrains::is_overdue() const {
   const shmem::NodeView& view = nodes_.view();
   return std::ranges::any_of(commands_, [&](const Command& command) {
-    const std::chrono::seconds limit =
-        command.limit.count() > 0 ? command.limit : std::chrono::seconds(config.switchover_timeout);
     const bool drains_primary = command.node == view.primary && !primary_takes_new_work(view);
-    return drains_primary && monotonic_now() - command.since >= limit;
+    const bool has_timeout = command.limit.count() > 0;
+    return drains_primary && has_timeout && monotonic_now() - command.since >= command.limit;
   });
 }
 
@@ -144,6 +142,7 @@ bool NodeDrains::try_answer(Command& command, const config::Config& config,
   facts.work = sum_work(mapping_, command.node);
   facts.counted_without_anchors =
       view.abandons_anchors && all_children_counted(mapping_, view.epoch);
+  if (facts.is_primary) facts.abandoned = read_clients(mapping_, &shmem::ChildRow::abandoned);
   if (config.use_watchdog) facts.members = members_.at(static_cast<std::size_t>(command.node));
   facts.lacks_quorum = config.use_watchdog && !has_quorum_;
   facts.waited = std::chrono::duration_cast<Milliseconds>(now - command.since);

@@ -35,8 +35,8 @@ public:
 
   // settle() is needed again shortly.
   bool waiting() const;
-  // A command for the primary has waited for its TIMEOUT, or else for switchover_timeout.
-  bool is_overdue(const config::Config& config) const;
+  // A command for the primary has waited for its TIMEOUT.
+  bool is_overdue() const;
   // The primary is drained, or was attached a moment ago and is still starting.
   bool holds_failover() const { return primary_drained_ || monotonic_now() < held_until_; }
 

@@ -45,7 +45,7 @@ void RivalArbiter::look(Policy policy) {
     held_epoch_ = view.epoch;
     break;
   case Phase::Draining:
-    if (drain_state(cluster_.host.mapping, held_epoch_).drained) return enter(Phase::Verifying);
+    if (all_children_are_quiet(cluster_.host.mapping, held_epoch_)) return enter(Phase::Verifying);
     if (primary.asked_at_ms - since_ms_ > kRivalDrainMs) detach();
     break;
   case Phase::Verifying: adopt(); break;

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 
+#include "common/shmem/published.h"
 #include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
@@ -17,6 +18,12 @@ struct NodeWork {
   std::atomic<std::uint32_t> clients{0};   // with a statement or a transaction there
   std::atomic<std::int32_t> server_pid{0}; // of one of them
   std::atomic<std::uint32_t> pinned{0};    // clients with state that a restart of the server ends
+};
+
+// Some of a child's clients, for the reply to an operator's command.
+struct ClientList {
+  std::uint32_t count = 0;
+  std::array<FixedText<200>, 3> names{}; // of the first ones
 };
 
 struct ChildRow {
@@ -35,13 +42,15 @@ struct ChildRow {
   std::atomic<std::uint32_t> asleep{0};     // of the clients: kept as snapshots
   std::atomic<std::uint64_t> moved_away{0}; // clients given to another child
   std::atomic<std::uint32_t> restarts{0};   // children that ended in this slot; the parent counts
-  // While the node table says that the primary is held: clients that still have something under way
-  // there; and the table's epoch with which there was none for the first time, after which none
-  // begins.
-  std::atomic<std::uint32_t> unfinished{0};
+  // While the primary is held: the epoch of a node table with which no client had work there. After
+  // that, none begins.
   std::atomic<std::uint64_t> quiet_epoch{0};
   std::array<NodeWork, kMaxNodes> work{};
-  std::atomic<std::uint64_t> work_epoch{0}; // of the node table by which `work` was counted
+  // Of a primary that is held or drained: the clients that `work` counts, and those whose
+  // transactions have been given up (NodeView::abandons_anchors).
+  Published<ClientList> awaited;
+  Published<ClientList> abandoned;
+  std::atomic<std::uint64_t> work_epoch{0}; // of the node table by which these were counted
   // The ServerStatus::config_generation that it has applied.
   std::atomic<std::uint64_t> config_generation{0};
   // The WatchdogBoard::vip_closes_at_ms for which it has closed all clients of the VIP.
@@ -79,7 +88,6 @@ struct ChildRow {
     busy_at_ms = 0;
     asleep = 0;
     moved_away = 0;
-    unfinished = 0;
     quiet_epoch = 0;
     work_epoch = 0;
     config_generation = 0;

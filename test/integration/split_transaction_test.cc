@@ -409,23 +409,39 @@ TEST_F(SplitTransactionTest, it_waits_for_a_drained_primary_and_the_drain_waits_
 }
 
 TEST_F(SplitTransactionTest, a_drain_gives_up_a_reader_at_its_timeout_but_no_writer) {
-  start_pool({{"switchover_timeout", "1"}});
-  for (const char* drain : {"DRAIN NODE 0 TIMEOUT 1", "DRAIN NODE 0"}) {
-    Connection reader = connect();
-    expect_soon("a read on a standby", [&] { return weir_->node_of(reader, kRead) > 0; });
-    ASSERT_GT(begin_and_read(reader), 0);
-    const Answer drained = console(drain);
-    EXPECT_TRUE(drained.ok()) << drained.text();
-    EXPECT_EQ(reader.value(kRead), "5");
-    EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
-    console("ATTACH NODE 0");
-    expect_soon("the primary is back", [&] { return insert(); });
-  }
-  expect_logged("stops waiting for transactions that have only read");
+  start_pool();
+  Connection reader = connect();
+  ASSERT_GT(begin_and_read(reader), 0);
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  admin.must("DRAIN NODE 0 TIMEOUT 1");
+  EXPECT_NE(admin.notices().at(0).find("It gave up 1 transaction that had only read, whose writes "
+                                       "will fail: user \"app\" in database \"app\" from "),
+            std::string::npos)
+      << admin.notices().at(0);
+  EXPECT_EQ(reader.value(kRead), "5");
+  EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
+  admin.must("ATTACH NODE 0");
+  expect_soon("the primary is back", [&] { return insert(); });
   Connection writer = connect();
   writer.must(std::string("BEGIN; ") + kWrite);
   EXPECT_FALSE(console("DRAIN NODE 0 TIMEOUT 1").ok());
   EXPECT_EQ(writer.exec("COMMIT").tag, "COMMIT");
+}
+
+TEST_F(SplitTransactionTest, a_drain_gives_up_nothing_without_a_timeout_nor_does_a_switchover) {
+  start_pool({{"switchover_timeout", "1"}});
+  Connection client = connect();
+  ASSERT_GT(begin_and_read(client), 0);
+  const Answer switchover = console("SWITCHOVER TO 1");
+  EXPECT_NE(switchover.message.find("is canceled. It waited for user \"app\""), std::string::npos)
+      << switchover.text();
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  const Pending drain(admin, "DRAIN NODE 0");
+  client.must(kLongRead);
+  EXPECT_TRUE(drain.running());
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  EXPECT_TRUE(drain.answer().ok());
 }
 
 TEST_F(SplitTransactionTest, a_switchover_waits_for_a_transaction_that_has_read) {

@@ -2,6 +2,7 @@
 
 #include "child/routing/standby_nodes.h"
 #include "common/base/sqlstate.h"
+#include "common/base/utf8.h"
 
 namespace weir::child {
 
@@ -9,9 +10,18 @@ const Backend* NodeChanges::busy_on(int node) const {
   const Backend* backend = core_.connections.at(node);
   if (backend == nullptr || client_.identity.is_replication())
     return nullptr; // streaming never ends
-  const bool is_abandoned = backend == core_.anchor() && core_.awaited_anchor() == nullptr;
-  if (is_abandoned && !core_.connections.is_busy(*backend)) return nullptr;
+  if (backend == abandoned_anchor() && !core_.connections.is_busy(*backend)) return nullptr;
   return backend->status != 'I' || core_.is_in_use(*backend) ? backend : nullptr;
+}
+
+std::string NodeChanges::describe(const Backend& backend) const {
+  const ClientIdentity& client = client_.identity;
+  const char* state = "idle in a transaction";
+  if (core_.phase != ClientState::Idle) state = "running a statement";
+  const std::string port = client.is_local() ? "" : fmt::format(":{}", client.peer_port);
+  return valid_utf8(
+      fmt::format("user \"{:.30}\" in database \"{:.30}\" from {}{} (server process {}, {})",
+                  client.user, client.database, client.peer, port, backend.pid, state));
 }
 
 bool NodeChanges::is_pinned_to(int node) const {

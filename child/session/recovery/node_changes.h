@@ -13,6 +13,12 @@ public:
 
   // The connection to the node, if a statement or a transaction is in progress on it.
   const Backend* busy_on(int node) const;
+  // The transaction's anchor, if a drain or switchover has stopped waiting for it.
+  const Backend* abandoned_anchor() const {
+    return core_.awaited_anchor() == nullptr ? core_.anchor() : nullptr;
+  }
+  // The client, and what it does on that connection. For the operator.
+  std::string describe(const Backend& backend) const;
   // The session has state on the node that would end with its connection.
   bool is_pinned_to(int node) const;
   // The connection that a switchover must wait for, if any. A read that cannot write is marked to

@@ -119,7 +119,7 @@ struct NodeView {
   // the primary is about to be another: nothing new begins there, and clients wait as if there were
   // none
   bool held = false;
-  // A drain or switchover has reached its timeout, and no longer waits for transactions that have
+  // A drain or switchover has reached its TIMEOUT, and no longer waits for transactions that have
   // only read on a standby. This lasts until a primary takes new work again.
   bool abandons_anchors = false;
   // Since when no primary has worked, on the monotonic clock; 0: one does. A drained primary counts

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 using Verdict = FailoverPlan::Verdict;
 using Edit = std::function<void(ChangeFacts&)>;
 
-constexpr ChangeLimits kLimits{2s, 5s, 20s, 8s, 30s};
+constexpr ChangeLimits kLimits{2s, 5s, 20s, 8s, 30s, true};
 constexpr Monotonic kStart = Monotonic{} + 100s;
 
 // Node 0 is the primary and node 1 the target.
@@ -277,15 +277,27 @@ TEST(ChangeMachine, a_target_that_was_told_to_promote_is_fenced_when_the_switcho
   EXPECT_EQ(Trial(run).step(set(&ChangeFacts::primary_lost)), "Idle fence1 PrimaryLost");
   EXPECT_EQ(run.step(task(TaskState::Failed)), "Idle fence1 Timeout");
   EXPECT_FALSE(run.state.holds_clients());
-  EXPECT_TRUE(failure_reply({run.state, "", 0, 8s, true})
+  EXPECT_TRUE(failure_reply({run.state, "", {}, 8s, true})
                   .starts_with("node 1 did not become the primary in time: node 0 stays the "
                                "primary. Node 1 is detached"));
 
   run = command_at(ChangeKind::Switchover, Following);
   run.step(after(8s));
   EXPECT_EQ(run.step(task(TaskState::Done)), "Idle Timeout");
-  EXPECT_EQ(failure_reply({run.state, "", 0, 8s, false}),
+  EXPECT_EQ(failure_reply({run.state, "", {}, 8s, false}),
             "node 1 did not replay all WAL of node 0 within 8 s; the switchover is canceled");
+}
+
+TEST(ChangeMachine, a_switchover_without_its_own_timeout_abandons_nothing) {
+  Trial run = command_at(ChangeKind::Switchover, Draining);
+  ChangeLimits limits = kLimits;
+  limits.abandons_readers = false;
+  run.facts.now += limits.switchover;
+  const ChangeState ended = advance(run.state, run.facts, limits).next;
+  EXPECT_EQ(ended.step, Idle);
+  EXPECT_EQ(failure_reply({ended, "", {3, {"one", "another"}}, 8s, false}),
+            "3 clients had a transaction open on node 0 for longer than 8 s; the switchover is "
+            "canceled. It waited for one; another; and 1 more");
 }
 
 TEST(ChangeMachine, a_target_that_is_known_to_be_unchanged_stays_attached) {
