@@ -41,6 +41,7 @@ public:
   void nodes_changed(bool grown);
   void config_changed();
   void limits_changed();
+  void on_tick(Monotonic now);
   // Cancels what the client runs, and disconnects it with this error.
   void kill(Error error);
   void kill(std::string_view why = "terminating connection due to administrator command");

@@ -64,6 +64,11 @@ void RequestLoop::limits_changed() {
   serve_again_soon();
 }
 
+void RequestLoop::on_tick(Monotonic now) {
+  if (!core.idle_for(now, SetupPart::kIdleLockTime)) return;
+  if (auto query = setup.release_standby_locks()) start(std::move(query));
+}
+
 void RequestLoop::resume_read() {
   if (is_one_of(core.phase, ClientState::AwaitReplay, ClientState::AwaitPrimary)) {
     serve_again();

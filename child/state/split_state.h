@@ -56,11 +56,14 @@ public:
 
   // A read of a table is sent to a standby. It takes no lock on the primary.
   void add_read(int node) {
-    has_read_ = true;
+    has_read_ = has_standby_locks_ = true;
     if (anchor_ == Anchor::None) anchor_ = Anchor::Missing;
     unconfirmed_.set(static_cast<std::size_t>(node));
   }
   bool has_read() const { return has_read_; }
+  // The locks of those reads would block the standby's replay of DDL.
+  bool has_standby_locks() const { return has_standby_locks_; }
+  void on_locks_released() { has_standby_locks_ = false; }
   // The standbys that may have shown it a commit which the primary does not show yet.
   const lb::NodeSet& unconfirmed() const { return unconfirmed_; }
   void confirm(int node) { unconfirmed_.reset(static_cast<std::size_t>(node)); }
@@ -75,7 +78,7 @@ public:
     anchor_ = Anchor::None;
     reads_ = Reads::Undecided;
     idle_timeout_ = IdleTimeout::Unseen;
-    has_read_ = false;
+    has_read_ = has_standby_locks_ = false;
     unconfirmed_.reset();
   }
 
@@ -88,6 +91,7 @@ private:
   Reads reads_ = Reads::Undecided;
   IdleTimeout idle_timeout_ = IdleTimeout::Unseen;
   bool has_read_ = false;
+  bool has_standby_locks_ = false;
 };
 
 } // namespace weir::child

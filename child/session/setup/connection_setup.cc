@@ -237,6 +237,19 @@ void ConnectionSetup::on_opened(Backend& backend) {
   core_.parameters.report_all(backend);
 }
 
+SetupQueryPtr ConnectionSetup::begin_again(Backend& standby) {
+  std::string messages;
+  wire::encode_query(messages, "ROLLBACK");
+  for (const std::string& sql : core_.state.block()) wire::encode_query(messages, sql);
+  const auto begun = [this](InternalResult& result) {
+    if (!result.error && result.status == 'T') return SetupOutcome::Continue;
+    core_.transaction.detach(); // as after the loss of that connection
+    return SetupOutcome::Reconnect;
+  };
+  const int count = 1 + static_cast<int>(core_.state.block().size());
+  return setup_messages(standby, std::move(messages), begun, count);
+}
+
 bool ConnectionSetup::lifts_idle_timeout() const {
   return core_.transaction.ties().node() >= 0 &&
          core_.server_timeouts().idle_in_transaction.count() > 0;

@@ -42,6 +42,9 @@ public:
   // Rolls back a transaction that the session has left on a connection: on a standby, in the
   // background.
   SetupQueryPtr roll_back_abandoned() const;
+  // Rolls a transaction back on its standby and begins it there again, which releases its locks.
+  // Requires Transaction::can_move().
+  SetupQueryPtr begin_again(Backend& standby);
   // After a move: keeps the server from ending the transaction that stays open on the standby.
   SetupQueryPtr keep_tied_standby() const;
   // The batch needs no round trip of its own, so it can follow outstanding replies.
