@@ -361,11 +361,12 @@ void Worker::tick() {
   shared_listener_.sweep(now);
   if (cluster_.is_outdated()) refresh_nodes();
   // Who was busy on a node when that was detached leaves it now. The wait for a frozen primary
-  // ends here too.
+  // ends here too, and so does that for a lock on a blocked standby.
   const auto nodes =
       std::span(cluster_.nodes().nodes).first(static_cast<std::size_t>(cluster_.nodes().count));
   if (std::any_of(nodes.begin(), nodes.end(),
-                  [](const shmem::Node& node) { return node.port != 0 && !node.usable(); })) {
+                  [](const shmem::Node& node) { return node.port != 0 && !node.usable(); }) ||
+      cluster_.blocked_standbys().any()) {
     sessions_.for_each([](ClientSession& session) { session.nodes_changed(false); });
   }
   balancer_.look(now);

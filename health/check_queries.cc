@@ -11,6 +11,7 @@
 #include "common/base/ascii.h"
 #include "common/base/server_defaults.h"
 #include "common/base/service_settings.h"
+#include "common/base/session_sql.h"
 #include "health/probe.h"
 
 namespace weir::health {
@@ -99,6 +100,16 @@ constexpr std::array kQueryTexts{
                 answer.timeline = row.number<std::uint32_t>(1);
                 answer.facts.has_other_name = row.is_true(2);
               }},
+    QueryText{CheckQuery::ReplayBlockers, "find the session that blocks replay",
+              "{}SELECT (SELECT name FROM blockers ORDER BY xact_start LIMIT 1), pid FROM "
+              "(SELECT) one LEFT JOIN locks ON NOT granted ORDER BY random() LIMIT {}",
+              [](ResultRow row, ProbeAnswer& answer) {
+                answer.blocked_replay.session.assign(row.text(0));
+                for (std::int32_t& pid : answer.blocked_replay.lock_waiters) {
+                  pid = row.number<std::int32_t>(1);
+                  row.next();
+                }
+              }},
     // reserved_connections exists from PostgreSQL 16 on
     QueryText{
         CheckQuery::Settings, "read the server's settings",
@@ -162,12 +173,14 @@ constexpr std::array kQueryTexts{
         "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp()) * 1000000, "
         "{1} > 0 AND EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) "
         "WHERE backend_type = 'client backend' "
-        "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1})",
+        "AND application_name !~ '^pgweir' AND EXTRACT(EPOCH FROM backend_start) * 1000000 BETWEEN {0} AND {1}), "
+        "EXISTS (SELECT FROM pg_catalog.pg_stat_get_activity(NULL) WHERE {2})",
         [](ResultRow row, ProbeAnswer& answer) {
           answer.facts.downstream.assign(row.text(0));
           answer.facts.has_loss_mark = row.is_true(1);
           answer.server_time = row.number<std::int64_t>(2);
           answer.has_lazy_logins = row.is_true(3);
+          answer.replay_waits = row.is_true(4);
         }},
     // The connection has set some of them itself.
     QueryText{
@@ -281,13 +294,9 @@ constexpr std::array kQueryTexts{
     // only those that the role may terminate
     QueryText{CheckQuery::Terminate, "terminate the server processes of a crashed child process",
               "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a "
-              "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid "
               "JOIN (VALUES {}) AS o (pid, age) ON o.pid = a.pid "
               "WHERE a.backend_start < pg_catalog.clock_timestamp() - "
-              "pg_catalog.make_interval(secs => o.age / 1000.0) "
-              "AND ((SELECT rolsuper FROM pg_catalog.pg_roles WHERE rolname = current_user) "
-              "OR (NOT r.rolsuper AND (pg_catalog.pg_has_role(a.usesysid, 'USAGE') "
-              "OR pg_catalog.pg_has_role('pg_signal_backend', 'USAGE'))))",
+              "pg_catalog.make_interval(secs => o.age / 1000.0) AND {}",
               [](ResultRow, ProbeAnswer&) {}},
     QueryText{
         CheckQuery::SettingsVersion, "read pg_conf_load_time() and pg_db_role_setting",
@@ -335,7 +344,11 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
     return fmt::format(fmt::runtime(sql),
                        fmt::join(shmem::kReplayParameters, "'), pg_catalog.current_setting('"));
   if (query == CheckQuery::Sessions)
-    return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to);
+    return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to,
+                       kReplayWaitsSql);
+  if (query == CheckQuery::ReplayBlockers)
+    return fmt::format(fmt::runtime(sql), with_replay_blockers(),
+                       shmem::BlockedReplay().lock_waiters.size());
   // Before PostgreSQL 14, only a superuser may read subsynccommit.
   if (query == CheckQuery::Logical)
     return fmt::format(fmt::runtime(sql),
@@ -345,7 +358,7 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
   if (query != CheckQuery::Terminate) return std::string(sql);
   std::string list;
   for (const auto& [pid, age] : target.end) list += fmt::format(",({},{})", pid, age);
-  return fmt::format(fmt::runtime(sql), list.erase(0, 1));
+  return fmt::format(fmt::runtime(sql), list.erase(0, 1), may_terminate_sql("a.usesysid"));
 }
 
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer) {
@@ -396,6 +409,7 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
                                   Defaults,        Clients,  Logical,   Patroni};
   if (in_recovery) {
     queries.insert(queries.end(), {ReplayPosition, ReceivePosition, ReplayTime, Receiver, Archive});
+    if (target.replay_waits) queries.push_back(ReplayBlockers);
   } else {
     queries.insert(queries.end(), {WritePosition, Commits});
     if (target.has_logical_slots) queries.push_back(SlotFaults);

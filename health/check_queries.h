@@ -28,6 +28,7 @@ enum class CheckQuery : std::uint8_t {
   ReceivePosition,
   ReplayTime,
   Receiver,
+  ReplayBlockers,
   Defaults,
   Settings,
   Promotion,

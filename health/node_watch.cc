@@ -27,6 +27,9 @@ bool ended_all(Finding finding) {
 
 // Something that the parent makes the node table of. Positions move all the time.
 bool is_news(const shmem::Observation& a, const shmem::Observation& b) {
+  const bool block_differs = a.blocked_replay.active != b.blocked_replay.active ||
+                             a.blocked_replay.session != b.blocked_replay.session;
+  if (block_differs) return true;
   return a.belief != b.belief || a.saturated != b.saturated || a.gone != b.gone ||
          a.in_recovery != b.in_recovery || a.receiver != b.receiver || a.timeline != b.timeline ||
          a.reported_in_recovery != b.reported_in_recovery ||
@@ -81,6 +84,7 @@ NodeWatch::Targets NodeWatch::current_targets() {
   const bool has_timeline = seen_.system != 0 && (seen_.timeline != 0 || seen_.in_recovery == 1);
   if (seen_.started_at != 0)
     targets.fresh.identifies = has_timeline ? SightingDetail::Full : SightingDetail::RoleOnly;
+  targets.kept.replay_waits = replay_.waits();
   targets.kept.lazy_logins = lazy_commits_.period();
   targets.kept.has_logical_slots = !seen_.replication.logical_slots.view().empty();
   return targets;
@@ -139,6 +143,7 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
   sightings_ = {};
   lazy_commits_ = {};
   storage_ = {};
+  replay_ = {};
   reports_since_ms_ = now_ms();
   seen_ = {};
   const bool first = published_.port == 0 && !moved;
@@ -215,6 +220,7 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
     seen_.storage_wait_ms =
         storage_.checked(answer.facts.waits_for_storage, seen_.lsn, seen_.asked_at_ms);
     store_replay_obstacle();
+    store_blocked_replay(answer);
     store_lazy_commits(answer);
     store_receiver(answer);
     if (seen_.streams && answer.timeline != 0)
@@ -284,6 +290,13 @@ void NodeWatch::store_replay_obstacle() {
       replay_obstacle(seen_, writable_others(observations_, node_, owner_.policy().node_count));
   seen_.replication.replay_obstacle.assign(obstacle);
   seen_.replication.has_low_parameter = !obstacle.empty() && obstacle != kUnexplainedPause;
+}
+
+void NodeWatch::store_blocked_replay(const ProbeAnswer& answer) {
+  const bool is_blocked = replay_.checked(answer.replay_waits, answer.facts.replayed, answer.asked);
+  seen_.blocked_replay = is_blocked ? answer.blocked_replay : shmem::BlockedReplay{};
+  seen_.blocked_replay.active = is_blocked;
+  if (replay_.waits()) second_look_.arm(ReplayWatch::kPatience);
 }
 
 void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {

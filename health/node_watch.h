@@ -18,6 +18,7 @@
 #include "health/judge.h"
 #include "health/node_addresses.h"
 #include "health/probe.h"
+#include "health/replay_watch.h"
 #include "health/server_tracker.h"
 #include "health/storage_watch.h"
 
@@ -77,6 +78,7 @@ private:
   void kept_answered(const ProbeAnswer& answer);
   void store_role_and_position(const ProbeAnswer& answer);
   void store_replay_obstacle();
+  void store_blocked_replay(const ProbeAnswer& answer);
   void store_lazy_commits(const ProbeAnswer& answer);
   void store_receiver(const ProbeAnswer& answer);
   void follow_address(const Sighting& found);
@@ -101,7 +103,7 @@ private:
   Probe kept_;
   Probe fresh_;
   Timer next_;
-  Timer second_look_; // at a new WAL receiver
+  Timer second_look_; // at a new WAL receiver, or at replay that waits
   Timer reconnect_;   // of kept_
   // Silence counts after two failed checks. For the primary they overlap, because writes wait.
   Timer second_check_;
@@ -111,6 +113,7 @@ private:
   SightingHistory sightings_;
   LazyCommits lazy_commits_;
   StorageWatch storage_;
+  ReplayWatch replay_;
   std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated
   shmem::Observation seen_;
   shmem::Observation published_;

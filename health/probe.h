@@ -33,6 +33,7 @@ struct ProbeTarget : security::ServiceLogin {
   bool replication = false;       // ask for pg_stat_replication too
   bool slots = false;             // ask for the inactive replication slots too
   bool has_logical_slots = false; // ask whether they are invalid or held up
+  bool replay_waits = false;      // ask for which session
   std::vector<std::int32_t> pids; // which of these server processes live
   // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
   // is another with that number.
@@ -79,8 +80,10 @@ struct ProbeAnswer {
   shmem::ReplicationFacts facts;
   std::int64_t server_time = 0; // in epoch microseconds
   bool has_lazy_logins = false;
-  std::string settings_version;      // see SettingsSurvey
-  std::string role_settings_version; // the part of it that covers pg_db_role_setting
+  bool replay_waits = false;           // for a recovery conflict
+  shmem::BlockedReplay blocked_replay; // without `active`
+  std::string settings_version;        // see SettingsSurvey
+  std::string role_settings_version;   // the part of it that covers pg_db_role_setting
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;

@@ -36,4 +36,17 @@ NodeSet eligible(const shmem::NodeView& view, Candidates candidates) {
   return set;
 }
 
+NodeSet blocked_standbys(const shmem::NodeView& view) {
+  NodeSet blocked;
+  bool has_alternative = false;
+  for (int id = 0; std::cmp_less(id, view.size()); ++id) {
+    const shmem::Node& node = view.at(id);
+    blocked[static_cast<std::size_t>(id)] = node.replay_blocked;
+    // Reads fall back to the primary, whatever its weight.
+    const bool takes_reads = id == view.primary ? !view.held : node.weight > 0;
+    has_alternative |= takes_reads && !node.replay_blocked && eligible_node(view, id);
+  }
+  return has_alternative ? blocked : NodeSet();
+}
+
 } // namespace weir::lb

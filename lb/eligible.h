@@ -22,4 +22,8 @@ bool eligible_node(const shmem::NodeView& view, int id,
 // All nodes that may take a new read, whatever their weight.
 NodeSet eligible(const shmem::NodeView& view, Candidates candidates);
 
+// The standbys that should get no new read, because their replay is blocked. None if no other node
+// could take the reads.
+NodeSet blocked_standbys(const shmem::NodeView& view);
+
 } // namespace weir::lb

@@ -273,6 +273,7 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.failed_checks = checks.failed;
     state.drain = node.drain;
     state.not_following = node.not_following();
+    state.replay_blocked = node.replay_blocked;
     state.fenced = node.fenced();
     state.in_transition = node.in_transition;
     state.former_primary =

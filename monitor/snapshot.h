@@ -34,6 +34,7 @@ struct NodeState {
   std::uint64_t failed_checks = 0;
   std::int64_t failed_queries = 0; // optional queries of the health check
   bool not_following = false;
+  bool replay_blocked = false;
   bool second_primary = false; // it is writable, although another node is the primary
   bool fenced = false;
   bool former_primary = false; // its last known role

@@ -86,6 +86,8 @@ TopologyChange Cluster::refresh() {
     any = any || keeps_connections(id);
   }
   change.grown |= change.recovered.any() && old->count > 0;
+  const NodeMask were_blocked = std::exchange(blocked_standbys_, lb::blocked_standbys(nodes_));
+  change.grown |= (were_blocked & ~blocked_standbys_).any();
   if (change.grown) draw_readers_anew();
   if (any) no_node_since_.reset();
   if (!any && !no_node_since_) no_node_since_ = runtime_.loop().now();

@@ -59,6 +59,8 @@ public:
   int drained_primary() const { return drained_primary_; }
   // When such a drain last ended, if none is active; on the monotonic clock.
   std::optional<std::int64_t> drain_ended_at_ms() const { return drain_ended_at_ms_; }
+  // See lb::blocked_standbys().
+  const NodeMask& blocked_standbys() const { return blocked_standbys_; }
   // A hash of the host, address and port that new connections use, equal in all children.
   std::uint64_t place(int node) const { return places_.at(static_cast<std::size_t>(node)); }
   // Whether a connection that was made to `place` still leads to the node: it is the current place,
@@ -175,6 +177,7 @@ private:
   std::optional<Monotonic> no_node_since_;
   bool lacks_check_login_ = false;
   PrimaryHistory primary_history_;
+  NodeMask blocked_standbys_;
   int last_primary_ = -1;
   int drained_primary_ = -1;
   std::optional<std::int64_t> drain_ended_at_ms_;

@@ -26,7 +26,7 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
                     n.detached_by.chars, n.port, n.weight, n.status, n.admin, n.exclusion, n.role,
                     n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
                     n.saturated, n.was_away, n.frozen, n.seen_connected, n.in_transition,
-                    n.storage_stalled, n.endpoint);
+                    n.storage_stalled, n.replay_blocked, n.endpoint);
   };
   return a.count == b.count && a.primary == b.primary &&
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);
@@ -42,6 +42,19 @@ void follow_outage(shmem::NodeView& view, const shmem::NodeView& old) {
   }
   view.primary_lost_at_ms = old.primary_lost_at_ms != 0 ? old.primary_lost_at_ms
                                                         : monotonic_milliseconds(monotonic_now());
+}
+
+void mark_blocked_standbys(shmem::NodeView& view, const std::vector<shmem::Observation>& seen) {
+  for (int id = 0; id < view.count; ++id) {
+    shmem::Node& node = view.at(id);
+    const shmem::BlockedReplay& replay = seen.at(static_cast<std::size_t>(id)).blocked_replay;
+    const bool serves_reads =
+        node.usable() && node.role == shmem::NodeRole::Standby && !node.not_following();
+    node.replay_blocked = serves_reads && replay.active;
+    if (node.replay_blocked)
+      node.reason.assign(
+          fmt::format("it gets no new reads while its replay waits for {}", replay.cause()));
+  }
 }
 
 // The checks see the servers one after the other, so a change briefly shows two primaries, and
@@ -78,6 +91,8 @@ bool NodeTableWriter::update(const config::Config& config) {
       view_, config.backends, clustering, has_user, seen, epoch_seconds(wall_now()), incumbent_));
   if (clustering == Clustering::Streaming && has_user && !shmem::has_client_roles(*next))
     progress_.apply(*next, seen, incumbent_.awaits_checks);
+  if (clustering == Clustering::Streaming && config.avoid_blocked_standbys)
+    mark_blocked_standbys(*next, seen);
   if (next->primary >= 0) {
     shmem::Node& primary = next->at(next->primary);
     if (config.primary_weight >= 0) primary.weight = config.primary_weight;

@@ -44,6 +44,18 @@ enum class Belief : std::uint8_t { Unknown, Up, Doubtful, Down };
 // primary rejects is visible for a moment, so only one that two checks have seen is Steady.
 enum class Receiver : std::uint8_t { Unknown, None, New, Steady };
 
+// Of a standby whose replay waits for a session. See health/replay_watch.h.
+struct BlockedReplay {
+  bool active = false;
+  FixedText<112> session; // the oldest one that it may wait for; empty if there is none
+  // Server processes that wait for a table's lock, followed by zeros. If there are more, each check
+  // lists another sample.
+  std::array<std::int32_t, 128> lock_waiters{};
+
+  // Completes "its replay waits for".
+  std::string_view cause() const { return session.view().empty() ? "a session" : session.view(); }
+};
+
 struct Observation {
   Answer answer = Answer::None;
   Belief belief = Belief::Unknown;
@@ -106,6 +118,7 @@ struct Observation {
   // The streaming standbys that new connections have found at its address, the latest first.
   std::array<Sighting, 8> standbys{};
   ReplicationFacts replication;
+  BlockedReplay blocked_replay;
 
   void add_standby(const Sighting& found) {
     auto* place = std::ranges::find(standbys.begin(), standbys.end() - 1, found.id, &Sighting::id);

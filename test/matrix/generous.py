@@ -102,7 +102,8 @@ REASONS = {
         server_login_retry standby_wait_timeout stats_period
         uncertain_pin_timeout""",
     "The default already turns the feature on, or allows the most.": """
-        allow_sql_comments connection_cache failover_on_backend_error
+        allow_sql_comments avoid_blocked_standbys connection_cache
+        failover_on_backend_error
         fair_pool_reserve ignore_leading_white_space log_pooler_errors
         memqcache_auto_cache_invalidation memqcache_clear_on_reload
         pin_computed_settings predict_writes reset_query_list

@@ -181,10 +181,35 @@ bool Recovery::was_terminated_running(const Backend& backend) const {
          (core_.output.held() > 0 || client_.now() - backend.sent_at >= kLongestRace);
 }
 
+bool Recovery::is_standby_read(const Backend& backend) const {
+  return !client_.is_home(backend) && core_.exchange.retention() == Retention::ForRetry &&
+         (core_.transaction.node() < 0 || core_.transaction.can_move() || core_.attempt.aside());
+}
+
+bool Recovery::may_run_again() const {
+  return core_.attempt.failures() < kMaxRetries && !core_.exchange.reply_begun() &&
+         !core_.attempt.tied();
+}
+
+bool Recovery::can_repeat_request(const Backend& standby) const {
+  const Transaction& transaction = core_.transaction;
+  if (transaction.ties().any() || core_.cancel.in_progress()) return false;
+  if (const SetupQuery* query = core_.runner.foreground()) {
+    const bool can_leave = standby.node() != transaction.node() || transaction.can_move();
+    return &query->backend == &standby && can_leave && core_.attempt.failures() < kMaxRetries;
+  }
+  const bool runs_there = &standby == core_.connections.active() && !core_.exchange.idle();
+  return runs_there && is_standby_read(standby) && may_run_again();
+}
+
+// The connection has ended for the sake of the standby's replay.
+bool Recovery::is_conflict(const Backend& standby) const {
+  return is_recovery_conflict(standby.farewell.sqlstate) ||
+         standby.close_cause() == CloseCause::ReplayBlocked;
+}
+
 Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error& error) {
-  const bool standby_read =
-      !client_.is_home(backend) && core_.exchange.retention() == Retention::ForRetry &&
-      (core_.transaction.node() < 0 || core_.transaction.can_move() || core_.attempt.aside());
+  const bool standby_read = is_standby_read(backend);
   const bool primary_read = core_.exchange.retains() && core_.attempt.is_balanced() &&
                             core_.transaction.idle() && client_.has_other_nodes() &&
                             survives(backend) && error.sqlstate == sqlstate::kConnectionFailure;
@@ -192,9 +217,8 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
   const bool any_node_would_do = core_.attempt.overriding_reason().value_or(
                                      lb::Reason::NotReplayed) == lb::Reason::NotReplayed;
   const bool may_repeat = standby_read || (primary_read && any_node_would_do);
-  if (may_repeat && core_.attempt.failures() < kMaxRetries && !core_.exchange.reply_begun() &&
-      !core_.attempt.tied()) {
-    const bool conflicts = standby_read && is_recovery_conflict(backend.farewell.sqlstate);
+  if (may_repeat && may_run_again()) {
+    const bool conflicts = standby_read && is_conflict(backend);
     if (conflicts) core_.attempt.set_conflict_node(backend.node());
     client_.services.runtime.count_retry(conflicts ? RetryCause::RecoveryConflict
                                                    : RetryCause::ConnectionLost);

@@ -56,6 +56,8 @@ public:
   Error termination_error() const;
   void forget_termination() { termination_.reset(); }
 
+  // If this connection to a standby were lost now, its request would run again without an error.
+  bool can_repeat_request(const Backend& standby) const;
   // The session can continue without the connection, though its transaction may fail.
   bool survives(const Backend& backend) const {
     return !client_.is_home(backend) ||
@@ -79,6 +81,9 @@ private:
   void prepare_retry(int node, Rerun rerun);
   Verdict on_lost_idle(const Backend& backend, const Error& error);
   Verdict on_lost_exchange(const Backend& backend, const Error& error);
+  bool is_standby_read(const Backend& backend) const;
+  bool may_run_again() const;
+  bool is_conflict(const Backend& standby) const;
   bool may_restart(const Backend& backend, const Error& error) const;
   Verdict restart(const Backend& backend, const Error& error);
   bool was_terminated_running(const Backend& backend) const;

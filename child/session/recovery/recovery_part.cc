@@ -109,8 +109,27 @@ bool RecoveryPart::on_nodes_changed(bool grown) {
   return true;
 }
 
+// Such a lock is the startup process's, so the read would wait as long as replay does.
+bool RecoveryPart::leave_blocked_standby() {
+  const Cluster& cluster = client_.services.cluster;
+  if (client_.standby_only || core_.closing() || cluster.blocked_standbys().none()) return false;
+  Backend* waiter = core_.connections.find([&](Backend& one) {
+    const bool may_leave = cluster.blocked_standbys().test(static_cast<std::size_t>(one.node())) &&
+                           one.alive() && failures.can_repeat_request(one);
+    if (!may_leave || one.pid == 0) return false;
+    const shmem::Observation seen = cluster.observation(one.node());
+    return std::ranges::count(seen.blocked_replay.lock_waiters, one.pid) > 0;
+  });
+  if (waiter == nullptr) return false;
+  client_.services.detached_cancels.start(*waiter);
+  waiter->give_up(make_error(sqlstate::kConnectionFailure,
+                             fmt::format("the replay of {} is blocked", waiter->name())),
+                  CloseCause::ReplayBlocked);
+  return true;
+}
+
 bool RecoveryPart::follow_nodes() {
-  if (nodes.drop_failed()) return false;
+  if (nodes.drop_failed() || leave_blocked_standby()) return false;
   if (core_.phase == ClientState::Preparing || core_.connections.acquiring()) return true;
   // See RequestLoop::examine_moved_primary(). No lookup can save a session that has temporary
   // objects.

@@ -84,6 +84,7 @@ public:
 
 private:
   Step await_termination_cause();
+  bool leave_blocked_standby();
 
   SessionCore& core_;
   const ClientContext& client_;

@@ -44,6 +44,8 @@ lb::NodeSet ReadBalancer::avoided() const {
     nodes.set(static_cast<std::size_t>(client_.nodes().primary));
   if (client_.standby_only && client_.nodes().successor.node >= 0)
     nodes.set(static_cast<std::size_t>(client_.nodes().successor.node));
+  // The standby route is like a direct connection, and pg_dump needs all of its own on one node.
+  if (!client_.standby_only) nodes |= client_.services.cluster.blocked_standbys();
   return nodes;
 }
 

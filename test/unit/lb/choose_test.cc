@@ -280,5 +280,17 @@ TEST(Eligible, ACountBeyondTheTableIsCutOff) {
   EXPECT_EQ(eligible(view, Candidates::Readable).count(), 3U);
 }
 
+TEST(BlockedStandbys, are_avoided_while_another_node_can_read) {
+  NodeView view = cluster({0, 1, 1});
+  EXPECT_EQ(blocked_standbys(view), NodeSet());
+  view.at(1).replay_blocked = true;
+  view.held = true;
+  EXPECT_EQ(blocked_standbys(view), NodeSet(0b010));
+  view.at(2).replay_blocked = true;
+  EXPECT_EQ(blocked_standbys(view), NodeSet());
+  view.held = false;
+  EXPECT_EQ(blocked_standbys(view), NodeSet(0b110));
+}
+
 } // namespace
 } // namespace weir::lb

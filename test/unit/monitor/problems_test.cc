@@ -88,6 +88,7 @@ TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "suspect"; }},
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "drained"; }},
       {"warning node_not_up;", [](Snapshot& s) { s.nodes[1].status = "unknown"; }},
+      {"warning replay_blocked;", [](Snapshot& s) { s.nodes[1].replay_blocked = true; }},
       {"warning node_full;", [](Snapshot& s) { s.nodes[1].saturated = true; }},
       {"warning check_query_fails;", [](Snapshot& s) { s.nodes[1].failed_queries = 1; }},
       {"warning replication_lag;", [](Snapshot& s) { s.nodes[1].lag.microseconds = 31'000'000; }},
