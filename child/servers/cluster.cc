@@ -91,6 +91,7 @@ TopologyChange Cluster::refresh() {
   if (change.grown) draw_readers_anew();
   if (any) no_node_since_.reset();
   if (!any && !no_node_since_) no_node_since_ = runtime_.loop().now();
+  if (old->successor.node >= 0) promotion_ended_at_ = runtime_.loop().now();
   change.primary_changed = nodes_.primary != old->primary;
   // A frozen primary completes pending logins when it resumes, and must not receive writes then.
   if (change.primary_changed && old->primary >= 0 && !node_accepts(old->primary))
@@ -129,6 +130,12 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   if (change.recovered[index] && was_out_of_service && id != nodes_.primary)
     load_->node(id).start_slowly();
   if (change.moved[index] || change.lost[index]) on_connection_lost(id);
+}
+
+bool Cluster::is_changing_primary() const {
+  constexpr std::chrono::seconds kRepointingTime{15};
+  return nodes_.successor.node >= 0 ||
+         (promotion_ended_at_ && runtime_.loop().now() - *promotion_ended_at_ < kRepointingTime);
 }
 
 int Cluster::login_node() const {

@@ -59,6 +59,9 @@ public:
   int drained_primary() const { return drained_primary_; }
   // When such a drain last ended, if none is active; on the monotonic clock.
   std::optional<std::int64_t> drain_ended_at_ms() const { return drain_ended_at_ms_; }
+  // The parent may have terminated sessions on the standbys: see
+  // cluster/failover/replay_unblocker.h.
+  bool is_changing_primary() const;
   // See lb::blocked_standbys().
   const NodeMask& blocked_standbys() const { return blocked_standbys_; }
   // A hash of the host, address and port that new connections use, equal in all children.
@@ -178,6 +181,7 @@ private:
   bool lacks_check_login_ = false;
   PrimaryHistory primary_history_;
   NodeMask blocked_standbys_;
+  std::optional<Monotonic> promotion_ended_at_;
   int last_primary_ = -1;
   int drained_primary_ = -1;
   std::optional<std::int64_t> drain_ended_at_ms_;

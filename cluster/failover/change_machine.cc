@@ -209,18 +209,29 @@ private:
 
   void await_target() {
     const bool refused = facts_.task == TaskState::Failed;
+    const bool was_told = state_.step != Agreeing && (!refused || state_.is_overdue());
+    if (was_told && !facts_.target_lost) return await_promotion();
     if (!refused && !facts_.target_lost && !timed_out()) return;
     add_once(outage_.excluded, state_.target);
-    if (!refused && state_.step != Agreeing) {
+    if (was_told) {
       // It may become writable after another standby has been promoted.
       add_once(outage_.contenders, state_.target);
       out_.fence.push_back(state_.target);
     }
     if (!refused)
       out_.message = fmt::format("promotion of node {} failed: {}", state_.target,
-                                 facts_.target_lost ? "the node is down"
-                                                    : "the node did not become writable in time");
+                                 facts_.target_lost ? "the node is down or detached"
+                                                    : "the members did not agree in time");
     enter(Choosing);
+  }
+
+  // Promoting another standby could leave two primaries. The request is repeated instead, because
+  // the server may never have received it.
+  void await_promotion() {
+    if (!timed_out()) return;
+    add_once(outage_.contenders, state_.target);
+    out_.message = overdue_promotion_text(state_.target);
+    enter(state_.step == Promoting ? Verifying : Promoting);
   }
 
   // Nothing was written since the loss, so the first contender that returns may be the primary.
@@ -296,6 +307,7 @@ private:
       const bool unchanged =
           state_.step == Fencing || (state_.step == Promoting && facts_.task == TaskState::Failed);
       if (unchanged) out_.release.push_back(state_.primary);
+      if (state_.target_in_doubt) add_once(outage_.contenders, state_.target);
       return enter(Idle);
     }
     if (state_.step < Fencing) return enter(Idle);
@@ -329,6 +341,18 @@ bool ChangeState::runs_command() const {
 bool ChangeState::holds_clients() const {
   return kind == ChangeKind::Switchover && step >= ChangeStep::Draining &&
          step != ChangeStep::Repointing;
+}
+
+bool ChangeState::is_overdue() const {
+  const bool promotes = step == ChangeStep::Promoting || step == ChangeStep::Verifying;
+  return promotes && std::ranges::count(outage.contenders, target.number()) > 0;
+}
+
+std::string overdue_promotion_text(NodeId target) {
+  return fmt::format(
+      "node {0} has not become the primary within promote_timeout, and may still do "
+      "so. To have another standby promoted, stop that server or run DETACH NODE {0}",
+      target);
 }
 
 bool ChangeState::is_free() const {

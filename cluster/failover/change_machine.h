@@ -16,6 +16,7 @@
 //   Verifying      x         x         x       a health check sees the new primary
 //   Repointing     x         x         x       the other standbys follow it; a commit is tested
 //
+// A promotion that has been requested has not failed while its server runs, however long it takes.
 // After a failed step, a failover chooses another standby or gives up, PROMOTE reports the error,
 // and a switchover makes the old primary writable again (Reopening).
 #pragma once
@@ -93,6 +94,8 @@ struct ChangeState {
   bool runs_command() const;
   // Clients must wait for the primary as if there were none.
   bool holds_clients() const;
+  // A failover's target has not become writable within promote_timeout, and is still awaited.
+  bool is_overdue() const;
   // An operator's command may begin.
   bool is_free() const;
 };
@@ -139,6 +142,9 @@ struct Transition {
 };
 
 Transition advance(const ChangeState& state, const ChangeFacts& facts, const ChangeLimits& limits);
+
+// What the operator can do while ChangeState::is_overdue().
+std::string overdue_promotion_text(NodeId target);
 
 // Begins an operator's command. Requires state.is_free().
 ChangeState begin_command(ChangeState state, ChangeKind kind, NodeId primary, NodeId target);

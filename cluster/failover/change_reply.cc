@@ -7,6 +7,11 @@ bool awaited_clients(const ChangeState& state) {
   return state.failed_step == ChangeStep::Draining || state.failed_step == ChangeStep::Abandoning;
 }
 
+std::string replay_note(const FailedChange& failed) {
+  if (failed.replay_blocker.empty()) return {};
+  return fmt::format(". Its replay waits for {}", failed.replay_blocker);
+}
+
 std::string timeout_reply(const FailedChange& failed) {
   const ChangeState& state = failed.state;
   const auto limit = failed.limit.count();
@@ -39,7 +44,7 @@ std::string failed_switchover_reply(const FailedChange& failed) {
   if (state.failed_step >= ChangeStep::Promoting)
     return fmt::format("node {} did not become the primary in time: {}", state.target, stays);
   const std::string reply = timeout_reply(failed) + "; the switchover is canceled";
-  if (!awaited_clients(state) || failed.awaited.count == 0) return reply;
+  if (!awaited_clients(state) || failed.awaited.count == 0) return reply + replay_note(failed);
   return fmt::format("{}. It waited for {}", reply, failed.awaited.text());
 }
 
@@ -56,7 +61,8 @@ std::string failure_reply(const FailedChange& failed) {
   std::string_view cause = failed.error;
   if (state.failure == ChangeFailure::TargetLost) cause = "the node is down";
   if (state.failure == ChangeFailure::Timeout) cause = "promote_timeout has expired";
-  return fmt::format("node {} could not be promoted: {}", state.target, cause);
+  return fmt::format("node {} could not be promoted: {}{}", state.target, cause,
+                     replay_note(failed));
 }
 
 std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held,

@@ -16,6 +16,7 @@ struct FailedChange {
   NamedClients awaited;
   std::chrono::seconds limit;
   bool target_fenced;
+  std::string_view replay_blocker = {}; // see ReplayUnblocker::obstacle()
 };
 
 std::string failure_reply(const FailedChange& failed);

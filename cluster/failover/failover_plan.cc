@@ -269,8 +269,10 @@ FailoverPlan choose_proven(const shmem::NodeView& view,
   const std::optional<FailoverPlan> begun = go_on(view, facts);
   if (begun && begun->verdict != Verdict::Promote) return *begun;
   std::vector<Standby> proven;
+  int complete = -1; // a standby that has the WAL, but is not promoted automatically
   for (const Replica& replica : replicas_of(view, observations, policy)) {
     const Observation& seen = observations.at(static_cast<std::size_t>(replica.node));
+    if (replica.status == NodeStatus::Up && proof.covers(seen)) complete = replica.node;
     if (!view.at(replica.node).usable()) continue;
     if (seen.timeline > proof.timeline)
       return nothing(
@@ -280,9 +282,14 @@ FailoverPlan choose_proven(const shmem::NodeView& view,
                                    : replica.candidate && !contains(facts.excluded, replica.node);
     if (is_eligible && proof.covers(seen)) proven.push_back(standby_of(replica.node, seen, policy));
   }
-  if (proven.empty())
+  if (proven.empty()) {
+    const std::string remedy =
+        complete < 0
+            ? kRemedy
+            : fmt::format(". Node {0} has it; to use that node, run PROMOTE NODE {0}", complete);
     return nothing(fmt::format("no standby that can be promoted has the WAL up to {}{}",
-                               format_lsn(proof.lsn), kRemedy));
+                               format_lsn(proof.lsn), remedy));
+  }
   const Standby best = *std::ranges::min_element(proven, better);
   return {Verdict::Promote, best.id,
           fmt::format("this standby has WAL up to {}, which includes every acknowledged commit",

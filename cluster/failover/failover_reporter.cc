@@ -115,7 +115,8 @@ std::string FailoverReporter::obstacle(bool by_command) {
   std::string of_standbys = readiness_.look(state.primary.number(), by_command);
   const bool replaces_primary =
       state.step > ChangeStep::Probing && state.step != ChangeStep::Repointing;
-  if (replaces_primary) return {};
+  if (replaces_primary)
+    return state.kind == ChangeKind::Failover ? change_.promotion_obstacle() : "";
   if (!cluster_.coordinator->has_quorum() && !cluster_.can_fence_peer())
     return "etcd has no quorum";
   if (std::string full = cluster_.coordinator->storage_obstacle(); !full.empty()) return full;

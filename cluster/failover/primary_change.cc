@@ -71,6 +71,15 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
   if (request.action == NodeAction::PromoteStandby && target.replication.has_low_parameter)
     return fmt::format("node {} {}. A promotion could shut it down; FORCE overrides this check",
                        request.node, target.replication.replay_obstacle.view());
+  for (const int other : state_.outage.contenders) {
+    const bool may_finish = other != request.node && cluster_.view().has(other) &&
+                            cluster_.view().at(other).usable() &&
+                            cluster_.view().at(other).role == shmem::NodeRole::Standby;
+    if (may_finish && request.action == NodeAction::PromoteStandby)
+      return fmt::format("the promotion of node {} may still finish. Promote that node again, or "
+                         "stop its server first",
+                         other);
+  }
   const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||
                                lost_primary(cluster_.view(), state_.primary.number()) >= 0;
   return has_predecessor ? "" : "no primary is down: see SHOW POOL_NODES";
@@ -93,6 +102,31 @@ void PrimaryChange::update() {
     apply(advance(state_, facts(), limits()));
   } while (state_.step != before);
   if (state_.step == ChangeStep::Draining) log_blockers();
+  unblocker_.update(awaited_standbys());
+}
+
+// After a failover, the other standbys can follow when their reports have ended, unless commits
+// need them.
+std::vector<int> PrimaryChange::awaited_standbys() const {
+  if (state_.step < ChangeStep::Following || state_.step > ChangeStep::Repointing) return {};
+  const NodeId next = state_.step == ChangeStep::Repointing ? state_.primary : state_.target;
+  if (!cluster_.view().has(next.number())) return {};
+  const bool awaits_all = state_.kind == ChangeKind::Switchover ||
+                          cluster_.synchronous_mode() != SynchronousMode::Off ||
+                          cluster_.nodes.observations().at(next.index()).synchronous;
+  std::vector<int> nodes;
+  for (const Replica& standby : cluster_.layout().replicas) {
+    const bool follows_now =
+        cluster_.view().at(standby.node).usable() && !standby.facts.follows_late();
+    if (standby.node == next.number() || (awaits_all && follows_now)) nodes.push_back(standby.node);
+  }
+  return nodes;
+}
+
+std::string PrimaryChange::promotion_obstacle() const {
+  if (const std::string session = unblocker_.obstacle(state_.target.number()); !session.empty())
+    return fmt::format("the replay of node {} waits for {}", state_.target, session);
+  return state_.is_overdue() ? overdue_promotion_text(state_.target) : "";
 }
 
 // Once a second at most, because every writer waits for these clients.
@@ -178,7 +212,11 @@ ChangeFacts PrimaryChange::facts() const {
     return one.port == 0 || one.gone || one.belief == shmem::Belief::Down;
   });
   facts.primary_lost = is_lost(state_.primary);
-  facts.target_lost = is_lost(state_.target);
+  // An operator can end the wait for a slow promotion that way.
+  const bool is_detached =
+      state_.kind == ChangeKind::Failover && cluster_.view().has(state_.target.number()) &&
+      cluster_.view().at(state_.target.number()).admin == shmem::NodeAdmin::Detached;
+  facts.target_lost = is_lost(state_.target) || is_detached;
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
   facts.counted = all_children_counted(cluster_.host.mapping, cluster_.view().epoch);
   facts.drained = all_children_are_quiet(cluster_.host.mapping, held_epoch_);
@@ -238,6 +276,8 @@ void PrimaryChange::apply(Transition transition) {
     awaited_ = read_clients(cluster_.host.mapping, &shmem::ChildRow::awaited);
     abandoned_ = read_clients(cluster_.host.mapping, &shmem::ChildRow::abandoned);
   }
+  if (before.step != ChangeStep::Reopening)
+    replay_blocker_ = unblocker_.obstacle(before.target.number());
 
   // One node table carries the fence and the end of the hold, and is stored before the next task.
   std::string_view by = before.runs_command() ? command_.request.asked_by.view() : "failover";
@@ -463,9 +503,9 @@ void PrimaryChange::end_command(bool target_fenced) {
   cluster_.script_calls.end_switchover();
   const std::unique_ptr<SwitchoverSurvey> survey = std::move(survey_);
   if (state_.failure != ChangeFailure::None) {
-    const std::string reply =
-        failure_reply({state_, task_error_, awaited_,
-                       std::chrono::duration_cast<seconds>(limits().switchover), target_fenced});
+    const std::string reply = failure_reply(
+        {state_, task_error_, awaited_, std::chrono::duration_cast<seconds>(limits().switchover),
+         target_fenced, replay_blocker_});
     const bool has_cascaded =
         state_.kind == ChangeKind::Switchover && state_.failed_step >= ChangeStep::Cascading;
     if (has_cascaded && cascade_ != nullptr) cascade_->undo();

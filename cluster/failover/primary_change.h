@@ -12,6 +12,7 @@
 #include "cluster/failover/change_machine.h"
 #include "cluster/failover/fork_check.h"
 #include "cluster/failover/promotion_guard.h"
+#include "cluster/failover/replay_unblocker.h"
 #include "cluster/failover/switchover_servers.h"
 #include "cluster/failover/switchover_survey.h"
 #include "cluster/failover/target_promotion.h"
@@ -43,6 +44,8 @@ public:
   FailoverPlan plan() const;
   // For the operator, while there is no primary and nothing blocks the failover.
   std::string progress() const;
+  // Why a failover's promotion does not finish by itself; usually empty.
+  std::string promotion_obstacle() const;
 
 private:
   struct Command {
@@ -59,6 +62,7 @@ private:
   std::uint64_t stored_lsn() const;
   bool is_lost(NodeId node) const;
   shmem::Successor successor() const;
+  std::vector<int> awaited_standbys() const;
   void apply(Transition transition);
   void start_task();
   void log_blockers();
@@ -87,6 +91,7 @@ private:
   ChangeState state_;
   PromotionGuard guard_{cluster_};
   ForkCheck fork_{cluster_};
+  ReplayUnblocker unblocker_{cluster_};
   std::optional<LastPrimary> stored_; // until a primary has answered in this run
   Command command_;                   // until it is answered
   TaskState task_ = TaskState::Running;
@@ -105,6 +110,7 @@ private:
   // When the wait for the clients ended.
   NamedClients awaited_;
   NamedClients abandoned_;
+  std::string replay_blocker_; // of the target, for the reply
 };
 
 } // namespace weir::cluster

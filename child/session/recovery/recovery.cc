@@ -204,7 +204,9 @@ bool Recovery::can_repeat_request(const Backend& standby) const {
 
 // The connection has ended for the sake of the standby's replay.
 bool Recovery::is_conflict(const Backend& standby) const {
-  return is_recovery_conflict(standby.farewell.sqlstate) ||
+  const bool gave_way_to_promotion = standby.farewell.sqlstate == sqlstate::kAdminShutdown &&
+                                     client_.services.cluster.is_changing_primary();
+  return is_recovery_conflict(standby.farewell.sqlstate) || gave_way_to_promotion ||
          standby.close_cause() == CloseCause::ReplayBlocked;
 }
 
@@ -222,7 +224,8 @@ Recovery::Verdict Recovery::on_lost_exchange(const Backend& backend, const Error
     if (conflicts) core_.attempt.set_conflict_node(backend.node());
     client_.services.runtime.count_retry(conflicts ? RetryCause::RecoveryConflict
                                                    : RetryCause::ConnectionLost);
-    if (was_terminated_running(backend)) termination_ = TerminationCheck::join(client_, backend);
+    if (!conflicts && was_terminated_running(backend))
+      termination_ = TerminationCheck::join(client_, backend);
     const bool may_have_crashed = crashes_.on_lost(backend);
     prepare_retry(backend.node(), rerun_of_lost_read(core_.attempt, may_have_crashed));
     return {Action::Retry};

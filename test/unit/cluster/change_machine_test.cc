@@ -136,13 +136,13 @@ TEST(ChangeMachine, failover) {
          {Promoting, {task(TaskState::Uncertain)}, "Verifying"},
          {Promoting, {task(TaskState::Failed)}, "Choosing fence0"},
          {Promoting, {target_lost}, "Choosing fence1 fence0"},
-         {Promoting, {after(5s)}, "Choosing fence1 fence0"},
+         {Promoting, {after(5s)}, "Verifying"},
          {Promoting, {primary_is(1)}, "Repointing"},
          {Promoting, {mandate(Mandate::Elsewhere)}, "Idle"},
          {Verifying, {}, "Verifying"},
          {Verifying, {primary_is(1)}, "Repointing"},
          {Verifying, {target_lost}, "Choosing fence1 fence0"},
-         {Verifying, {after(5s)}, "Choosing fence1 fence0"}},
+         {Verifying, {after(5s)}, "Promoting"}},
         [](ChangeStep step) { return failover_at(step); });
 }
 
@@ -177,11 +177,30 @@ TEST(ChangeMachine, nothing_is_fenced_before_the_delay_or_against_an_objection) 
 
 TEST(ChangeMachine, only_the_first_contender_that_returns_is_used) {
   Trial run = failover_at(Promoting);
-  EXPECT_EQ(run.step(after(5s)), "Choosing fence1 fence0");
+  EXPECT_EQ(run.step(set(&ChangeFacts::target_lost)), "Choosing fence1 fence0");
   EXPECT_EQ(run.state.outage.excluded, std::vector{1});
   EXPECT_EQ(run.step(plan(Verdict::Nothing)), "Idle release1 release0");
   EXPECT_EQ(run.step(primary_is(0)), "Idle fence1");
   EXPECT_TRUE(run.state.outage.contenders.empty());
+}
+
+TEST(ChangeMachine, no_second_standby_is_promoted_while_the_first_may_finish) {
+  Trial run = failover_at(Verifying);
+  EXPECT_FALSE(run.state.is_overdue());
+  for (const TaskState outcome : {TaskState::Uncertain, TaskState::Failed, TaskState::Running}) {
+    EXPECT_EQ(run.step(after(5s)), "Promoting");
+    EXPECT_TRUE(run.state.is_overdue());
+    run.step(task(outcome));
+    if (run.state.step == Promoting) run.step(after(5s));
+    EXPECT_EQ(run.state.step, Verifying);
+    EXPECT_EQ(run.state.target, NodeId(1));
+  }
+  EXPECT_EQ(Trial(run).step(primary_is(1)), "Repointing");
+  EXPECT_EQ(run.step(set(&ChangeFacts::target_lost)), "Choosing fence1 fence0");
+
+  run = command_at(ChangeKind::Promotion, Promoting);
+  EXPECT_EQ(run.step(after(5s)), "Idle Timeout");
+  EXPECT_EQ(run.state.outage.contenders, std::vector{1}) << "a failover must choose the same";
 }
 
 TEST(ChangeMachine, after_a_power_cut_the_primary_has_time_to_return) {
