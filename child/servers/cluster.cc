@@ -77,6 +77,8 @@ TopologyChange Cluster::refresh() {
   let_through(nodes_, isolation_.passage());
   if (drained_primary_ >= 0) drain_ended_at_ms_ = monotonic_milliseconds(runtime_.loop().now());
   drained_primary_ = find_drained_primary(nodes_);
+  if (nodes_.primary >= 0 && !nodes_.held) holds_lock_holders_ = false;
+  if (nodes_.abandons_anchors) holds_lock_holders_ = true;
   lacks_check_login_ = shmem::has_client_roles(nodes_);
   TopologyChange change;
   for (int id = nodes_.count; id < old->count; ++id) change.lost.set(static_cast<std::size_t>(id));
@@ -130,6 +132,15 @@ void Cluster::compare_node(int id, const shmem::NodeView& old, TopologyChange& c
   if (change.recovered[index] && was_out_of_service && id != nodes_.primary)
     load_->node(id).start_slowly();
   if (change.moved[index] || change.lost[index]) on_connection_lost(id);
+}
+
+int Cluster::withheld_primary() const {
+  if (nodes_.primary >= 0) return nodes_.held ? nodes_.primary : -1;
+  if (drained_primary_ >= 0 || !runtime_.config().use_watchdog) return drained_primary_;
+  // The other members see a switchover as the fencing of a primary that is up.
+  const bool is_deposed = nodes_.has(last_primary_) && nodes_.at(last_primary_).fenced() &&
+                          nodes_.at(last_primary_).status != shmem::NodeStatus::Down;
+  return is_deposed ? last_primary_ : -1;
 }
 
 bool Cluster::is_changing_primary() const {

@@ -57,6 +57,12 @@ public:
   bool is_primary(int node) const { return node == nodes_.primary || node == shmem::kDirectNode; }
   // The primary, while DRAIN NODE withholds it from nodes(); otherwise -1.
   int drained_primary() const { return drained_primary_; }
+  // The primary, while a drain or a switchover of any member waits for it to be idle; otherwise -1.
+  int withheld_primary() const;
+  // Sessions with advisory locks may still use it, so that they can unlock. That ends with
+  // hold_lock_holders(), until a primary takes new work again: see NodeWorkReporter.
+  bool admits_lock_holders() const { return !holds_lock_holders_ && withheld_primary() >= 0; }
+  void hold_lock_holders() { holds_lock_holders_ = true; }
   // When such a drain last ended, if none is active; on the monotonic clock.
   std::optional<std::int64_t> drain_ended_at_ms() const { return drain_ended_at_ms_; }
   // The parent may have terminated sessions on the standbys: see
@@ -179,6 +185,7 @@ private:
   Monotonic read_queued_at_{};
   std::optional<Monotonic> no_node_since_;
   bool lacks_check_login_ = false;
+  bool holds_lock_holders_ = false;
   PrimaryHistory primary_history_;
   NodeMask blocked_standbys_;
   std::optional<Monotonic> promotion_ended_at_;

@@ -101,7 +101,6 @@ void PrimaryChange::update() {
     before = state_.step;
     apply(advance(state_, facts(), limits()));
   } while (state_.step != before);
-  if (state_.step == ChangeStep::Draining) log_blockers();
   unblocker_.update(awaited_standbys());
 }
 
@@ -129,15 +128,8 @@ std::string PrimaryChange::promotion_obstacle() const {
   return state_.is_overdue() ? overdue_promotion_text(state_.target) : "";
 }
 
-// Once a second at most, because every writer waits for these clients.
-void PrimaryChange::log_blockers() {
-  const Monotonic now = monotonic_now();
-  if (now - std::max(held_at_, blockers_logged_at_) < seconds(1)) return;
-  blockers_logged_at_ = now;
-  const NodeWorkSum work = sum_work(cluster_.host.mapping, state_.primary.number());
-  if (work.clients > 0)
-    log::info("switchover: writes are waiting for node {} to become idle: {}", state_.primary,
-              work_text(work));
+void PrimaryChange::watch_clients(SwitchoverWait::Clients clients) {
+  wait_ = std::make_unique<SwitchoverWait>(cluster_, state_.primary, clients, task_verdict());
 }
 
 shmem::Successor PrimaryChange::successor() const {
@@ -325,6 +317,7 @@ void PrimaryChange::start_task() {
   const auto done = task_verdict();
   // A promotion that has not been requested yet must not be requested after its step.
   if (promotion_ != nullptr) promotion_->cancel();
+  wait_.reset();
   switch (state_.step) {
   case Checking: return check();
   case Probing: return state_.kind == ChangeKind::Switchover ? probe() : require_proof();
@@ -332,7 +325,7 @@ void PrimaryChange::start_task() {
   case Draining:
     held_at_ = monotonic_now();
     held_epoch_ = cluster_.view().epoch;
-    return;
+    return watch_clients(SwitchoverWait::Clients::Own);
   case Abandoning: cluster_.nodes.abandon_anchors(); return cluster_.publish();
   case Fencing:
     return state_.kind == ChangeKind::Switchover ? servers_->close_source(done) : require_proof();
@@ -441,6 +434,7 @@ void PrimaryChange::agree() {
   const bool forced = !failover && command_.request.action == NodeAction::ForcePromoteStandby;
   if (forced && members.alone()) return agreed({});
   const bool planned = state_.kind == ChangeKind::Switchover;
+  if (planned && members.has_members()) watch_clients(SwitchoverWait::Clients::OfOtherMembers);
   const bool replaces_live_primary = planned || has_stalled_primary(cluster_.view());
   members.agree({replaces_live_primary ? shmem::NodeWish::Switch : shmem::NodeWish::Promote,
                  state_.target.number(), state_.primary.number()},
@@ -503,6 +497,9 @@ void PrimaryChange::end_command(bool target_fenced) {
   cluster_.script_calls.end_switchover();
   const std::unique_ptr<SwitchoverSurvey> survey = std::move(survey_);
   if (state_.failure != ChangeFailure::None) {
+    const bool names_others = state_.failed_step == ChangeStep::Agreeing && wait_ != nullptr &&
+                              !wait_->other_transactions().empty();
+    if (names_others) task_error_ += ". Oldest transactions: " + wait_->other_transactions();
     const std::string reply = failure_reply(
         {state_, task_error_, awaited_, std::chrono::duration_cast<seconds>(limits().switchover),
          target_fenced, replay_blocker_});

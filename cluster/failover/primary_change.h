@@ -15,6 +15,7 @@
 #include "cluster/failover/replay_unblocker.h"
 #include "cluster/failover/switchover_servers.h"
 #include "cluster/failover/switchover_survey.h"
+#include "cluster/failover/switchover_wait.h"
 #include "cluster/failover/target_promotion.h"
 #include "cluster/standbys/followers.h"
 
@@ -65,7 +66,7 @@ private:
   std::vector<int> awaited_standbys() const;
   void apply(Transition transition);
   void start_task();
-  void log_blockers();
+  void watch_clients(SwitchoverWait::Clients clients);
   void log_outage(const ChangeState& before, const std::string& message);
   // Returns the callback that ends the current task. It does nothing once the step is left.
   std::function<void(TaskState, std::string)> task_end();
@@ -103,9 +104,9 @@ private:
   // Of the last switchover.
   std::unique_ptr<SwitchoverServers> servers_;
   std::unique_ptr<SwitchoverSurvey> survey_;
+  std::unique_ptr<SwitchoverWait> wait_;
   std::unique_ptr<Cascade> cascade_;
   Monotonic held_at_{};
-  Monotonic blockers_logged_at_{};
   std::uint64_t held_epoch_ = 0;
   // When the wait for the clients ended.
   NamedClients awaited_;

@@ -15,6 +15,7 @@ struct NodeWorkSum {
   std::uint32_t clients = 0;
   std::int32_t server_pid = 0;
   std::uint32_t pinned = 0;
+  bool is_busy = false;
 };
 
 struct DrainFacts {

@@ -26,6 +26,7 @@ NodeWorkSum sum_work(shmem::Mapping& mapping, int node) {
     const shmem::NodeWork& work = row.work.at(static_cast<std::size_t>(node));
     sum.clients += work.clients;
     sum.pinned += work.pinned;
+    sum.is_busy |= work.is_busy;
     if (const std::int32_t pid = work.server_pid; pid != 0) sum.server_pid = pid;
   }
   return sum;
@@ -103,7 +104,7 @@ bool NodeDrains::is_overdue() const {
 
 bool NodeDrains::has_become_idle(int node, const config::Config& config) {
   const bool idle =
-      all_children_counted(mapping_, nodes_.view().epoch) && sum_work(mapping_, node).clients == 0;
+      all_children_counted(mapping_, nodes_.view().epoch) && !sum_work(mapping_, node).is_busy;
   return idle && (node != nodes_.view().primary || has_final_position(config));
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 
 #include "common/shmem/published.h"
@@ -18,7 +19,11 @@ struct NodeWork {
   std::atomic<std::uint32_t> clients{0};   // with a statement or a transaction there
   std::atomic<std::int32_t> server_pid{0}; // of one of them
   std::atomic<std::uint32_t> pinned{0};    // clients with state that a restart of the server ends
+  std::atomic<bool> is_busy{false}; // it has `clients`, or others that may still begin statements
 };
+
+// A drain or switchover expects a client to release an advisory lock within this time.
+inline constexpr std::chrono::seconds kLongestLockTurn{3};
 
 // Some of a child's clients, for the reply to an operator's command.
 struct ClientList {

@@ -106,15 +106,58 @@ TEST_P(SwitchoverTest, a_block_that_stays_open_stops_it) {
   expect_as_before();
 }
 
-TEST_P(SwitchoverTest, a_wait_for_an_advisory_lock_stops_it_and_disconnects_nobody) {
+TEST_P(SwitchoverTest, a_lock_that_is_never_released_stops_it_and_disconnects_nobody) {
   start();
-  LockWait locks(weir_->conninfo(), weir_->conninfo(), cluster_.conninfo(0, "postgres"));
-  auto change = std::async(std::launch::async,
-                           [&] { return Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 4"); });
-  expect_soon("writes are held", [&] { return weir_->logged("writes are waiting for node 0"); });
+  LockWait locks(weir_->conninfo() + " application_name=leader",
+                 weir_->conninfo() + " application_name=candidate",
+                 cluster_.conninfo(0, "postgres"));
+  const std::string error = Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 3600").message;
+  for (const char* part : {"\"candidate\") waits for an advisory lock of server process",
+                           "\"leader\"), which has not released it", "the switchover is canceled"})
+    EXPECT_NE(error.find(part), std::string::npos) << error;
   EXPECT_EQ(locks.holder.value("SELECT pg_advisory_unlock(1)"), "t");
   EXPECT_TRUE(locks.waiter.get().ok());
-  EXPECT_NE(change.get().message.find("the switchover is canceled"), std::string::npos);
+  expect_as_before();
+}
+
+TEST_P(SwitchoverTest, the_holder_of_an_advisory_lock_can_finish_during_a_drain) {
+  start();
+  LockWait locks(weir_->conninfo(), weir_->conninfo(), cluster_.conninfo(0, "postgres"));
+  auto drain =
+      std::async(std::launch::async, [&] { return Connection(console()).exec("DRAIN NODE 0"); });
+  expect_soon("it drains", [&] { return shown(*weir_, 0, "status") != "up"; });
+  locks.holder.must("SELECT pg_sleep(3.2)"); // longer than a turn
+  locks.holder.must("INSERT INTO moved VALUES ('locked')");
+  EXPECT_EQ(locks.holder.value("SELECT pg_advisory_unlock(1)"), "t");
+  EXPECT_TRUE(locks.waiter.get().ok());
+  EXPECT_TRUE(drain.get().ok());
+}
+
+TEST_P(SwitchoverTest, workers_that_take_turns_on_an_advisory_lock_notice_nothing) {
+  start();
+  std::atomic<int> turns = 0;
+  std::atomic<bool> stops = false;
+  const auto work = [&] {
+    Connection worker(weir_->conninfo());
+    for (; !stops; ++turns) {
+      for (const char* sql :
+           {"SELECT pg_advisory_lock(1)", "SELECT pg_sleep(0.05)",
+            "INSERT INTO moved VALUES ('turn')", "SELECT pg_advisory_unlock(1)"}) {
+        if (const Answer answer = worker.exec(sql); !answer.ok()) return answer.text();
+      }
+    }
+    return std::string();
+  };
+  std::array workers{std::async(std::launch::async, work), std::async(std::launch::async, work),
+                     std::async(std::launch::async, work)};
+  expect_soon("they work", [&] { return turns > 10; });
+  const Answer answer = Connection(console()).exec("SWITCHOVER TO 1");
+  EXPECT_TRUE(answer.ok()) << answer.text();
+  expect_soon("they go on", [&, before = turns.load()] { return turns > before + 5; });
+  stops = true;
+  for (auto& worker : workers) EXPECT_EQ(worker.get(), "");
+  EXPECT_EQ(Connection(cluster_.conninfo(1)).value("SELECT count(*) FROM moved"),
+            std::to_string(turns));
 }
 
 // Who takes the new primary away on its way would leave none.

@@ -50,12 +50,24 @@ struct SessionCore {
   // The anchor, unless a drain or switchover has stopped waiting for it. The transaction may then
   // continue there only like a new one.
   const Backend* awaited_anchor() const;
+  // The connection with the session's advisory locks, while a drain or switchover lets their
+  // holders go on. Otherwise null.
+  const Backend* awaited_lock_holder() const {
+    const bool may_go_on = locked_since && client.servers->replicates() &&
+                           client.services.cluster.admits_lock_holders();
+    return may_go_on ? connections.primary() : nullptr;
+  }
+  // Either of these two. New work is admitted there, although the primary takes no other.
+  const Backend* awaited_primary() const {
+    const Backend* anchor = awaited_anchor();
+    return anchor != nullptr ? anchor : awaited_lock_holder();
+  }
   // NodeView::primary. A drain or another member's switchover withdraws that, but still waits for
   // the transactions there.
   int primary_node() const {
     if (client.nodes().primary >= 0 || client.standby_only) return client.nodes().primary;
     if (transaction.on_primary()) return transaction.node();
-    return awaited_anchor() != nullptr ? awaited_anchor()->node() : -1;
+    return awaited_primary() != nullptr ? awaited_primary()->node() : -1;
   }
   ServerTimeouts server_timeouts() const {
     return child::server_timeouts(state, client.login->timeouts);
@@ -100,6 +112,8 @@ struct SessionCore {
 
   const ClientContext& client;
   ClientState phase = ClientState::Startup; // only RequestLoop changes it
+  // Since when it may hold session-level advisory locks. Only SideEffectTracker changes it.
+  std::optional<Monotonic> locked_since;
   HalfClose half_close;
   BatchReader reader;
   ClientWriter output;

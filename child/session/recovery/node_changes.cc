@@ -16,7 +16,8 @@ const Backend* NodeChanges::busy_on(int node) const {
 
 std::string NodeChanges::describe(const Backend& backend) const {
   const ClientIdentity& client = client_.identity;
-  const char* state = "idle in a transaction";
+  const char* state =
+      core_.transaction.idle() ? "holding an advisory lock" : "idle in a transaction";
   if (core_.phase != ClientState::Idle) state = "running a statement";
   const std::string port = client.is_local() ? "" : fmt::format(":{}", client.peer_port);
   return valid_utf8(

@@ -25,12 +25,12 @@ inline bool is_admitted(const SessionCore& core, int node) {
   const ServerGroup& servers = *client.servers;
   if (node < 0) return false;
   if (client.standby_only && client.node(node).role == shmem::NodeRole::Standby) return true;
-  const Backend* anchor = core.awaited_anchor();
-  const bool is_anchor = anchor != nullptr && anchor->node() == node;
-  if (node != transaction.node() && !is_anchor)
+  const Backend* awaited = core.awaited_primary();
+  const bool is_awaited = awaited != nullptr && awaited->node() == node;
+  if (node != transaction.node() && !is_awaited)
     return node != servers.nodes().primary ||
            (!servers.nodes().held && !servers.is_out_of_touch() && !awaits_new_primary(client));
-  const bool may_commit = is_anchor || (transaction.status() == 'T' && !transaction.on_standby());
+  const bool may_commit = is_awaited || (transaction.status() == 'T' && !transaction.on_standby());
   if (!may_commit || !client.config().use_watchdog) return true;
   return !servers.is_out_of_touch() && client.node(node).status != shmem::NodeStatus::Down;
 }

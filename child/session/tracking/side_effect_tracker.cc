@@ -269,6 +269,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
   if (!statement.all) return;
   forget_code();
   pins_ = {};
+  core_.locked_since.reset();
   sql_prepared_ = false;
   loss_.dismiss();
   names_.clear();
@@ -300,6 +301,8 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
       sequences_.on_rejected(backend, awaits_catalog());
     if (!has_lookups()) sequences_.on_lookups_done(&backend);
   }
+  // The probe that confirms the lock may have to wait for a lookup.
+  if (pins_.has(Pin::Locks) && !core_.locked_since) core_.locked_since = client_.now();
   if (core_.transaction.idle()) {
     on_commit();
     ran_excused_code_ &= !core_.exchange.idle();
@@ -467,6 +470,8 @@ void SideEffectTracker::on_findings(const Findings& findings) {
   pins_.set(Pin::Cursor, findings.hold_cursors);
   pins_.set(Pin::HoldCursor, findings.hold_cursors);
   pins_.set(Pin::Locks, findings.session_locks);
+  if (findings.session_locks != core_.locked_since.has_value())
+    core_.locked_since = findings.session_locks ? std::optional(client_.now()) : std::nullopt;
   sql_prepared_ |= !findings.prepared.empty(); // later probes must ask for them too
   if (!hold_.ends_with_findings(!pins_.empty())) return pins_.add(Pin::Code);
   forget_code();
