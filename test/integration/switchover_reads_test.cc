@@ -1,4 +1,6 @@
 // Reports during a switchover: only work that may write holds it up.
+#include <csignal>
+
 #include "test/support/node_fixture.h"
 #include "test/support/pending.h"
 
@@ -53,6 +55,27 @@ TEST_F(SwitchoverReadsTest, reports_finish_where_they_run) {
     client->must("INSERT INTO written(v) VALUES ('second')");
   EXPECT_EQ(sql(1, "SELECT count(*) FROM written WHERE v = 'second'"), "3");
   EXPECT_EQ(on_primary.parameter("default_transaction_read_only"), "off");
+}
+
+TEST_F(SwitchoverReadsTest, a_report_can_begin_on_the_target_before_its_promotion_is_noticed) {
+  start({{"backend_weight2", "0"},
+         {"causal_reads", "off"},
+         {"failover_command", "'sleep 3'"},
+         {"log_min_messages", "info"}});
+  Connection client(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(client, kCount));
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  const Pending switchover(admin, "SWITCHOVER TO 1");
+  expect_logged("promoting the standby");
+  const pid_t health = weir_->processes_named("health").at(0);
+  ::kill(health, SIGSTOP);
+  cluster_.promote(1);
+  client.must("BEGIN READ ONLY");
+  EXPECT_EQ(client.value(kCount), "0");
+  ::kill(health, SIGCONT);
+  EXPECT_TRUE(switchover.answer().ok());
+  EXPECT_EQ(client.value(kCount), "0");
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
 }
 
 TEST_F(SwitchoverReadsTest, a_select_that_writes_is_awaited_while_reads_continue) {

@@ -112,8 +112,11 @@ bool NodeChanges::drop_failed() {
   };
   const auto demoted = [&](Backend& one) {
     // The target of a switchover is writable a moment before the node table calls it the primary.
-    const bool may_be_target =
-        nodes.held && one.node() == core_.transaction.node() && core_.transaction.on_standby();
+    // A READ ONLY transaction that begins there in that moment counts as being on a primary.
+    const bool began_on_successor = one.node() == nodes.successor.node &&
+                                    core_.state.block_modes().read_only == parser::Tristate::Yes;
+    const bool may_be_target = nodes.held && one.node() == core_.transaction.node() &&
+                               (core_.transaction.on_standby() || began_on_successor);
     if (one.finishes_read || may_be_target) return false;
     // That of an idle session goes like any that has moved, after the session's state was examined.
     if (one.standing() == Standing::Superseded)
