@@ -11,6 +11,8 @@ from typing import Callable, Optional
 
 from clients import CLIENTS, LONG_LIVED_USER
 from drivers import DatabaseError, Libpq
+from long_events import (direct_migration, locking_workers, long_reboot,
+                         reports)
 from machine import wait_for
 from servers import DATABASE, send_signal, wait_for_exit
 from stage import EventFailed
@@ -300,6 +302,14 @@ def lost_primary(stage):
     stage.rejoin(stage.wait_for_promotion())
 
 
+def beside(circumstance, event):
+    """Returns an event that happens within that context."""
+    def apply(stage):
+        with circumstance(stage):
+            event(stage)
+    return apply
+
+
 def moved_from_writable(stage):
     """The reader's server is promoted, and the old primary keeps running."""
     old, new, other = stage.primary, *stage.cluster.standbys
@@ -356,6 +366,12 @@ EVENTS = {
     "restart_other_standby": Event(
         lambda s: drained_restart(s, s.cluster.standbys[1]), "primary"),
     "switchover": Event(switchover, "primary", breaks=("listen",), short=True),
+    "long_reboot": Event(long_reboot, "primary", breaks=("listen",)),
+    "reports_switchover": Event(beside(reports, switchover), "primary",
+                                breaks=("listen",)),
+    "workers_switchover": Event(beside(locking_workers, switchover), "primary",
+                                breaks=("listen",)),
+    "direct_migration": Event(direct_migration, None),
     "detach": Event(detach_and_attach, "primary", needs_pcp=True),
     "migration": Event(statements(
         "ALTER TABLE item ADD note text",
@@ -418,6 +434,7 @@ EVENTS = {
         short=True),
     "lost_standby": Event(lost_standby, "primary", short=True),
     "lost_primary": Event(lost_primary, "primary", short=True),
+    "reports_lost_primary": Event(beside(reports, lost_primary), "primary"),
     "crashing_read": Event(crashing_read, control=None),
     **{event.__name__: Event(event, None, ("listen",), moves_services=True)
        for event in (moved_from_writable, moved_from_demoted)},

@@ -33,6 +33,8 @@ RELEASES = {
         Known("audited_burst", "errors", r"burst\d", "query timeout"),
         Known("direct_role_path", "data", "long_lived", "used the schemas"),
         Known("role_path", "data", "long_lived", "used the schemas"),
+        Known("long_reboot", "errors", "event", "abandoned a transaction"),
+        Known("direct_migration", "errors", "event", "waited for replay"),
         # This one is last, because the user does not recover.
         Known("direct_same_password", "normal", "long_lived", "no request"),
     ], omitted_clients=["audited"], settings=TIMEOUTS),
