@@ -220,7 +220,7 @@ private:
     }
     if (!refused)
       out_.message = fmt::format("promotion of node {} failed: {}", state_.target,
-                                 facts_.target_lost ? "the node is down or detached"
+                                 facts_.target_lost ? "the node is down"
                                                     : "the members did not agree in time");
     enter(Choosing);
   }
@@ -349,10 +349,9 @@ bool ChangeState::is_overdue() const {
 }
 
 std::string overdue_promotion_text(NodeId target) {
-  return fmt::format(
-      "node {0} has not become the primary within promote_timeout, and may still do "
-      "so. To have another standby promoted, stop that server or run DETACH NODE {0}",
-      target);
+  return fmt::format("node {} has not become the primary within promote_timeout, and may still do "
+                     "so. To have another standby promoted, stop that server",
+                     target);
 }
 
 bool ChangeState::is_free() const {

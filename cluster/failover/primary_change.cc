@@ -204,11 +204,7 @@ ChangeFacts PrimaryChange::facts() const {
     return one.port == 0 || one.gone || one.belief == shmem::Belief::Down;
   });
   facts.primary_lost = is_lost(state_.primary);
-  // An operator can end the wait for a slow promotion that way.
-  const bool is_detached =
-      state_.kind == ChangeKind::Failover && cluster_.view().has(state_.target.number()) &&
-      cluster_.view().at(state_.target.number()).admin == shmem::NodeAdmin::Detached;
-  facts.target_lost = is_lost(state_.target) || is_detached;
+  facts.target_lost = is_lost(state_.target);
   facts.target_writable = target.belief == shmem::Belief::Up && target.in_recovery == 0;
   facts.counted = all_children_counted(cluster_.host.mapping, cluster_.view().epoch);
   facts.drained = all_children_are_quiet(cluster_.host.mapping, held_epoch_);
