@@ -90,9 +90,9 @@ void check_node_state(const Snapshot& now, const NodeState& node, Problems& out)
   if (node.status == "drained" || node.status == "detached")
     return add<NodeWithdrawn>(out, node.id, node.status, reason);
   if (!node.up()) return add<NodeNotUp>(out, node.id, node.status, reason);
+  if (node.replay_blocked) return add<ReplayBlocked>(out, node.id, reason);
   if (node.not_following && has_patroni) return add<NotFollowingUnderPatroni>(out, node.id, reason);
   if (node.not_following) return add<NodeNotFollowing>(out, node.id, reason);
-  if (node.replay_blocked) return add<ReplayBlocked>(out, node.id, reason);
   if (node.saturated) return add<NodeFull>(out, node.id, reason);
   if (node.failed_queries > 0) add<CheckQueryFails>(out, node.id);
 }

@@ -31,6 +31,14 @@ constexpr const char* kTestCommit =
     "SELECT reset_val, pg_logical_emit_message(true, 'pgweir', 'promotion') FROM pg_settings "
     "WHERE name = 'default_transaction_read_only'";
 
+std::string not_following_text(int node, const std::vector<shmem::Observation>& seen) {
+  const shmem::BlockedReplay& replay = seen.at(static_cast<std::size_t>(node)).blocked_replay;
+  if (replay.active)
+    return fmt::format("node {} does not follow it while its replay waits for {}", node,
+                       replay.cause());
+  return fmt::format("node {} does not follow it: see the log, or run pgweir rejoin there", node);
+}
+
 } // namespace
 
 ChangeConfirmation::ChangeConfirmation(ClusterContext& cluster, NodeId primary)
@@ -97,8 +105,9 @@ std::optional<std::string> ChangeConfirmation::verdict(const std::vector<int>& n
     return std::nullopt;
   }
   const ReplicationLayout layout = cluster_.layout();
-  const std::vector<int> behind = left_behind(cluster_.view(), cluster_.nodes.observations());
-  std::vector<int> stranded = diverged(cluster_.view(), cluster_.nodes.observations());
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  const std::vector<int> behind = left_behind(cluster_.view(), seen);
+  std::vector<int> stranded = diverged(cluster_.view(), seen);
   stranded.insert(stranded.end(), not_repointed.begin(), not_repointed.end());
   std::vector<std::string> faults = faults_;
   bool is_settled = true;
@@ -108,9 +117,7 @@ std::optional<std::string> ChangeConfirmation::verdict(const std::vector<int>& n
     const bool is_late = standby.facts.follows_late();
     const bool follows = std::ranges::count(is_late ? stranded : behind, standby.node) == 0;
     has_failed_ |= !follows && std::ranges::count(stranded, standby.node) > 0;
-    if (!follows)
-      faults.push_back(fmt::format(
-          "node {} does not follow it: see the log, or run pgweir rejoin there", standby.node));
+    if (!follows) faults.push_back(not_following_text(standby.node, seen));
     // The next failover is blocked until the new primary has a stored set.
     const bool awaits_set = layout.mode != SynchronousMode::Off && standby.candidate &&
                             cluster_.proven_standbys().empty();

@@ -101,7 +101,29 @@ void PrimaryChange::update() {
     before = state_.step;
     apply(advance(state_, facts(), limits()));
   } while (state_.step != before);
-  unblocker_.update(awaited_standbys());
+  unblock_standbys();
+}
+
+// A switchover holds all writes, so it does not wait for a session that it cannot end.
+void PrimaryChange::unblock_standbys() {
+  const std::vector<int> awaited = awaited_standbys();
+  unblocker_.update(awaited);
+  const bool can_cancel =
+      state_.step == ChangeStep::Following || state_.step == ChangeStep::Cascading;
+  for (const int node : awaited) {
+    if (!can_cancel || !unblocker_.is_stuck(node)) continue;
+    if (node == state_.target.number() || commits_wait_on(state_.target))
+      return task_end()(
+          TaskState::Failed,
+          fmt::format("the switchover is canceled, because the replay of node {} waits for {}",
+                      node, unblocker_.obstacle(node)));
+  }
+}
+
+// For a standby, once it is the primary.
+bool PrimaryChange::commits_wait_on(NodeId node) const {
+  return cluster_.synchronous_mode() != SynchronousMode::Off ||
+         cluster_.nodes.observations().at(node.index()).synchronous;
 }
 
 // After a failover, the other standbys can follow when their reports have ended, unless commits
@@ -110,9 +132,7 @@ std::vector<int> PrimaryChange::awaited_standbys() const {
   if (state_.step < ChangeStep::Following || state_.step > ChangeStep::Repointing) return {};
   const NodeId next = state_.step == ChangeStep::Repointing ? state_.primary : state_.target;
   if (!cluster_.view().has(next.number())) return {};
-  const bool awaits_all = state_.kind == ChangeKind::Switchover ||
-                          cluster_.synchronous_mode() != SynchronousMode::Off ||
-                          cluster_.nodes.observations().at(next.index()).synchronous;
+  const bool awaits_all = state_.kind == ChangeKind::Switchover || commits_wait_on(next);
   std::vector<int> nodes;
   for (const Replica& standby : cluster_.layout().replicas) {
     const bool follows_now =

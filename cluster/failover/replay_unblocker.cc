@@ -55,6 +55,7 @@ void ReplayUnblocker::terminate_blockers(int node, Standby& standby) {
 void ReplayUnblocker::set_obstacle(int node, Standby& standby, std::string obstacle) {
   if (!obstacle.empty() && obstacle != standby.obstacle)
     log::warning("node {}: its replay waits for {}", node, obstacle);
+  standby.failed_attempts = obstacle.empty() ? 0 : standby.failed_attempts + 1;
   standby.obstacle = std::move(obstacle);
 }
 

@@ -22,6 +22,10 @@ public:
   void update(const std::vector<int>& awaited);
   // Completes "its replay waits for", with the remedy. Empty unless that session stays.
   std::string obstacle(int node) const;
+  // A second attempt has not removed the obstacle either.
+  bool is_stuck(int node) const {
+    return standbys_.contains(node) && standbys_.at(node).failed_attempts > 1;
+  }
 
 private:
   struct Standby {
@@ -29,6 +33,7 @@ private:
     Monotonic next_at{};
     std::set<std::string> terminated;
     std::string obstacle;
+    int failed_attempts = 0; // in a row
   };
   void terminate_blockers(int node, Standby& standby);
   static void set_obstacle(int node, Standby& standby, std::string obstacle);

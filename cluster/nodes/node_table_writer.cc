@@ -48,9 +48,7 @@ void mark_blocked_standbys(shmem::NodeView& view, const std::vector<shmem::Obser
   for (int id = 0; id < view.count; ++id) {
     shmem::Node& node = view.at(id);
     const shmem::BlockedReplay& replay = seen.at(static_cast<std::size_t>(id)).blocked_replay;
-    const bool serves_reads =
-        node.usable() && node.role == shmem::NodeRole::Standby && !node.not_following();
-    node.replay_blocked = serves_reads && replay.active;
+    node.replay_blocked = replay.active && node.usable() && node.role == shmem::NodeRole::Standby;
     if (node.replay_blocked)
       node.reason.assign(
           fmt::format("it gets no new reads while its replay waits for {}", replay.cause()));

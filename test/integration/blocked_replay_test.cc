@@ -191,11 +191,27 @@ TEST_F(BlockedReplayTest, a_canceled_switchover_names_the_report) {
   const Connection report = begin_report(1, "postgres");
   sql(0, kMigration);
   expect_blocked(1);
-  const std::string error = console("SWITCHOVER TO 1 TIMEOUT 3").message;
+  const std::string error = console("SWITCHOVER TO 1 TIMEOUT 3600").message;
   EXPECT_NE(error.find("application \"report\"), which pgweir's role may not terminate"),
             std::string::npos)
       << error;
   EXPECT_TRUE(insert());
+}
+
+TEST_F(BlockedReplayTest, so_does_one_whose_commits_would_wait_for_the_other_standby) {
+  Settings settings = without_superuser();
+  sql(0, "GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names TO promoter");
+  settings.insert({"synchronous_mode", "on"});
+  start(settings);
+  expect_metric("failover_lossless 1");
+  const Connection report = begin_report(2, "postgres");
+  sql(0, kMigration);
+  expect_blocked(2);
+  const std::string error = console("SWITCHOVER TO 1 TIMEOUT 3600").message;
+  EXPECT_NE(error.find("canceled, because the replay of node 2 waits for"), std::string::npos)
+      << error;
+  EXPECT_TRUE(insert());
+  EXPECT_FALSE(is_writable(1));
 }
 
 } // namespace
