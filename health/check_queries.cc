@@ -100,16 +100,18 @@ constexpr std::array kQueryTexts{
                 answer.timeline = row.number<std::uint32_t>(1);
                 answer.facts.has_other_name = row.is_true(2);
               }},
-    QueryText{CheckQuery::ReplayBlockers, "find the session that blocks replay",
-              "{}SELECT (SELECT name FROM blockers ORDER BY xact_start LIMIT 1), pid FROM "
-              "(SELECT) one LEFT JOIN locks ON NOT granted ORDER BY random() LIMIT {}",
-              [](ResultRow row, ProbeAnswer& answer) {
-                answer.blocked_replay.session.assign(row.text(0));
-                for (std::int32_t& pid : answer.blocked_replay.lock_waiters) {
-                  pid = row.number<std::int32_t>(1);
-                  row.next();
-                }
-              }},
+    QueryText{
+        CheckQuery::ReplayBlockers, "find the session that blocks replay",
+        "{}SELECT (SELECT concat(name, CASE WHEN count(*) OVER () > 1 THEN ' or another' END) "
+        "FROM blockers ORDER BY xact_start LIMIT 1), pid FROM "
+        "(SELECT) one LEFT JOIN locks ON NOT granted ORDER BY random() LIMIT {}",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.blocked_replay.session.assign(row.text(0));
+          for (std::int32_t& pid : answer.blocked_replay.lock_waiters) {
+            pid = row.number<std::int32_t>(1);
+            row.next();
+          }
+        }},
     // reserved_connections exists from PostgreSQL 16 on
     QueryText{
         CheckQuery::Settings, "read the server's settings",
