@@ -73,9 +73,9 @@ std::optional<shmem::NodeOutcome> drain_reply(const DrainFacts& facts) {
   const bool has_other_work = facts.counted_without_anchors && facts.work.clients > 0;
   if (facts.is_primary && !has_other_work && facts.waited < facts.limit + kAbandonTime)
     return std::nullopt;
-  return shmem::refusal(
-      fmt::format("node {} is not idle after {} s: {}. It keeps draining until ATTACH NODE {}",
-                  facts.node, facts.limit.count(), obstacle, facts.node));
+  return shmem::refusal(fmt::format(
+      "node {} is not idle after {} s: {}. It keeps draining until ATTACH NODE {}{}", facts.node,
+      facts.limit.count(), obstacle, facts.node, abandoned_note(facts.abandoned)));
 }
 
 int drained_primary(const shmem::NodeView& view, std::string_view last_server) {

@@ -31,6 +31,8 @@ TEST(DrainReplyTest, the_primary_fails_only_for_work_that_is_no_anchor) {
   EXPECT_EQ(reply(facts), "waits");
   facts.counted_without_anchors = true;
   EXPECT_TRUE(reply(facts).starts_with("no: "));
+  facts.abandoned = {1, {"a reader"}};
+  EXPECT_TRUE(reply(facts).ends_with("whose writes will fail: a reader")) << reply(facts);
   facts.work = {};
   EXPECT_EQ(reply(facts), "waits");
   facts.waited = 7s;
