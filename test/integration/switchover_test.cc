@@ -133,6 +133,20 @@ TEST_P(SwitchoverTest, the_holder_of_an_advisory_lock_can_finish_during_a_drain)
   EXPECT_TRUE(drain.get().ok());
 }
 
+// The first unlock waits for a lookup, so no probe sees the session without its lock.
+TEST_P(SwitchoverTest, a_second_turn_on_an_advisory_lock_is_awaited_like_the_first) {
+  start();
+  Connection worker(weir_->conninfo());
+  for (const char* sql : {"SELECT pg_advisory_lock(1)", "SELECT pg_sleep(3)",
+                          "SELECT pg_advisory_unlock(1)", "SELECT pg_advisory_lock(1)"})
+    worker.must(sql);
+  auto drain =
+      std::async(std::launch::async, [&] { return Connection(console()).exec("DRAIN NODE 0"); });
+  expect_soon("it drains", [&] { return shown(*weir_, 0, "status") != "up"; });
+  EXPECT_EQ(worker.value("SELECT pg_advisory_unlock(1)"), "t");
+  EXPECT_TRUE(drain.get().ok());
+}
+
 TEST_P(SwitchoverTest, workers_that_take_turns_on_an_advisory_lock_notice_nothing) {
   start();
   std::atomic<int> turns = 0;

@@ -141,7 +141,11 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   }
   if (effects.opaque_state) add_code(effects.code);
   if (effects.defines_objects) hold_.on_ddl();
-  if (effects.session_locks && !effects.only_unlocks) pins_.add(Pin::Locks);
+  if (effects.session_locks && !effects.only_unlocks) {
+    pins_.add(Pin::Locks);
+    // No probe has shown that it still had its earlier lock, so this may be a new turn.
+    if (probe_ != ProbeNeed::None) core_.locked_since.reset();
+  }
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
       !(effects.only_named_relations && pins_.are_temp_tables(*effects.changed_objects)))
