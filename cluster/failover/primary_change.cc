@@ -101,45 +101,9 @@ void PrimaryChange::update() {
     before = state_.step;
     apply(advance(state_, facts(), limits()));
   } while (state_.step != before);
-  unblock_standbys();
-}
-
-// A switchover holds all writes, so it does not wait for a session that it cannot end.
-void PrimaryChange::unblock_standbys() {
-  const std::vector<int> awaited = awaited_standbys();
-  unblocker_.update(awaited);
-  const bool can_cancel =
-      state_.step == ChangeStep::Following || state_.step == ChangeStep::Cascading;
-  for (const int node : awaited) {
-    if (!can_cancel || !unblocker_.is_stuck(node)) continue;
-    if (node == state_.target.number() || commits_wait_on(state_.target))
-      return task_end()(
-          TaskState::Failed,
-          fmt::format("the switchover is canceled, because the replay of node {} waits for {}",
-                      node, unblocker_.obstacle(node)));
-  }
-}
-
-// For a standby, once it is the primary.
-bool PrimaryChange::commits_wait_on(NodeId node) const {
-  return cluster_.synchronous_mode() != SynchronousMode::Off ||
-         cluster_.nodes.observations().at(node.index()).synchronous;
-}
-
-// After a failover, the other standbys can follow when their reports have ended, unless commits
-// need them.
-std::vector<int> PrimaryChange::awaited_standbys() const {
-  if (state_.step < ChangeStep::Following || state_.step > ChangeStep::Repointing) return {};
-  const NodeId next = state_.step == ChangeStep::Repointing ? state_.primary : state_.target;
-  if (!cluster_.view().has(next.number())) return {};
-  const bool awaits_all = state_.kind == ChangeKind::Switchover || commits_wait_on(next);
-  std::vector<int> nodes;
-  for (const Replica& standby : cluster_.layout().replicas) {
-    const bool follows_now =
-        cluster_.view().at(standby.node).usable() && !standby.facts.follows_late();
-    if (standby.node == next.number() || (awaits_all && follows_now)) nodes.push_back(standby.node);
-  }
-  return nodes;
+  unblocker_.update(state_);
+  if (std::string objection = unblocker_.objection(state_); !objection.empty())
+    task_end()(TaskState::Failed, std::move(objection));
 }
 
 std::string PrimaryChange::promotion_obstacle() const {
@@ -284,8 +248,6 @@ void PrimaryChange::apply(Transition transition) {
     awaited_ = read_clients(cluster_.host.mapping, &shmem::ChildRow::awaited);
     abandoned_ = read_clients(cluster_.host.mapping, &shmem::ChildRow::abandoned);
   }
-  if (before.step != ChangeStep::Reopening)
-    replay_blocker_ = unblocker_.obstacle(before.target.number());
 
   // One node table carries the fence and the end of the hold, and is stored before the next task.
   std::string_view by = before.runs_command() ? command_.request.asked_by.view() : "failover";
@@ -518,7 +480,7 @@ void PrimaryChange::end_command(bool target_fenced) {
     if (names_others) task_error_ += ". Oldest transactions: " + wait_->other_transactions();
     const std::string reply = failure_reply(
         {state_, task_error_, awaited_, std::chrono::duration_cast<seconds>(limits().switchover),
-         target_fenced, replay_blocker_});
+         target_fenced, unblocker_.obstacle(state_.target.number())});
     const bool has_cascaded =
         state_.kind == ChangeKind::Switchover && state_.failed_step >= ChangeStep::Cascading;
     if (has_cascaded && cascade_ != nullptr) cascade_->undo();

@@ -63,9 +63,6 @@ private:
   std::uint64_t stored_lsn() const;
   bool is_lost(NodeId node) const;
   shmem::Successor successor() const;
-  bool commits_wait_on(NodeId node) const;
-  std::vector<int> awaited_standbys() const;
-  void unblock_standbys();
   void apply(Transition transition);
   void start_task();
   void watch_clients(SwitchoverWait::Clients clients);
@@ -113,7 +110,6 @@ private:
   // When the wait for the clients ended.
   NamedClients awaited_;
   NamedClients abandoned_;
-  std::string replay_blocker_; // of the target, for the reply
 };
 
 } // namespace weir::cluster

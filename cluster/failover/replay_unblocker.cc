@@ -19,7 +19,41 @@ std::string terminate_blockers_sql() {
 
 } // namespace
 
-void ReplayUnblocker::update(const std::vector<int>& awaited) {
+// Once it is the primary.
+bool ReplayUnblocker::commits_wait_on(NodeId standby) const {
+  return cluster_.synchronous_mode() != SynchronousMode::Off ||
+         cluster_.nodes.observations().at(standby.index()).synchronous;
+}
+
+// After a failover, the other standbys can follow when their reports have ended, unless commits
+// need them.
+std::vector<int> ReplayUnblocker::awaited_standbys(const ChangeState& change) const {
+  if (change.step < ChangeStep::Following || change.step > ChangeStep::Repointing) return {};
+  const NodeId next = change.step == ChangeStep::Repointing ? change.primary : change.target;
+  if (!cluster_.view().has(next.number())) return {};
+  const bool awaits_all = change.kind == ChangeKind::Switchover || commits_wait_on(next);
+  std::vector<int> nodes;
+  for (const Replica& standby : cluster_.layout().replicas) {
+    const bool follows_now =
+        cluster_.view().at(standby.node).usable() && !standby.facts.follows_late();
+    if (standby.node == next.number() || (awaits_all && follows_now)) nodes.push_back(standby.node);
+  }
+  return nodes;
+}
+
+std::string ReplayUnblocker::objection(const ChangeState& change) const {
+  if (change.step != ChangeStep::Following && change.step != ChangeStep::Cascading) return {};
+  for (const auto& [node, standby] : standbys_) {
+    const bool is_needed = node == change.target.number() || commits_wait_on(change.target);
+    if (is_needed && standby.failed_attempts > 1)
+      return fmt::format("the switchover is canceled, because the replay of node {} waits for {}",
+                         node, standby.obstacle);
+  }
+  return {};
+}
+
+void ReplayUnblocker::update(const ChangeState& change) {
+  const std::vector<int> awaited = awaited_standbys(change);
   std::erase_if(standbys_, [&](auto& one) { return std::ranges::count(awaited, one.first) == 0; });
   if (awaited.empty()) return;
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cluster/cluster_context.h"
+#include "cluster/failover/change_machine.h"
 
 namespace weir::cluster {
 
@@ -17,15 +18,13 @@ class ReplayUnblocker {
 public:
   explicit ReplayUnblocker(const ClusterContext& cluster) : cluster_(cluster) {}
 
-  // Call it often, with the standbys that are awaited now. It connects to one only when the health
-  // check has found its replay blocked.
-  void update(const std::vector<int>& awaited);
+  // Call it often. It connects to a standby only when the health check has found that one blocked.
+  void update(const ChangeState& change);
   // Completes "its replay waits for", with the remedy. Empty unless that session stays.
   std::string obstacle(int node) const;
-  // A second attempt has not removed the obstacle either.
-  bool is_stuck(int node) const {
-    return standbys_.contains(node) && standbys_.at(node).failed_attempts > 1;
-  }
+  // Why a switchover must be canceled, or empty. It holds all writes, so it does not wait for a
+  // session that two attempts have not ended.
+  std::string objection(const ChangeState& change) const;
 
 private:
   struct Standby {
@@ -35,6 +34,8 @@ private:
     std::string obstacle;
     int failed_attempts = 0; // in a row
   };
+  bool commits_wait_on(NodeId standby) const;
+  std::vector<int> awaited_standbys(const ChangeState& change) const;
   void terminate_blockers(int node, Standby& standby);
   static void set_obstacle(int node, Standby& standby, std::string obstacle);
 

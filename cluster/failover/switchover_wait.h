@@ -19,6 +19,7 @@ public:
 
   // Does nothing if it is destroyed within a moment, as in most switchovers.
   SwitchoverWait(const ClusterContext& cluster, NodeId primary, Clients clients, GiveUp give_up);
+  ~SwitchoverWait() = default;
   SwitchoverWait(const SwitchoverWait&) = delete;
   SwitchoverWait& operator=(const SwitchoverWait&) = delete;
 
