@@ -18,6 +18,9 @@ TEST_F(StaleStandbyTest, a_returned_standby_must_stream_or_restore_before_it_is_
   for (int i = 0; i < 5; ++i) EXPECT_EQ(count(), "1");
   expect_metric("node_not_following{node=\"1\"} 1");
 
+  // The position that stands for the write must be sampled before the segment ends.
+  Connection reader(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(reader, std::string("/*pgweir: node=2*/ ") + kCount));
   const std::string archive = cluster_.socket_folder() + "/archived_";
   const std::string segment = sql(0, "SELECT pg_walfile_name(pg_switch_wal())");
   std::filesystem::copy_file(sql(0, "SHOW data_directory") + "/pg_wal/" + segment,
