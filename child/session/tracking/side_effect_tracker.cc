@@ -124,6 +124,12 @@ void SideEffectTracker::add_modes(const lb::Effects& effects) {
   isolation_.serializable |= effects.serializable_default;
 }
 
+// While a probe is due, the session may have released its earlier lock, so a new turn begins.
+static void add_lock_pin(PinSet& pins, SessionCore& core, bool probe_is_due) {
+  pins.add(Pin::Locks);
+  if (probe_is_due) core.locked_since.reset();
+}
+
 void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   add_modes(effects);
   if (effects.none()) return;
@@ -141,11 +147,8 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   }
   if (effects.opaque_state) add_code(effects.code);
   if (effects.defines_objects) hold_.on_ddl();
-  if (effects.session_locks && !effects.only_unlocks) {
-    pins_.add(Pin::Locks);
-    // No probe has shown that it still had its earlier lock, so this may be a new turn.
-    if (probe_ != ProbeNeed::None) core_.locked_since.reset();
-  }
+  if (effects.session_locks && !effects.only_unlocks)
+    add_lock_pin(pins_, core_, probe_ != ProbeNeed::None);
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
       !(effects.only_named_relations && pins_.are_temp_tables(*effects.changed_objects)))
