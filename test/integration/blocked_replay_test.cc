@@ -203,7 +203,7 @@ TEST_F(BlockedReplayTest, so_does_one_whose_commits_would_wait_for_the_other_sta
   sql(0, "GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names TO promoter");
   settings.insert({"synchronous_mode", "on"});
   start(settings);
-  expect_metric("failover_lossless 1");
+  expect_metric("failover_armed 1");
   const Connection report = begin_report(2, "postgres");
   sql(0, kMigration);
   expect_blocked(2);
