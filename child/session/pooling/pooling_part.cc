@@ -118,6 +118,13 @@ bool PoolingPart::hold(std::unique_ptr<Backend> backend, BackendUser& user) {
 
 Step PoolingPart::reuse(Backend& backend) {
   if (core_.connections.is_busy(backend)) return Step::Wait;
+  // The session still has it if the last transaction's ROLLBACK was under way until now.
+  const bool has_old_defaults =
+      !client_.is_home(backend) && backend.login_change < backend.home->oldest_change;
+  if (has_old_defaults && client_.shares_connections() && is_replaceable(backend)) [[unlikely]] {
+    close(backend, CloseCause::DefaultsChanged);
+    return Step::Restart;
+  }
   if (core_.connections.has_foreign_setting(backend)) [[unlikely]] {
     if (is_replaceable(backend)) {
       close(backend, CloseCause::CustomSetting);
