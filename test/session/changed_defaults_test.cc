@@ -49,5 +49,28 @@ TEST(ChangedDefaults, the_check_waits_for_one_slow_login_instead_of_starting_mor
   EXPECT_EQ(stage.proxy().take_events(), "opened=1");
 }
 
+TEST(ChangedDefaults, an_open_read_only_transaction_waits_for_its_standby_instead_of_failing) {
+  Stage stage;
+  warm_up(stage);
+  Client reader(stage);
+  Client writer(stage);
+  ASSERT_EQ(reader.query("BEGIN READ ONLY"), "C:BEGIN Z:T");
+  ASSERT_EQ(reader.query(kPlainRead), "T D:row 1 C:SELECT 1 Z:T");
+  stage.servers().direct(0).must(std::string("ALTER ROLE ") + Client::kUser +
+                                 " SET work_mem = '5MB'");
+  for (int i = 0; i < 30; ++i) {
+    writer.node_of_read();
+    stage.run_for(100ms);
+  }
+  for (const int standby : {1, 2}) stage.servers().pause_replay(standby);
+  ASSERT_EQ(writer.query("INSERT INTO audit (what) VALUES ('late')"), "C:INSERT 0 1 Z:I");
+  reader.send(msg::query("SELECT what FROM audit WHERE what = 'late'"));
+  stage.run_for(3s);
+  EXPECT_FALSE(reader.poll());
+  for (const int standby : {1, 2}) stage.servers().resume_replay(standby);
+  EXPECT_EQ(reader.read_reply(), "T D:late C:SELECT 1 Z:T");
+  EXPECT_EQ(reader.query("COMMIT"), "C:COMMIT Z:I");
+}
+
 } // namespace
 } // namespace weir::test

@@ -146,7 +146,20 @@ Step PoolingPart::avoid_other_defaults(const Backend& backend, const Batch& batc
     core_.attempt.override_reason(lb::Reason::OtherDefaults);
     return Step::Restart;
   }
-  // An anchor has the transaction's defaults, so this one has none.
+  // An anchor has the transaction's defaults, so this one has none. It can stay on its standby if
+  // it only wanted to avoid a wait for replay or for a lookup.
+  constexpr Milliseconds kLongestWait{10'000};
+  constexpr std::int64_t kPollUs = 20'000;
+  const bool can_wait = core_.transaction.on_standby() &&
+                        is_one_of(core_.attempt.target().cause, lb::Reason::NotReplayed,
+                                  lb::Reason::CatalogPending, lb::Reason::UnverifiedEffects);
+  if (can_wait && !core_.has_waited(kLongestWait)) {
+    core_.attempt.note_arrival();
+    core_.attempt.fix_writes(client_.services.resolver.epoch());
+    core_.attempt.forget_exclusions();
+    core_.attempt.choose_again();
+    return routing_.replay_wait.sleep(client_.now_us() + kPollUs);
+  }
   return Step::refuse(core_.as_transaction_loss(make_error(
       sqlstate::kSerializationFailure, "the transaction cannot continue on another server",
       "It began on a standby, and meanwhile ALTER ROLE or ALTER DATABASE has changed its settings.",
