@@ -30,6 +30,12 @@ protected:
     expect_reason(node, "its replay waits for server process");
     expect_reason(node, "application \"report\"");
   }
+  // On node 1. Its startup process is one of them.
+  void expect_lock_waiters(int count) const {
+    expect_soon(std::to_string(count) + " waiting processes", [&] {
+      return sql(1, "SELECT count(*) FROM pg_locks WHERE NOT granted") == std::to_string(count);
+    });
+  }
   bool is_writable(int node) const { return sql(node, "SELECT pg_is_in_recovery()") == "f"; }
   void lose_primary() {
     expect_soon("the standbys have the WAL", [&] {
@@ -92,8 +98,7 @@ TEST_F(BlockedReplayTest, waiting_and_new_reads_leave_the_standby_until_it_repla
   Connection report = begin_report(1);
   in_transaction.must("BEGIN READ ONLY; SELECT count(*) FROM written");
   sql(0, kMigration);
-  expect_soon("replay waits",
-              [&] { return sql(1, "SELECT count(*) FROM pg_locks WHERE NOT granted") != "0"; });
+  expect_lock_waiters(1);
   const Pending first(single, kRead);
   const Pending second(in_transaction, kRead);
   EXPECT_EQ(to_answer(ResultPtr(PQexecParams(prepared.raw(), kRead, 0, nullptr, nullptr, nullptr,
@@ -107,8 +112,7 @@ TEST_F(BlockedReplayTest, waiting_and_new_reads_leave_the_standby_until_it_repla
   expect_blocked(1);
   expect_soon("the problem", [&] { return http_.replies("/api/v1/status", "replay_blocked"); });
   EXPECT_EQ(weir_->node_of(single, kRead), 0);
-  expect_soon("only replay waits",
-              [&] { return sql(1, "SELECT count(*) FROM pg_locks WHERE NOT granted") == "1"; });
+  expect_lock_waiters(1);
   report.must("COMMIT");
   expect_soon("the reads return", [&] { return weir_->node_of(single, kRead) == 1; });
 }
@@ -117,8 +121,11 @@ TEST_F(BlockedReplayTest, the_setting_keeps_the_reads_there) {
   start({{"backend_weight2", "0"}, {"avoid_blocked_standbys", "off"}});
   Connection client = warm_client();
   Connection report = begin_report(1);
-  sql(0, kMigration);
+  // A change of the table could send the read to the primary for another reason.
+  sql(0, "BEGIN; LOCK plain; COMMIT; SELECT 1");
+  expect_lock_waiters(1);
   const Pending waiting(client, kRead);
+  expect_lock_waiters(2);
   report.must("SELECT pg_sleep(2)");
   EXPECT_TRUE(waiting.running());
   EXPECT_EQ(shown(*weir_, 1, "reason"), "");
