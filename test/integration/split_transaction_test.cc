@@ -444,6 +444,23 @@ TEST_F(SplitTransactionTest, a_drain_gives_up_nothing_without_a_timeout_nor_does
   EXPECT_TRUE(drain.answer().ok());
 }
 
+TEST_F(SplitTransactionTest, it_can_write_on_a_connection_from_before_the_promotion) {
+  start_pool({{"auto_promote", "on"}, {"backend_promote_priority2", "0"}, {"primary_weight", "1"}});
+  Connection client = connect();
+  const std::string read = std::string("/*pgweir: node=1*/ ") + kRead;
+  ASSERT_TRUE(weir_->reaches_standby(client, read));
+  cluster_.wait_replayed();
+  cluster_.stop(0);
+  expect_logged("failover complete");
+  // Another user's read looks up the table again, so the client's connection stays unused.
+  Connection other(weir_->conninfo("postgres"));
+  expect_soon("a read on the standby", [&] { return weir_->node_of(other, kRead) == 2; });
+  client.must("BEGIN");
+  ASSERT_EQ(weir_->node_of(client, read), 1);
+  client.must(kWrite);
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+}
+
 TEST_F(SplitTransactionTest, a_switchover_waits_for_a_transaction_that_has_read) {
   start_pool({{"backend_weight1", "0"}});
   Connection client = connect();

@@ -105,7 +105,11 @@ SetupQueryPtr ConnectionSetup::catch_up(Backend& backend, const Batch& batch,
   if (!in_transaction && backend.status != 'I') return roll_back_abandoned();
   if (must_discard_plans(backend, plan)) return discard_plans(backend);
   if (in_transaction) return nullptr;
-  if (auto query = core_.attempt.is_read() ? nullptr : check_role(backend)) return query;
+  // A transaction that took the new primary for a standby would lack an anchor, and could not
+  // write.
+  const bool is_single_read =
+      core_.attempt.is_read() && core_.transaction.idle() && !batch.any_executed(is_begin);
+  if (auto query = is_single_read ? nullptr : check_role(backend)) return query;
   plan_prelude(backend, batch, plan);
   return sync_.replay(backend, batch);
 }
