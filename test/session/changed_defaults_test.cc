@@ -72,5 +72,41 @@ TEST(ChangedDefaults, an_open_read_only_transaction_waits_for_its_standby_instea
   EXPECT_EQ(reader.query("COMMIT"), "C:COMMIT Z:I");
 }
 
+// A read that waits for the primary looks at its standby only every 100 ms.
+TEST(ChangedDefaults, it_stays_there_if_the_standby_catches_up_just_before_the_primary_is_free) {
+  Stage stage({{"default_pool_size", "1"},
+               {"backend_weight2", "0"},
+               {"causal_reads", "strict"},
+               {"causal_reads_timeout", "50"}});
+  Client reader(stage);
+  Client writer(stage);
+  for (auto pause = 10ms; pause <= 110ms; pause += 20ms) {
+    for (int i = 0; i < 30; ++i) {
+      reader.node_of_read();
+      stage.run_for(100ms);
+    }
+    ASSERT_EQ(reader.query("BEGIN READ ONLY"), "C:BEGIN Z:T");
+    ASSERT_EQ(reader.query(kPlainRead), "T D:row 1 C:SELECT 1 Z:T");
+    stage.servers().direct(0).must(std::string("ALTER ROLE ") + Client::kUser +
+                                   " SET work_mem = " + std::to_string(100 * pause.count()));
+    const std::string write = "INSERT INTO audit (what) VALUES ('late')";
+    for (int i = 0; i < 30; ++i) {
+      writer.query(write);
+      stage.run_for(100ms);
+    }
+    stage.servers().pause_replay(1);
+    ASSERT_EQ(writer.query(write), "C:INSERT 0 1 Z:I");
+    ASSERT_EQ(writer.query("BEGIN; " + write), "C:BEGIN C:INSERT 0 1 Z:T");
+    reader.send(msg::query(kPlainRead));
+    stage.run_for(330ms);
+    ASSERT_FALSE(reader.poll());
+    stage.servers().resume_replay(1);
+    stage.run_for(pause);
+    ASSERT_EQ(writer.query("ROLLBACK"), "C:ROLLBACK Z:I");
+    ASSERT_EQ(reader.read_reply(), "T D:row 1 C:SELECT 1 Z:T") << pause.count();
+    ASSERT_EQ(reader.query("COMMIT"), "C:COMMIT Z:I");
+  }
+}
+
 } // namespace
 } // namespace weir::test

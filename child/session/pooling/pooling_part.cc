@@ -147,12 +147,14 @@ Step PoolingPart::avoid_other_defaults(const Backend& backend, const Batch& batc
     return Step::Restart;
   }
   // An anchor has the transaction's defaults, so this one has none. It can stay on its standby if
-  // it only wanted to avoid a wait for replay or for a lookup.
+  // it only wanted to avoid a wait for replay or for a lookup. With BlockOnStandby, that cause has
+  // ended during the wait for this connection.
   constexpr Milliseconds kLongestWait{10'000};
   constexpr std::int64_t kPollUs = 20'000;
   const bool can_wait = core_.transaction.on_standby() &&
                         is_one_of(core_.attempt.target().cause, lb::Reason::NotReplayed,
-                                  lb::Reason::CatalogPending, lb::Reason::UnverifiedEffects);
+                                  lb::Reason::CatalogPending, lb::Reason::UnverifiedEffects,
+                                  lb::Reason::UnverifiedWrites, lb::Reason::BlockOnStandby);
   if (can_wait && !core_.has_waited(kLongestWait)) {
     core_.attempt.note_arrival();
     core_.attempt.fix_writes(client_.services.resolver.epoch());
