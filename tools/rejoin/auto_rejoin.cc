@@ -26,6 +26,15 @@ std::string reason_to_leave(const Peer& self, const std::vector<Address>& upstre
   return {};
 }
 
+Status check_free_space(const fs::path& data_directory, std::uint64_t segment_size) {
+  for (const fs::path& place : {data_directory, data_directory / "pg_wal"}) {
+    if (disk_of(place).available < segment_size)
+      return refusal(fmt::format("the disk of {} is full", place.string()),
+                     "Free some space there. Do not delete WAL files.");
+  }
+  return {};
+}
+
 std::chrono::seconds pause_after(std::uint64_t attempts) {
   constexpr std::uint64_t kMostDoublings = 6;
   const std::uint64_t doublings = std::clamp<std::uint64_t>(attempts, 1, kMostDoublings + 1) - 1;

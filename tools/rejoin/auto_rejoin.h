@@ -14,6 +14,9 @@ namespace weir::rejoin {
 std::string reason_to_leave(const Peer& self, const std::vector<Address>& upstream,
                             const std::vector<Peer>& peers, const Verdict& verdict);
 
+// Refuses if the server has no room for more WAL. A restart would only end its sessions.
+Status check_free_space(const fs::path& data_directory, std::uint64_t segment_size);
+
 // One minute, doubled by each further attempt up to an hour. Pure.
 std::chrono::seconds pause_after(std::uint64_t attempts);
 

@@ -222,11 +222,14 @@ Verdict for_local_primary(const Survey& survey, const Peer& primary) {
   return survey.follow(&primary);
 }
 
-// The latest timeline of any standby, the local one included. 0 if there is none.
-std::uint32_t latest_standby_timeline(const Survey& survey) {
+// The latest timeline of any standby, the local one included. 0 if there is none. After pg_upgrade,
+// the old standbys are another cluster than `primary`, whose timelines have started again.
+std::uint32_t latest_standby_timeline(const Survey& survey, const Peer* primary) {
   std::uint32_t latest = survey.local.role == Role::Standby ? survey.local.history.back().id : 0;
-  for (const Peer* peer : in_state(survey.members, State::Standby))
-    latest = std::max(latest, timeline_of(*peer));
+  for (const Peer* peer : in_state(survey.members, State::Standby)) {
+    if (primary == nullptr || peer->system_id == primary->system_id)
+      latest = std::max(latest, timeline_of(*peer));
+  }
   return latest;
 }
 
@@ -267,7 +270,7 @@ Verdict choose_primary(const LocalFacts& local, const std::vector<Peer>& peers) 
                                writable[0]->address.text(), writable[1]->address.text()),
                    "Name the primary with --primary HOST:PORT.");
   }
-  const std::uint32_t latest = latest_standby_timeline(survey);
+  const std::uint32_t latest = latest_standby_timeline(survey, primary);
   const bool outdated =
       primary != nullptr && primary->followers == 0 && timeline_of(*primary) < latest;
   if (primary == nullptr || outdated) {
@@ -282,19 +285,23 @@ Verdict choose_primary(const LocalFacts& local, const std::vector<Peer>& peers) 
 Plan choose_method(const MethodFacts& facts) {
   if (facts.divergence == Divergence::NoData)
     return {Method::BaseBackup, false, "there is no data"};
-  const bool unique =
-      facts.divergence == Divergence::Commits || facts.divergence == Divergence::Unrelated;
-  const bool keep = facts.keep == Keep::Always || (facts.keep == Keep::IfUnique && unique);
+  const bool has_own_commits =
+      facts.divergence != Divergence::None && facts.divergence != Divergence::NoCommits;
   const auto by = [&](Method method, std::string reason) {
-    return Plan{method, keep, std::move(reason), facts.keep == Keep::Wal && unique};
+    const bool unique = has_own_commits || facts.may_be_restored;
+    const bool keep = facts.keep == Keep::Always || (facts.keep == Keep::IfUnique && unique);
+    return Plan{method, keep, std::move(reason), facts.keep == Keep::Wal && unique,
+                facts.divergence == Divergence::Restored};
   };
   if (facts.full_copy) return by(Method::BaseBackup, "--full-copy was given");
   if (facts.divergence == Divergence::Unrelated)
     return by(Method::BaseBackup, "the point at which the servers diverged is unknown");
+  if (facts.divergence == Divergence::Restored) return by(Method::BaseBackup, kRestoredReason);
   if (!facts.primary_has_wal)
     return by(Method::BaseBackup, "the primary has removed WAL that this server needs");
   if (facts.divergence == Divergence::None)
-    return {Method::Follow, keep && facts.has_unlogged_rows, "this server has not diverged"};
+    return {Method::Follow, facts.keep == Keep::Always && facts.has_unlogged_rows,
+            "this server has not diverged"};
   if (!facts.rewind_obstacle.empty()) return by(Method::BaseBackup, facts.rewind_obstacle);
   return by(Method::Rewind, "this server has diverged");
 }

@@ -25,6 +25,7 @@ struct Peer {
   State state = State::Unreachable;
   std::string error; // of the first three states
   std::string system_id;
+  std::string instance; // the same under every name of a running server
   History history = History(1);
   std::uint64_t lsn = 0;  // flushed WAL
   int followers = 0;      // physical standbys that are connected to it
@@ -77,8 +78,12 @@ enum class Divergence {
   NoCommits, // it goes on after the fork point, but commits nothing there
   Commits,   // it has commits after the fork point, or may have
   Unrelated, // the fork point is unknown
+  Restored,  // it has left the primary's history without a promotion, as a restored backup does
   NoData,
 };
+
+inline constexpr const char* kRestoredReason =
+    "this server's WAL does not match the primary's, as after the restore of a backup";
 
 enum class Method { Follow, Rewind, BaseBackup };
 
@@ -89,6 +94,9 @@ struct MethodFacts {
   bool full_copy = false;
   Keep keep = Keep::IfUnique;
   bool has_unlogged_rows = false;
+  // Neither an operator nor a comparison of the WAL shows that this former primary is no restored
+  // backup, with commits before the fork point.
+  bool may_be_restored = false;
 };
 
 struct Plan {
@@ -96,6 +104,7 @@ struct Plan {
   bool keep = false;
   std::string reason; // for the method
   bool keep_wal = false;
+  bool has_foreign_wal = false; // under the names of the primary's files, so it is not archived
 
   bool moves_data() const { return method != Method::Follow || keep; }
 };

@@ -1,6 +1,7 @@
 #include "tools/rejoin/local_data.h"
 
 #include <algorithm>
+#include <fstream>
 
 #include "common/base/lsn.h"
 #include "tools/rejoin/report.h"
@@ -72,6 +73,12 @@ bool LocalData::ran_as_primary() const {
          state() != "shut down in recovery";
 }
 
+LocalState::Kind LocalData::kind() const {
+  if (fs::exists(server_.directory() / "standby.signal")) return LocalState::Kind::Standby;
+  const bool recovers = fs::exists(server_.directory() / "recovery.signal");
+  return ran_as_primary() && !recovers ? LocalState::Kind::Primary : LocalState::Kind::Restore;
+}
+
 std::string LocalData::rewind_obstacle() const {
   if (has_backup_label_) return "pg_rewind cannot work on a backup that was never started";
   if (logs_hint_bits(control_)) return {};
@@ -126,7 +133,55 @@ LocalData::Scan LocalData::scan_wal(std::uint64_t from, Until until) const {
   return scan;
 }
 
-LocalData::Comparison LocalData::compare_with(const Peer& primary) const {
+std::optional<bool> LocalData::has_same_wal(const Primary& primary, std::uint64_t end) const {
+  constexpr std::uint64_t kComparedBytes = 8192;
+  // The previous segment may end in padding, which proves nothing.
+  std::string own(std::min(end % segment_size(), kComparedBytes), '\0');
+  if (own.empty()) return std::nullopt;
+  const std::uint64_t begin = end - own.size();
+  const std::string name = segment_name(timeline_at(history_, end - 1), begin, segment_size());
+  std::ifstream file(server_.directory() / "pg_wal" / name, std::ios::binary);
+  file.seekg(static_cast<std::streamoff>(begin % segment_size()));
+  if (!file.read(own.data(), std::ssize(own))) return std::nullopt;
+  const std::string other = primary.read_wal(begin, own.size());
+  return other.size() == own.size() ? std::optional(other == own) : std::nullopt;
+}
+
+bool LocalData::wal_reaches(std::uint64_t lsn) const {
+  const std::uint64_t from = std::max(checkpoint(), history_.back().begin);
+  if (from >= lsn) return true;
+  const auto segment = [this](std::uint64_t at) {
+    return segment_name(history_.back().id, at, segment_size());
+  };
+  const Finished read = run_program(
+      {.argv = {server_.program("pg_waldump"), "--quiet", "-p", server_.directory() / "pg_wal",
+                "-s", format_lsn(from), "-e", format_lsn(lsn), segment(from), segment(lsn - 1)}});
+  return read.ok;
+}
+
+// A backup that became a standby is writable only on a later timeline.
+bool LocalData::began_as_writable_backup() const {
+  const std::string line = fmt::format("\nSTART TIMELINE: {}\n", history_.back().id);
+  return read_text(server_.directory() / "backup_label.old").find(line) != std::string::npos;
+}
+
+LocalData::Comparison LocalData::compare_with(const Primary& primary) const {
+  Comparison found = compare_timelines(primary.peer());
+  if (found.divergence == Divergence::Unrelated) return found;
+  // A replaced primary has all WAL up to the fork, because its successor has received it.
+  const std::uint64_t common_end = ran_as_primary()
+                                       ? fork_point(history_, primary.peer().history).value_or(0)
+                                       : found.needed_from;
+  const std::optional<bool> is_same = has_same_wal(primary, common_end);
+  found.is_verified = is_same.value_or(false);
+  const auto looks_restored = [&] {
+    return ran_as_primary() && (began_as_writable_backup() || !wal_reaches(common_end));
+  };
+  if (is_same ? !*is_same : looks_restored()) found.divergence = Divergence::Restored;
+  return found;
+}
+
+LocalData::Comparison LocalData::compare_timelines(const Peer& primary) const {
   if (!readable()) return {};
   const std::uint64_t checkpoint = this->checkpoint();
   const std::uint64_t replayed = position("Minimum recovery ending location");

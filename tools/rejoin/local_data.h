@@ -1,7 +1,8 @@
 // What the control file and the WAL of a data directory show. Nothing here changes the directory.
 #pragma once
 
-#include "tools/rejoin/local_server.h"
+#include "tools/rejoin/primary.h"
+#include "tools/rejoin/unattended.h"
 
 namespace weir::rejoin {
 
@@ -29,8 +30,12 @@ public:
   struct Comparison {
     Divergence divergence = Divergence::Unrelated;
     std::uint64_t needed_from = 0; // the primary must still have its WAL from here on
+    bool is_verified = false;      // both servers still have their last common WAL, and it is equal
   };
-  Comparison compare_with(const Peer& primary) const;
+  // A backup that is started without recovery stays on its timeline, so equal timeline histories
+  // do not prove equal WAL. This also compares the last WAL that the two should have in common.
+  Comparison compare_with(const Primary& primary) const;
+  LocalState::Kind kind() const;
 
 private:
   struct Scan {
@@ -40,6 +45,11 @@ private:
   };
   enum class Until { Commit, End };
   Scan scan_wal(std::uint64_t from, Until until) const;
+  Comparison compare_timelines(const Peer& primary) const;
+  // Whether the two have the same WAL just before `end`. Nothing if either lacks it.
+  std::optional<bool> has_same_wal(const Primary& primary, std::uint64_t end) const;
+  bool wal_reaches(std::uint64_t lsn) const;
+  bool began_as_writable_backup() const;
   std::string state() const { return value_of(control_, "Database cluster state"); }
   std::uint64_t position(const char* label) const;
 

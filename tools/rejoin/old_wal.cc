@@ -34,9 +34,9 @@ Finished run_as_server(const Options& options, const LocalServer& server,
 } // namespace
 
 OldWal::OldWal(const Options& options, const LocalServer& server, const LocalData& data,
-               const Peer& primary)
+               const Peer& primary, const Plan& plan)
     : options_(options), server_(server),
-      is_related_(data.readable() &&
+      is_related_(data.readable() && !plan.has_foreign_wal &&
                   (data.history() != primary.history || !data.ran_as_primary())) {
   const std::string mode = server.setting("archive_mode");
   const bool was_archiving =

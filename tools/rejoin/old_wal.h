@@ -8,7 +8,7 @@ namespace weir::rejoin {
 class OldWal {
 public:
   OldWal(const Options& options, const LocalServer& server, const LocalData& data,
-         const Peer& primary);
+         const Peer& primary, const Plan& plan);
 
   // The files that the archive lacks and a restore may need, oldest first. No other server archives
   // them, and neither does this one as a standby.

@@ -42,6 +42,8 @@ struct Options {
   bool dry_run = false;
   bool full_copy = false;
   bool unit_optional = false;
+
+  bool is_unattended() const { return mode == Mode::BeforeStart || automatic; }
 };
 
 struct ParsedOptions {

@@ -24,7 +24,6 @@ SELECT pg_backend_pid(), pg_is_in_recovery(), inet_client_port(),
 
 struct Probe {
   Peer peer;
-  std::string instance; // the same under every name of a server
   std::vector<Address> upstream;
 };
 
@@ -117,7 +116,7 @@ Probe probe(const Settings& login, const Address& address, const LocalServer& lo
   }
   peer.state = cell(1) == "t" ? Peer::State::Standby : Peer::State::Writable;
   peer.is_local = is_local_backend(local, PQbackendPID(server.get()), cell(2));
-  found.instance = peer.system_id + " " + cell(3);
+  peer.instance = peer.system_id + " " + cell(3);
   peer.read_only = cell(4) == "on";
   peer.receives = cell(5) == "t";
   peer.followers = static_cast<int>(number_in(cell(6)));
@@ -163,24 +162,30 @@ Result<SqlRow> ReplicationLink::first_row(const std::string& command) const {
   return rows->front();
 }
 
-bool ReplicationLink::can_stream(std::uint64_t lsn, std::uint32_t timeline) const {
+ReplicationLink::Wal ReplicationLink::read_wal(std::uint64_t lsn, std::size_t size,
+                                               std::uint32_t timeline) const {
   constexpr int kQuietMilliseconds = 2000;
+  constexpr int kHeaderBytes = 25; // of XLogData
   PGconn* connection = connection_.get();
   const std::string command =
       fmt::format("START_REPLICATION PHYSICAL {} TIMELINE {}", format_lsn(lsn), timeline);
-  if (PQresultStatus(connection_.execute(command).get()) != PGRES_COPY_BOTH) return true;
+  Wal wal;
+  if (PQresultStatus(connection_.execute(command).get()) != PGRES_COPY_BOTH) return wal;
   for (pollfd socket{PQsocket(connection), POLLIN, 0};;) {
     char* message = nullptr;
     const int length = PQgetCopyData(connection, &message, 1);
-    const bool is_wal = length > 0 && *message == 'w';
-    PQfreemem(message);
-    if (is_wal) return true;
+    const std::unique_ptr<char, decltype(&PQfreemem)> owner(message, PQfreemem);
+    if (length > kHeaderBytes && *message == 'w')
+      wal.bytes += std::string_view(message, static_cast<std::size_t>(length))
+                       .substr(kHeaderBytes, size - wal.bytes.size());
+    if (wal.bytes.size() == size) return wal;
     if (length < 0) break;
     if (length > 0) continue;
-    if (::poll(&socket, 1, kQuietMilliseconds) <= 0 || PQconsumeInput(connection) == 0) return true;
+    if (::poll(&socket, 1, kQuietMilliseconds) <= 0 || PQconsumeInput(connection) == 0) return wal;
   }
   const auto ended = result_rows(LibpqResult(PQgetResult(connection)).get());
-  return ended || ended.error().sqlstate != "58P01"; // undefined_file
+  wal.is_removed = !ended && ended.error().sqlstate == "58P01"; // undefined_file
+  return wal;
 }
 
 Settings with_defaults(Settings conninfo) {
@@ -256,14 +261,27 @@ std::vector<Peer> survey_peers(const Settings& login, std::vector<Address> liste
   std::map<std::string, std::size_t> instances;
   for (Probe& one : probes) {
     one.peer.is_chosen = one.peer.address == chosen;
-    const auto [first, is_new] = instances.emplace(one.instance, peers.size());
-    if (is_new || one.instance.empty()) {
+    const auto [first, is_new] = instances.emplace(one.peer.instance, peers.size());
+    if (is_new || one.peer.instance.empty()) {
       peers.push_back(one.peer);
     } else if (one.peer.is_local) {
       peers[first->second].is_local = true;
     }
   }
   return peers;
+}
+
+std::vector<Address> local_upstream(const Settings& login, const std::vector<Peer>& peers,
+                                    const LocalServer& local) {
+  const Settings conninfo = primary_conninfo_in(local.setting("primary_conninfo"));
+  std::vector<Address> upstream = addresses_in(conninfo).value_or(std::vector<Address>{});
+  for (Address& address : upstream) {
+    if (std::ranges::count(peers, address, &Peer::address) > 0) continue;
+    const std::string instance = probe(login, address, local).peer.instance;
+    const auto same = std::ranges::find(peers, instance, &Peer::instance);
+    if (!instance.empty() && same != peers.end()) address = same->address;
+  }
+  return upstream;
 }
 
 std::string describe(const Peer& peer) {

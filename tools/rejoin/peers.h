@@ -17,8 +17,13 @@ public:
       : connection_(format_conninfo(conninfo), {{"replication", "true"}}) {}
   // The first row of the command's first result.
   Result<SqlRow> first_row(const std::string& command) const;
-  // False only if the server reports that it cannot send its WAL from `lsn` on.
-  bool can_stream(std::uint64_t lsn, std::uint32_t timeline) const;
+
+  struct Wal {
+    std::string bytes;       // fewer than requested if the server does not send them
+    bool is_removed = false; // the server has reported that
+  };
+  // The link cannot be used afterwards.
+  Wal read_wal(std::uint64_t lsn, std::size_t size, std::uint32_t timeline) const;
 
 private:
   BlockingConnection connection_;
@@ -38,6 +43,11 @@ Settings upstream_of(const SetupConnection& server);
 // once, whatever names it has.
 std::vector<Peer> survey_peers(const Settings& login, std::vector<Address> listed,
                                const std::optional<Address>& chosen, const LocalServer& local);
+
+// The servers in the local primary_conninfo. One that answers as one of `peers` gets the address
+// that it has there.
+std::vector<Address> local_upstream(const Settings& login, const std::vector<Peer>& peers,
+                                    const LocalServer& local);
 
 std::string describe(const Peer& peer);
 

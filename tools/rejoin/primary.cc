@@ -55,8 +55,13 @@ Program Primary::client(std::vector<std::string> argv, const char* option) const
 
 bool Primary::has_wal_from(std::uint64_t lsn, std::uint64_t segment_size) const {
   const std::uint64_t segment = lsn - lsn % segment_size;
-  return ReplicationLink(with_defaults(login_))
-      .can_stream(segment, timeline_at(peer_.history, lsn));
+  const ReplicationLink link(with_defaults(login_));
+  return !link.read_wal(segment, 1, timeline_at(peer_.history, lsn)).is_removed;
+}
+
+std::string Primary::read_wal(std::uint64_t lsn, std::size_t size) const {
+  const ReplicationLink link(with_defaults(login_));
+  return link.read_wal(lsn, size, timeline_at(peer_.history, lsn + size - 1)).bytes;
 }
 
 std::string Primary::rewind_obstacle() const {

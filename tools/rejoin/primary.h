@@ -24,6 +24,8 @@ public:
   Program client(std::vector<std::string> argv, const char* option) const;
 
   bool has_wal_from(std::uint64_t lsn, std::uint64_t segment_size) const;
+  // From one segment. Shorter if the server does not send all of it. Needs no refresh().
+  std::string read_wal(std::uint64_t lsn, std::size_t size) const;
   // Why pg_rewind cannot use this server. Empty if it can.
   std::string rewind_obstacle() const;
   // Before version 16, pg_rewind sees a promotion only after the next checkpoint.

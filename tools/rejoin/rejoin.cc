@@ -56,6 +56,7 @@ private:
   Status before_start();
   Status on_timer();
   Status leave_alone(std::string_view reason) const;
+  bool reports_manual_work(const Peer& primary, const std::vector<Address>& upstream);
   Status in_order(std::string_view reason) const;
   bool is_request_withdrawn() const;
   Status resume_attempt();
@@ -165,7 +166,8 @@ Status Rejoin::before_start() {
       return unchanged("this server is a standby");
     }
     if (server_.version() < kOldestVersion) return unchanged("there is no data to rejoin");
-    if (fs::exists(server_.directory() / "recovery.signal"))
+    if (fs::exists(server_.directory() / "recovery.signal") ||
+        fs::exists(server_.directory() / "backup_label"))
       return unchanged("this server is being restored from a backup");
   }
   if (server_.pid() != 0) return unchanged("this server is already running");
@@ -173,6 +175,8 @@ Status Rejoin::before_start() {
   const Verdict verdict = survey_until_settled();
   print_peers();
   if (verdict.kind == Verdict::Kind::Follow) {
+    if (reports_manual_work(peers_[verdict.primary], {}))
+      return unchanged("this server will be writable beside the primary");
     if (tls_.apply(login_) == login_) return join(peers_[verdict.primary]);
     return refusal("this server must become a standby, but its user may not read the TLS files",
                    "Move them to a directory such as /etc/postgresql, and correct rejoin.conf.");
@@ -207,14 +211,16 @@ Status Rejoin::on_timer() {
     print_peers();
     return refusal("could not query this server", "Check rejoin.conf and pg_hba.conf.");
   }
-  const auto upstream = addresses_in(primary_conninfo_in(server_.setting("primary_conninfo")));
-  const std::string reason =
-      reason_to_leave(*self, upstream.value_or(std::vector<Address>{}), peers_, verdict);
+  const auto upstream =
+      is_standby() ? local_upstream(login_, peers_, server_) : std::vector<Address>{};
+  const std::string reason = reason_to_leave(*self, upstream, peers_, verdict);
   if (!reason.empty()) return leave_alone(reason);
   if (!options_.dry_run) WEIR_TRY(attempts_.check_due());
   print_peers();
   if (verdict.kind != Verdict::Kind::Follow) return fail(verdict.why);
   if (already_streams(peers_[verdict.primary])) return in_order("this standby streams");
+  if (reports_manual_work(peers_[verdict.primary], upstream)) return {};
+  WEIR_TRY(check_free_space(server_.directory(), LocalData(server_).segment_size()));
   if (!options_.dry_run) WEIR_TRY(lock());
   request_ = {self->address, postmaster};
   return attempt(peers_[verdict.primary]);
@@ -233,6 +239,20 @@ bool Rejoin::is_request_withdrawn() const {
 Status Rejoin::leave_alone(std::string_view reason) const {
   if (!options_.quiet) say("{}; nothing is changed", reason);
   return {};
+}
+
+// An interrupted rejoin is always finished, and --primary is an operator's decision.
+bool Rejoin::reports_manual_work(const Peer& primary, const std::vector<Address>& upstream) {
+  if (workspace_.exists() || primary.is_chosen) return false;
+  const LocalData data(server_);
+  if (!data.readable()) return false; // only --full-copy gets this far
+  const auto compared = data.compare_with(Primary(tls_.apply(login_), primary));
+  const std::string sign =
+      sign_of_manual_work({data.kind(), compared.divergence, upstream}, peers_);
+  if (!sign.empty())
+    say("warning: {}, so it is left alone. To make it follow {}, run pgweir rejoin", sign,
+        primary.address.text());
+  return !sign.empty();
 }
 
 Status Rejoin::in_order(std::string_view reason) const {
@@ -324,7 +344,7 @@ Status Rejoin::inspect() {
             data.system_id(),
             data.history(),
             data.chosen_up_to(),
-            options_.mode == Mode::BeforeStart || options_.automatic,
+            options_.is_unattended(),
             data.checkpoint()};
   return {};
 }

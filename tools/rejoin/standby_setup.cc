@@ -51,9 +51,11 @@ Plan StandbySetup::make_plan() const {
   facts.has_unlogged_rows = loses_unlogged_rows();
   facts.divergence = Divergence::NoData;
   if (!data_) return choose_method(facts);
-  const auto [divergence, needed_from] = data_->compare_with(primary_.peer());
+  const auto [divergence, needed_from, is_verified] = data_->compare_with(primary_);
   facts.divergence = divergence;
-  if (divergence == Divergence::Unrelated) return choose_method(facts);
+  facts.may_be_restored = options_.is_unattended() && data_->ran_as_primary() && !is_verified;
+  if (divergence == Divergence::Unrelated || divergence == Divergence::Restored)
+    return choose_method(facts);
   if (divergence != Divergence::None) {
     say_once(fmt::format("this server diverged at {}, and {}", format_lsn(needed_from),
                          divergence == Divergence::NoCommits
@@ -123,7 +125,7 @@ void StandbySetup::print_plan(const Plan& plan) const {
 
 Status StandbySetup::check_old_wal(const Plan& plan) const {
   if (!data_) return {};
-  const OldWal wal(options_, server_, *data_, primary_.peer());
+  const OldWal wal(options_, server_, *data_, primary_.peer(), plan);
   if (options_.dry_run && !wal.unarchived().empty()) {
     const std::string obstacle = wal.archive_obstacle();
     if (obstacle.empty())
@@ -206,7 +208,7 @@ Status StandbySetup::carry_out(const Plan& plan) {
   const fs::path& directory = server_.directory();
   print_plan(plan);
   if (data_) {
-    const OldWal wal(options_, server_, *data_, primary_.peer());
+    const OldWal wal(options_, server_, *data_, primary_.peer(), plan);
     WEIR_TRY(wal.archive());
     if (plan.keep_wal) WEIR_TRY(wal.keep_diverged());
   }

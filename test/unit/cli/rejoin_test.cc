@@ -4,6 +4,7 @@
 #include "tools/rejoin/decision.h"
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/standby_names.h"
+#include "tools/rejoin/unattended.h"
 
 namespace weir::rejoin {
 namespace {
@@ -66,6 +67,28 @@ TEST(RejoinDecisionTest, TheTimerNeedsARequestForThePrimarysTimeline) {
   EXPECT_TRUE(leaves(with(&Peer::is_detached, writable(kFirst)), 2));
   EXPECT_TRUE(leaves(standby(kSecond), 2, {peers[1].address})) << "it cascades";
   EXPECT_FALSE(leaves(standby(kFirst), 2, {peers[1].address})) << "it was not re-pointed";
+}
+
+TEST(RejoinDecisionTest, OnlyTheStatesOfAFailureAreRepairedUnattended) {
+  using enum LocalState::Kind;
+  std::vector<Peer> peers{writable(kSecond), in(State::Unreachable), self(standby(kFirst))};
+  const Address primary = peers[0].address = {"db0", "5432"};
+  const Address failed = peers[1].address = {"db1", "5432"};
+  const Address own = peers[2].address = {"db2", "5432"};
+  const Address other{"db0", "1"};
+  const std::vector<std::pair<LocalState, bool>> cases{
+      {{Primary, Divergence::Commits}, true},
+      {{Standby, Divergence::None, {primary}}, true},
+      {{Standby, Divergence::Commits, {other, failed}}, true},
+      {{Primary, Divergence::Restored}, false},
+      {{Restore, Divergence::None, {primary}}, false},
+      {{Standby, Divergence::Restored, {primary}}, false},
+      {{Standby, Divergence::None}, false},
+      {{Standby, Divergence::None, {other}}, false},
+      {{Standby, Divergence::None, {own}}, false},
+  };
+  for (std::size_t row = 0; row < cases.size(); ++row)
+    EXPECT_EQ(sign_of_manual_work(cases[row].first, peers).empty(), cases[row].second) << row;
 }
 
 TEST(RejoinDecisionTest, TheTimersPausesDoubleUpToAnHour) {
@@ -228,6 +251,11 @@ TEST(RejoinDecisionTest, AnUnattendedPrimaryFollowsOnlyAMark) {
   EXPECT_EQ(choose_primary({Role::Standby, "42", kFirst}, {rejected}).kind, Refuse);
 }
 
+TEST(RejoinDecisionTest, ComparesTimelinesOnlyWithinOneCluster) {
+  EXPECT_EQ(choose_primary({}, {foreign(writable(kFirst)), standby(kSecond)}).kind, Kind::Follow);
+  EXPECT_EQ(choose_primary({}, {writable(kFirst), standby(kSecond)}).kind, Kind::Refuse);
+}
+
 TEST(RejoinDecisionTest, ChoosesTheMethod) {
   struct Case {
     MethodFacts facts;
@@ -247,6 +275,9 @@ TEST(RejoinDecisionTest, ChoosesTheMethod) {
       {{Divergence::None, true, "", false, Keep::Always}, Method::Follow, false},
       {{Divergence::None, true, "", false, Keep::Always, true}, Method::Follow, true},
       {{Divergence::Unrelated, true, ""}, Method::BaseBackup, true},
+      {{Divergence::Restored, true, ""}, Method::BaseBackup, true},
+      {{Divergence::None, false, "", false, Keep::IfUnique, false, true}, Method::BaseBackup, true},
+      {{Divergence::None, true, "", false, Keep::IfUnique, true, true}, Method::Follow, false},
       {{Divergence::NoData, true, "", false, Keep::Always}, Method::BaseBackup, false},
   };
   for (std::size_t row = 0; row < cases.size(); ++row) {
