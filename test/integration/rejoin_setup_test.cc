@@ -166,7 +166,7 @@ TEST_F(RejoinSetupTest, a_standby_is_removed_and_added_in_both_files) {
   expect_text(edit("add-node 127.0.0.1:" + port).out, {"Node 3 is 127.0.0.1"});
   expect_text(edit("add-node 127.0.0.1:" + port).out, {"already node 3"});
   const std::string checked = doctor(first);
-  expect_text(checked, {"ok       node 3: streams WAL", "node 3: pg_hba.conf admits"});
+  expect_text(checked, {"ok       node 3: streams WAL", "node 3: pg_rewind may not work"});
   EXPECT_FALSE(contains(checked, "rejoin.conf lists")) << checked;
 }
 
@@ -185,15 +185,15 @@ TEST_F(RejoinSetupTest, doctor_warns_about_each_missing_part) {
   cluster.wait_streaming();
   change("REVOKE EXECUTE ON FUNCTION pg_read_binary_file(text) FROM pgweir_rejoin");
   expect_text(doctor(first),
-              {"ok       node 1: pg_hba.conf admits", "ok       node 1: settings for pg_rewind",
-               "warning  node 2: pgweir_rejoin cannot log in",
-               "warning  node 2: pg_rewind may not work",
+              {"ok       node 1: settings for pg_rewind", "warning  node 2: pg_rewind may not work",
                "warning  node 2: max_replication_slots is too low",
                "warning  pgweir_rejoin may not use pg_rewind"});
 
+  EXPECT_FALSE(contains(doctor(first), "cannot log in")) << "only the database machines need to";
+
   first.add_file("rejoin.conf", "host=localhost,db1 user=pgweir_rejoin password=wrong");
-  expect_text(doctor(first), {"lists 2 servers, but the configuration has 3", "has a local address",
-                              "fix: correct the password in rejoin.conf"});
+  expect_text(doctor(first),
+              {"lists 2 servers, but the configuration has 3", "has a local address"});
   first.add_file("rejoin.conf", "password=two words");
   const std::string malformed = doctor(first);
   expect_text(malformed, {"is not a libpq connection string"});

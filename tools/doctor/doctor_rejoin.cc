@@ -64,14 +64,6 @@ void check_replication_room(int id, const SetupConnection& server, long nodes) {
                     row.at(1).value_or("")));
 }
 
-// Empty if the server admits the login. Without a password, a request for one is enough.
-std::string refusal_of(const std::string& conninfo, bool has_password) {
-  const BlockingConnection server(conninfo);
-  if (server.is_connected()) return {};
-  if (!has_password && PQconnectionNeedsPassword(server.get()) != 0) return {};
-  return server.brief_error();
-}
-
 } // namespace
 
 void DoctorRejoin::check_node(int id, const security::ServiceLogin& login,
@@ -81,7 +73,6 @@ void DoctorRejoin::check_node(int id, const security::ServiceLogin& login,
     if (stage_ == Stage::CheckingNodes) check_grants(login);
   }
   if (stage_ == Stage::Skipped) return;
-  check_logins(id, login);
   check_rewind_settings(id, server);
   check_replication_room(id, server, config::configured_nodes(config_));
 }
@@ -162,30 +153,6 @@ void DoctorRejoin::check_grants(security::ServiceLogin login) {
   DoctorReport::warn(
       fmt::format("{} may not use pg_rewind, so pgweir rejoin would copy all data", role()),
       fmt::format("in the database {}: {}", database(), rewind_grant_sql(double_quoted(role()))));
-}
-
-// Only a superuser can read pg_hba.conf, so the logins are tried from this machine.
-void DoctorRejoin::check_logins(int id, security::ServiceLogin login) {
-  login.user = role();
-  login.database = database();
-  const bool has_password = options_.contains("password");
-  login.password = has_password ? options_.at("password") : "";
-  const std::string conninfo = connector_.conninfo(login);
-  std::string refusal = refusal_of(conninfo, has_password);
-  if (refusal.empty()) refusal = refusal_of(conninfo + " replication=true", has_password);
-  if (refusal.empty())
-    return DoctorReport::ok(
-        fmt::format("node {}: pg_hba.conf admits {} from this machine", id, role()));
-  const std::string subject =
-      fmt::format("node {}: {} cannot log in from this machine: {}", id, role(), refusal);
-  if (refusal.find("password authentication failed") != std::string::npos)
-    return DoctorReport::warn(subject, "correct the password in rejoin.conf on all machines");
-  DoctorReport::warn(
-      subject,
-      fmt::format(
-          "add \"{}\" to that server's pg_hba.conf, and reload it. If a rule admits only the "
-          "database machines, run pgweir rejoin --dry-run on them to test it",
-          rejoin_hba_line(role(), database())));
 }
 
 } // namespace weir::tools

@@ -28,7 +28,6 @@ private:
   void read_file(const std::string& path);
   void check_listed_servers(const std::string& path) const;
   bool check_role(const SetupConnection& server) const;
-  void check_logins(int id, security::ServiceLogin login);
   void check_grants(security::ServiceLogin login);
   std::string role() const { return options_.at("user"); }
   std::string database() const { return options_.at("dbname"); }
