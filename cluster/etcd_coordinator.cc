@@ -58,6 +58,10 @@ bool EtcdCoordinator::has_quorum() const {
 
 std::string EtcdCoordinator::storage_obstacle() const {
   if (word_.findings.etcd_is_full) return "etcd is full; see SHOW WARNINGS";
+  if (const int member = word_.findings.restarted_member; member >= 0)
+    return fmt::format("member {} cannot vote until its earlier registration in etcd expires. If "
+                       "this lasts, two members have that pgpool_node_id",
+                       member);
   const bool is_own_full = mapping_.status().disk_space == shmem::DiskSpace::Full;
   const int member = is_own_full ? member_ : word_.findings.full_disk_member;
   return member < 0 ? ""

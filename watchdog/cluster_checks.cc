@@ -35,6 +35,7 @@ shmem::ClusterFindings ClusterChecks::look(bool vip_is_accounted_for, Monotonic 
   // A member whose etcd has failed for lack of space cannot update its record.
   found.low_disk_member = member_with_disk(cluster, settings.self, shmem::DiskSpace::Low);
   found.full_disk_member = member_with_disk(cluster, settings.self, shmem::DiskSpace::Full);
+  if (is_current && !cluster.restarted.empty()) found.restarted_member = *cluster.restarted.begin();
   return found;
 }
 

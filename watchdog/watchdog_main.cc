@@ -401,8 +401,8 @@ private:
     const auto news = [](const WatchdogWord& word) {
       return std::tuple(word.state, word.known, word.left, word.leader, word.leads_until_ms != 0,
                         word.serial, word.known_by_all, word.wish_answered, word.alone,
-                        word.pause_stamp, word.synchronous, word.has_address,
-                        word.other_is_overdue);
+                        word.pause_stamp, word.synchronous, word.has_address, word.other_is_overdue,
+                        word.findings.restarted_member);
     };
     const bool is_news = news(next) != news(published_) || next.drains != published_.drains;
     if (next.alone != published_.alone)

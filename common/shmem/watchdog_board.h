@@ -110,6 +110,7 @@ struct ClusterFindings {
   std::int32_t low_disk_member = -1; // another member; also if its disk is full
   std::int32_t full_disk_member = -1;
   FixedText<400> node_list_difference;
+  std::int32_t restarted_member = -1; // it cannot vote yet
 };
 
 // Writer: the watchdog.

@@ -135,6 +135,8 @@ ClusterState read_cluster(const Keys& keys, const RangeAnswer& answer, const Clu
       if (*id < keys.members) take_member(*id, one, old.member(*id), state);
     } else if (const auto gone = number_behind(one.key, keys.prefix + "left/")) {
       state.left.insert(*gone);
+    } else if (const auto waiting = number_behind(one.key, keys.prefix + "restarted/")) {
+      state.restarted.insert(*waiting);
     }
   }
   return state;

@@ -35,6 +35,7 @@ struct ClusterState {
   Revision released = 0;         // when the last leader has gone on purpose; 0: it has not
   std::map<int, Member> members; // those that are there, by id
   std::set<int> left;            // those that were stopped on purpose
+  std::set<int> restarted;       // see Keys::restarted()
   Agreed agreed;
   Revision agreed_modified = 0;   // 0: nothing was ever decided
   bool agreed_is_damaged = false; // then nobody decides anything

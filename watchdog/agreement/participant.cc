@@ -315,7 +315,11 @@ std::optional<Transaction> Participant::own_record() {
     say("watchdog: another member with pgpool_node_id " + std::to_string(settings_.self) +
         " is registered in etcd, possibly this one before a "
         "restart; waiting for its lease to expire");
-    return std::nullopt;
+    if (cluster_.restarted.contains(settings_.self)) return std::nullopt;
+    return Transaction{
+        {{settings_.keys.member(settings_.self), Compare::What::Modified, mine->modified}},
+        {{settings_.keys.restarted(settings_.self), "", lease_.id()}},
+        {}};
   }
   if (MemberRecord now = record(); record_text_.empty() || now != record_) {
     record_ = std::move(now);
@@ -325,6 +329,8 @@ std::optional<Transaction> Participant::own_record() {
   const std::string key = settings_.keys.member(settings_.self);
   Transaction transaction =
       put_if_unchanged({key, record_text_, lease_.id()}, mine != nullptr ? mine->modified : 0);
+  if (mine == nullptr)
+    transaction.deletes.push_back({settings_.keys.restarted(settings_.self), {}});
   if (cluster_.left.contains(settings_.self))
     transaction.deletes.push_back({settings_.keys.left(settings_.self), {}});
   return transaction;

@@ -226,6 +226,8 @@ struct Keys {
   std::string pause() const { return prefix + "pause"; }
   std::string synchronous() const { return prefix + "synchronous"; }
   std::string member(int id) const { return prefix + "members/" + std::to_string(id); }
+  // A member waits for its earlier registration to expire. Only the status uses this key.
+  std::string restarted(int id) const { return prefix + "restarted/" + std::to_string(id); }
   std::string left(int id) const { return prefix + "left/" + std::to_string(id); }
 };
 
