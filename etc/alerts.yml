@@ -173,3 +173,14 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "A changed parameter needs a restart. SHOW WARNINGS names it."}
+      # The codes that have no rule of their own.
+      - alert: PgweirCritical
+        expr: pgweir_warning{code=~"member_disk_full|primary_is_standby|primary_read_only|synchronous_mode"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "pgweir reports {{ $labels.code }}. SHOW WARNINGS has the cause and the remedy."}
+      - alert: PgweirWarning
+        expr: pgweir_warning{code=~"budget_disconnected|check_login_fails|check_query_fails|database_disabled|descriptor_limit|failover_paused|failover_risk|logical_slot|member_absent|member_disk_low|node_avoided|node_full|paused|replay_blocked|standby_refuses_login|statement_limited|work_dir_unwritable"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "pgweir reports {{ $labels.code }}. SHOW WARNINGS has the cause and the remedy."}

@@ -434,6 +434,8 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   }
   if (before.belief != health_.belief || before.finding != health_.finding)
     seen_.text.assign(evidence(health_, policy.rules, now_ms()));
+  seen_.refuses_check_user =
+      health_.finding == Finding::Good && last_fresh_ == shmem::Answer::BadCredentials;
   if (health_.finding == Finding::Good && health_.belief == shmem::Belief::Up) {
     if (last_fresh_ == shmem::Answer::BadCredentials || last_fresh_ == shmem::Answer::Error) {
       seen_.text.assign(fmt::format("{}: {}", answer_text(last_fresh_), last_text_));

@@ -127,8 +127,12 @@ void write_health(const Snapshot& now, MetricsWriter& out) {
     out.add(std::ranges::count(problems, urgency, &Problem::urgency),
             {{"level", std::string(urgency_name(urgency))}});
   out.family("warning", "1 while SHOW WARNINGS lists this code.");
-  for (std::size_t i = 0; i < now.warnings.size(); ++i)
-    out.add(!now.warnings.at(i).view().empty(), {{"code", std::string(findings::kList[i].code)}});
+  std::set<std::string_view> codes;
+  for (const findings::Definition& row : findings::kList) {
+    if (codes.insert(row.code).second)
+      out.add(std::ranges::count(problems, row.code, &Problem::code) > 0,
+              {{"code", std::string(row.code)}});
+  }
   out.family("login_failures_total", "Refused client logins.");
   for (std::size_t i = 0; i < kLoginFailureNames.size(); ++i)
     out.add(now.login_failures[i], {{"cause", std::string(kLoginFailureNames[i])}});

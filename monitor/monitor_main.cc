@@ -3,13 +3,12 @@
 #include <csignal>
 
 #include "common/base/log.h"
-#include "common/base/utf8.h"
 #include "common/config/log_settings.h"
 #include "common/security/reload.h"
 #include "common/security/reload_channel.h"
-#include "monitor/history.h"
 #include "monitor/http_server.h"
 #include "monitor/metrics.h"
+#include "monitor/observer.h"
 #include "monitor/statements_api.h"
 #include "monitor/status_api.h"
 #include "monitor/status_json.h"
@@ -24,14 +23,11 @@ namespace {
 class Monitor {
 public:
   explicit Monitor(process::RoleContext& context)
-      : context_(context), reader_(*context.mapping),
+      : context_(context), observer_(context),
         server_(loop_, std::bind_front(&Monitor::answer, this)) {}
 
   int run() {
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
-    etcd_certificates_ =
-        security::etcd_certificate_expiries(*context_.config, epoch_seconds(wall_now()));
-    read_certificates();
     if (context_.mapping->status().config_generation != context_.config_generation) reload();
     for (process::ListenSocket& socket : *context_.http_sockets)
       server_.listen(socket.fd.release());
@@ -48,26 +44,7 @@ private:
     context_.config = reloaded->config;
     context_.security = reloaded->security;
     log::configure(config::log_settings(*context_.config));
-    read_certificates();
-  }
-
-  // From the bytes that the parent has accepted: a renewed file counts only after a reload.
-  void read_certificates() {
-    auto inputs = context_.reloads->accepted_inputs();
-    if (!inputs)
-      return log::error("could not read the certificates' expiry dates: {}",
-                        inputs.error().one_line());
-    certificates_ = security::certificate_expiries(*context_.config, *context_.security, *inputs,
-                                                   epoch_seconds(wall_now()));
-    std::ranges::copy(etcd_certificates_, std::back_inserter(certificates_));
-    for (security::CertificateExpiry& one : certificates_) one.file = valid_utf8(one.file);
-  }
-
-  Snapshot snapshot() {
-    Snapshot now = reader_.read_all(*context_.config);
-    now.certificates.insert(now.certificates.begin(), certificates_.begin(), certificates_.end());
-    history_.add_to(now);
-    return now;
+    observer_.read_certificates();
   }
 
   // Merging the children's tables takes milliseconds, so all requests of one second share a report.
@@ -83,9 +60,7 @@ private:
     tick_.arm(std::chrono::seconds(1));
     ++context_.mapping->status().http_beat;
     statement_report_.reset();
-    Snapshot now = reader_.read_cluster(*context_.config);
-    now.waiting_clients = reader_.count_waiting_clients();
-    history_.record(std::move(now));
+    observer_.tick();
   }
 
   HttpReply answer(std::string_view host, std::string_view path, std::string_view accept) {
@@ -95,30 +70,28 @@ private:
       return {kForbidden, "this host name is not in http_allowed_hosts\n"};
     if (path == "/") return {HTTP_OK, std::string(status_page_html()), "text/html; charset=utf-8"};
     if (path == "/api/v1/status")
-      return {HTTP_OK, status_api(snapshot(), statements_api(statement_report(), config)),
+      return {HTTP_OK, status_api(observer_.details(), statements_api(statement_report(), config)),
               "application/json"};
-    if (path == "/status.json") return {HTTP_OK, status_json(snapshot()), "application/json"};
+    if (path == "/status.json")
+      return {HTTP_OK, status_json(observer_.details()), "application/json"};
     if (path == "/healthz") return {HTTP_OK, "ok\n"};
     if (path == "/readyz") {
-      const std::string reason(reader_.read_cluster(config).not_ready);
+      const std::string reason(observer_.summary().not_ready);
       return reason.empty() ? HttpReply{HTTP_OK, "ok\n"}
                             : HttpReply{HTTP_SERVUNAVAIL, reason + '\n'};
     }
     if (path != "/metrics") return {HTTP_NOTFOUND, "not found\n"};
     if (accept.find("application/openmetrics-text") != accept.npos)
-      return {HTTP_OK, metrics_text(snapshot(), MetricsFormat::OpenMetrics),
+      return {HTTP_OK, metrics_text(observer_.details(), MetricsFormat::OpenMetrics),
               "application/openmetrics-text; version=1.0.0; charset=utf-8"};
-    return {HTTP_OK, metrics_text(snapshot(), MetricsFormat::Prometheus),
+    return {HTTP_OK, metrics_text(observer_.details(), MetricsFormat::Prometheus),
             "text/plain; version=0.0.4; charset=utf-8"};
   }
 
   process::RoleContext& context_;
   EventLoop loop_;
-  SnapshotReader reader_;
-  History history_;
+  Observer observer_;
   std::optional<admin::StatementReport> statement_report_;
-  std::vector<security::CertificateExpiry> etcd_certificates_;
-  std::vector<security::CertificateExpiry> certificates_; // including those
   HttpServer server_;
   SignalEvent on_hup_;
   Timer tick_;

@@ -1,5 +1,7 @@
 #include "monitor/problems.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include "common/base/utf8.h"
@@ -56,12 +58,59 @@ void add_fenced(const Snapshot& now, const NodeState& node, Problems& out) {
   add<FencedUntilStreaming>(out, change);
 }
 
-void check_service(const Snapshot& now, Problems& out) {
-  if (!now.not_ready.empty()) add<NotReady>(out, now.not_ready);
+std::string nodes_text(const std::set<int>& nodes) {
+  return fmt::format("node{} {}", nodes.size() > 1 ? "s" : "", fmt::join(nodes, ", "));
+}
+
+// The primary runs, and has never answered at the configured address.
+bool is_primary_unreached(const Snapshot& now) {
+  const auto fits = [](const NodeState& node) {
+    return !node.primary && !node.former_primary && (!node.up() || node.streams);
+  };
+  return std::ranges::all_of(now.nodes, fits) && std::ranges::any_of(now.nodes, &NodeState::up);
+}
+
+// True if the configuration has the wrong primary. That explains the state of the failover and of
+// the other nodes, whose usual remedies would harm the real primary.
+bool check_configured_primary(const Snapshot& now, Problems& out) {
+  for (const NodeState& node : now.nodes) {
+    if (!node.flagged_standby || !node.primary) continue;
+    add<FlaggedStandby>(out, node.id);
+    out.back().node = node.id;
+    return true;
+  }
+  if (!is_primary_unreached(now)) return false;
+  std::vector<std::string> absent;
+  for (const NodeState& node : now.nodes) {
+    if (!node.up())
+      absent.push_back(fmt::format("node {} ({}) is {}{}", node.id, node.address, node.status,
+                                   reason_suffix(node.reason)));
+  }
+  if (absent.empty()) absent.emplace_back("it is not among the nodes");
+  add<PrimaryUnreached>(out, fmt::to_string(fmt::join(absent, "; ")));
+  return true;
+}
+
+void check_failover(const Snapshot& now, Problems& out) {
   if (!now.nodes.empty() && std::ranges::none_of(now.nodes, &NodeState::primary))
     add_no_primary(now, out);
-  if (now.failover_mode == "blocked" && std::ranges::none_of(now.nodes, &NodeState::in_transition))
-    add<FailoverBlocked>(out, reason_suffix(now.failover.obstacle.view()));
+  std::set<int> refusing;
+  std::string_view error;
+  for (const NodeState& node : now.nodes) {
+    if (node.check_login_error.empty()) continue;
+    refusing.insert(node.id);
+    error = node.check_login_error;
+  }
+  const bool is_blocked =
+      now.failover_mode == "blocked" && std::ranges::none_of(now.nodes, &NodeState::in_transition);
+  const bool all_refuse = !refusing.empty() && refusing.size() == now.nodes.size();
+  if (is_blocked && all_refuse)
+    return add<CheckLoginBlocksFailover>(out, nodes_text(refusing), error);
+  if (is_blocked) add<FailoverBlocked>(out, reason_suffix(now.failover.obstacle.view()));
+  if (!refusing.empty()) add<CheckLoginFails>(out, nodes_text(refusing), error);
+}
+
+void check_pauses(const Snapshot& now, Problems& out) {
   if (now.failover_mode == "paused") add<FailoverPaused>(out);
   for (const std::string& database : now.paused_databases)
     database.empty() ? add<AllPaused>(out) : add<DatabasePaused>(out, database);
@@ -69,7 +118,6 @@ void check_service(const Snapshot& now, Problems& out) {
 }
 
 void check_commits(const shmem::FailoverStatus& now, Problems& out) {
-  if (!now.lost_commits.view().empty()) add<CommitsLost>(out, now.lost_commits.view());
   if (!now.blocked_commits.view().empty()) add<CommitsBlocked>(out, now.blocked_commits.view());
   if (!now.synchronous_problem.view().empty())
     add<SynchronousModeFails>(out, now.synchronous_problem.view());
@@ -88,7 +136,8 @@ void check_node_state(const Snapshot& now, const NodeState& node, Problems& out)
   if (node.status == "unknown") return add<NodeUnchecked>(out, node.id, reason);
   if (node.status == "down" && !node.former_primary) return add<StandbyDown>(out, node.id, reason);
   if (node.status == "drained" || node.status == "detached")
-    return add<NodeWithdrawn>(out, node.id, node.status, reason);
+    return add<NodeWithdrawn>(out, node.id, node.status,
+                              node.reason == "it is detached" ? "" : reason);
   if (!node.up()) return add<NodeNotUp>(out, node.id, node.status, reason);
   if (node.replay_blocked) return add<ReplayBlocked>(out, node.id, reason);
   if (node.not_following && has_patroni) return add<NotFollowingUnderPatroni>(out, node.id, reason);
@@ -115,7 +164,9 @@ void check_lag(const Snapshot& now, const NodeState& node, Problems& out) {
   if (!loses_reads && seconds <= kMaxLagSeconds) return;
   const std::string lag = loses_reads && !by_time ? findings::wal_size_text(node.lag.bytes)
                                                   : fmt::format("{:.1f} s", seconds);
-  add<ReplicationLag>(out, node.id, lag, loses_reads ? " and gets no reads" : "");
+  add<ReplicationLag>(out, node.id, lag, loses_reads ? " and gets no reads" : "",
+                      node.replay_paused ? "Its replay is paused: see SHOW POOL_FAILOVER."
+                                         : "Check its load and its replication.");
 }
 
 void check_queries(const Snapshot& now, const NodeState& node, Problems& out) {
@@ -135,6 +186,7 @@ void check_queries(const Snapshot& now, const NodeState& node, Problems& out) {
 void check_node(const Snapshot& now, const NodeState& node, Problems& out) {
   const std::size_t first = out.size();
   check_node_state(now, node, out);
+  if (node.primary && now.primary_is_read_only) add<ReadOnlyPrimary>(out, node.id);
   check_lag(now, node, out);
   check_read_share(now, node, out);
   check_queries(now, node, out);
@@ -165,6 +217,8 @@ void check_clients(const Snapshot& now, Problems& out) {
   if (now.waiting_seconds >= kMaxWaitingSeconds) add<ClientsWaiting>(out, now.waiting_seconds);
   if (now.recent_login_failures > kMaxLoginFailures)
     add<LoginFailures>(out, now.recent_login_failures);
+  for (const auto& [name, pool] : now.refused_pools)
+    add<LoginRefused>(out, name.second, name.first, nodes_text(pool.nodes), pool.error);
 }
 
 void check_members(const Snapshot& now, Problems& out) {
@@ -176,6 +230,7 @@ void check_members(const Snapshot& now, Problems& out) {
 }
 
 void check_warnings(const Snapshot& now, Problems& out) {
+  if (!now.unwritable_work_dir.empty()) add<WorkDirUnwritable>(out, now.unwritable_work_dir);
   for (std::size_t i = 0; i < now.warnings.size(); ++i) {
     const std::string_view message = now.warnings.at(i).view();
     if (!message.empty()) out.push_back(problem_of(static_cast<findings::Kind>(i), message));
@@ -197,10 +252,17 @@ void check_certificates(const Snapshot& now, Problems& out) {
 
 std::vector<Problem> find_problems(const Snapshot& now) {
   Problems out;
-  check_commits(now.failover, out);
-  check_service(now, out);
+  if (!now.failover.lost_commits.view().empty())
+    add<CommitsLost>(out, now.failover.lost_commits.view());
+  const bool has_wrong_primary = check_configured_primary(now, out);
+  if (!has_wrong_primary) check_commits(now.failover, out);
+  if (!now.not_ready.empty()) add<NotReady>(out, now.not_ready);
+  if (!has_wrong_primary) check_failover(now, out);
+  check_pauses(now, out);
   check_statements(now, out);
-  for (const NodeState& node : now.nodes) check_node(now, node, out);
+  for (const NodeState& node : now.nodes) {
+    if (!has_wrong_primary) check_node(now, node, out);
+  }
   check_clients(now, out);
   check_members(now, out);
   check_warnings(now, out);

@@ -1,8 +1,10 @@
 #include "monitor/snapshot.h"
 
 #include <fmt/core.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <numeric>
 
 #include "common/admin/console_names.h"
@@ -12,6 +14,7 @@
 #include "common/base/utf8.h"
 #include "common/config/database_route.h"
 #include "common/config/effective.h"
+#include "common/config/tenants.h"
 #include "monitor/readiness.h"
 
 namespace weir::monitor {
@@ -97,6 +100,20 @@ bool is_second_primary(const shmem::NodeView& view, int id, const shmem::Observa
   return is_writable && view.primary >= 0 && id != view.primary && !node.usable();
 }
 
+// Only the comparison with a standby tells the server's setting from that of the check user.
+bool shows_read_only_primary(const shmem::NodeView& view, const shmem::Observation& seen,
+                             const shmem::Observation& primary) {
+  const bool is_comparable = seen.in_recovery == 1 && seen.replication.has_settings();
+  return is_comparable && !view.held && primary.replication.is_closed_for(seen.replication);
+}
+
+// pgweir creates a missing one itself.
+std::string unwritable_work_dir(const config::Config& config) {
+  const std::string path = config.resolve_path(config.work_dir);
+  const bool is_refused = ::access(path.c_str(), W_OK) != 0 && errno != ENOENT;
+  return is_refused && config::has_nodes(config) ? path : "";
+}
+
 void add_filling_statements(const shmem::UsageTable& table, std::vector<FillingStatement>& out) {
   constexpr std::int64_t kLifetimeMs = 5000;
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
@@ -116,6 +133,38 @@ void add_filling_statements(const shmem::UsageTable& table, std::vector<FillingS
       *same = std::move(next);
     }
   }
+}
+
+void add_refused_login(const shmem::ChildRow& child, Snapshot& out) {
+  shmem::RefusedLogin seen;
+  child.refused_login.read(seen);
+  for (const NodeState& node : out.nodes) {
+    if (!seen.nodes.test(static_cast<std::size_t>(node.id)) || !node.up() || node.primary) continue;
+    RefusedPool& pool =
+        out.refused_pools[{valid_utf8(seen.database.view()), valid_utf8(seen.user.view())}];
+    pool.nodes.insert(node.id);
+    pool.error = seen.error.view();
+  }
+}
+
+// Pgpool-II's samples for managed services turn both checks off, and name a role that does not
+// exist.
+bool needs_check_login(const config::Config& config) {
+  const bool has_user = !config.sr_check_user.empty() || !config.health_check_user.empty();
+  return has_user && (config.sr_check_period > 0 || config.health_check_period > 0);
+}
+
+void add_last_check(const config::Config& config, const shmem::Node& node,
+                    const shmem::Observation& seen, NodeState& state) {
+  state.failed_queries = seen.failed_queries;
+  state.tls_failed = seen.tls_failed;
+  if (!state.up()) return;
+  state.flagged_standby = node.always_primary && seen.is_known_standby();
+  state.streams = seen.streams;
+  const shmem::ReplicationFacts& facts = seen.replication;
+  state.replay_paused = facts.replay_paused && facts.can_replay() && !facts.has_recovery_target;
+  if (seen.refuses_check_user && needs_check_login(config))
+    state.check_login_error = seen.text.view();
 }
 
 ReplayWaits count_replay_waits(shmem::Mapping& mapping) {
@@ -189,13 +238,21 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.lag_limit_us = config.delay_threshold_by_time * 1000;
   for (int slot = 0; slot < mapping_.children(); ++slot)
     out.children += mapping_.child_row(slot).running() ? 1U : 0U;
-  add_nodes(out);
+  add_nodes(config, out);
+  for (int slot = 0; slot < mapping_.children(); ++slot) {
+    if (mapping_.child_row(slot).pid == 0) continue;
+    add_filling_statements(mapping_.usage(slot), out.filling_statements);
+    add_refused_login(mapping_.child_row(slot), out);
+  }
   mapping_.watchdog().watchdog.read(watchdog_);
   if (config.use_watchdog) add_members(config, watchdog_, out);
   status.failover.read(out.failover);
   out.failover_mode = admin::failover_mode_name(out.failover.mode);
   status.warnings.read(out.warnings);
+  out.unwritable_work_dir = unwritable_work_dir(config);
   add_budget(out);
+  out.has_budget = config::plans_budget(config) || config.connection_budget != "auto";
+  out.has_tenants = !config.settings.tenants.empty();
   add_pooler_state(config, mapping_, out);
   out.at_client_limit = is_at_client_limit(config, mapping_);
   add_descriptor_use(mapping_, out);
@@ -251,7 +308,7 @@ void SnapshotReader::add_budget(Snapshot& snapshot) {
   tenant_names_.release_unused();
 }
 
-void SnapshotReader::add_nodes(Snapshot& snapshot) {
+void SnapshotReader::add_nodes(const config::Config& config, Snapshot& snapshot) {
   mapping_.node_table().read(view_);
   shmem::Observation primary;
   if (view_.primary >= 0) mapping_.observations().read(view_.primary, primary);
@@ -282,11 +339,11 @@ void SnapshotReader::add_nodes(Snapshot& snapshot) {
     state.saturated = node.saturated;
     state.changed_at = node.changed_at;
     if (shmem::Observation seen; mapping_.observations().read(id, seen)) {
-      state.failed_queries = seen.failed_queries;
-      state.tls_failed = seen.tls_failed;
+      add_last_check(config, node, seen, state);
       if (seen.certificate_expires_at != 0)
         snapshot.certificates.push_back(
             {security::kNodeCertificate, state.address, seen.certificate_expires_at});
+      snapshot.primary_is_read_only |= shows_read_only_primary(view_, seen, primary);
       state.second_primary = is_second_primary(view_, id, seen, primary);
     }
     shmem::InactiveSlots slots;
@@ -310,8 +367,6 @@ void SnapshotReader::add_child(int slot, Snapshot& snapshot, DatabaseLabels::Use
       use->second.connected = true;
     return snapshot.pools[pool_names_.admit(row.database.view(), row.user.view())];
   };
-  if (mapping_.child_row(slot).pid != 0)
-    add_filling_statements(mapping_.usage(slot), snapshot.filling_statements);
   for (const shmem::SessionSlot& source : mapping_.used_session_rows(slot)) {
     shmem::SessionRow row;
     // Before its login, a client's names are unverified.

@@ -35,7 +35,11 @@ struct NodeState {
   std::int64_t failed_queries = 0; // optional queries of the health check
   bool not_following = false;
   bool replay_blocked = false;
-  bool second_primary = false; // it is writable, although another node is the primary
+  bool second_primary = false;   // it is writable, although another node is the primary
+  bool flagged_standby = false;  // it has the flag ALWAYS_PRIMARY, and is in recovery
+  bool streams = false;          // it is a standby with a WAL receiver
+  std::string check_login_error; // empty unless the server refuses the check user
+  bool replay_paused = false;    // by an operator
   bool fenced = false;
   bool former_primary = false; // its last known role
   bool unreachable = false;
@@ -73,6 +77,12 @@ struct FillingStatement {
   std::int32_t suggested_limit() const { return std::max(capacity / 4, 1); }
 };
 
+// A pool whose logins standbys refuse.
+struct RefusedPool {
+  std::set<int> nodes;
+  std::string error;
+};
+
 struct DatabaseState {
   shmem::TrafficSums traffic{};
   shmem::PinSums pins{};
@@ -108,10 +118,15 @@ struct Snapshot {
   std::map<std::pair<std::string, std::string>, PoolState> pools; // by database and user
   std::map<std::string, DatabaseState> databases;
   std::vector<FillingStatement> filling_statements;
+  std::map<std::pair<std::string, std::string>, RefusedPool> refused_pools; // by database and user
   std::vector<shmem::NodeBudget> budgets;
   std::map<std::pair<std::string, int>, TenantState> tenants; // by name and node
   std::string coordination;
-  std::vector<MemberState> members; // empty without use_watchdog
+  bool has_budget = false; // other than the default
+  bool has_tenants = false;
+  bool primary_is_read_only = false; // outside a switchover
+  std::string unwritable_work_dir;   // usually empty
+  std::vector<MemberState> members;  // empty without use_watchdog
   bool quorum = false;
   bool holds_vip = false;
   std::string_view failover_mode;
@@ -189,7 +204,7 @@ public:
   Snapshot read_all(const config::Config& config);
 
 private:
-  void add_nodes(Snapshot& snapshot);
+  void add_nodes(const config::Config& config, Snapshot& snapshot);
   void add_budget(Snapshot& snapshot);
   void add_child(int slot, Snapshot& snapshot, DatabaseLabels::Uses& uses);
   void add_databases(int slot, Snapshot& snapshot);

@@ -124,6 +124,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   if (config_->use_watchdog && has_address(config_->delegate_ip))
     context_.mapping->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now());
   context_.mapping->status().instance_id = secure_random_u64();
+  problems_.emplace(context_);
   token_renewer_.emplace(loop_, *context_.server_tokens, config_);
   context_.sockets = &sockets_.sockets();
   context_.pcp_sockets = &pcp_sockets_.sockets();
@@ -317,6 +318,7 @@ void Server::run_request(const shmem::NodeRequest& request, const cluster::Answe
 
 void Server::update_cluster() {
   cluster_->update();
+  problems_->follow_cluster(cluster_->nodes().view().epoch);
   inbox_.deliver();
 }
 
@@ -330,6 +332,7 @@ void Server::tick() {
   report_warnings();
   cluster_->tick();
   update_cluster();
+  problems_->tick();
   discovery_->tick(*config_, cluster_->nodes().view(), cluster_->nodes().observations(),
                    credentials_);
   connection_reporter_.look(*config_, *context_.mapping, cluster_->nodes().view());
@@ -349,6 +352,7 @@ void Server::report_warnings() {
 
 void Server::announce_ready() {
   if (ready_ || !supervisor_->ready()) return;
+  problems_->publish();
   if (const Status written = write_pid_file(pid_file(), getpid()); !written) {
     log::error("{}", written.error().one_line());
     if (ready_pipe_ >= 0) {
@@ -404,6 +408,7 @@ void Server::reloaded(Accepted accepted) {
   cluster_->nodes().expect_system(reloader_->discovered().system);
   cluster_->reloaded();
   report_warnings();
+  problems_->reloaded();
 }
 
 } // namespace weir::parent

@@ -16,6 +16,7 @@
 #include "parent/log_rotation.h"
 #include "parent/orphan_reaper.h"
 #include "parent/pooler_control.h"
+#include "parent/problem_publisher.h"
 #include "parent/reloader.h"
 #include "parent/request_inbox.h"
 #include "parent/shared_resources.h"
@@ -86,6 +87,7 @@ private:
   StatsLog stats_log_;
   FileWatcher files_;
   WarningReporter warnings_;
+  std::optional<ProblemPublisher> problems_;
   OrphanReaper orphans_;
   std::unique_ptr<Supervisor> supervisor_;
   LogRotation log_rotation_{[this] {

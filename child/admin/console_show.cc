@@ -7,7 +7,6 @@
 #include "common/admin/event_report.h"
 #include "common/admin/show_version.h"
 #include "common/admin/statement_advice.h"
-#include "common/base/findings.h"
 #include "common/base/utf8.h"
 #include "common/config/pgbouncer.h"
 
@@ -55,12 +54,16 @@ Rowset show_state(const shmem::PoolerState* state) {
            Row{"suspended", word(suspended)}}};
 }
 
-Rowset show_warnings(const shmem::Warnings* warnings) {
+Rowset show_warnings(const shmem::ProblemList* problems) {
   Rowset out{{{"level"}, {"code"}, {"message"}}, {}};
-  for (std::size_t i = 0; warnings != nullptr && i < warnings->size(); ++i) {
-    const findings::Definition& kind = findings::kList[i];
-    if (const std::string_view text = warnings->at(i).view(); !text.empty())
-      out.add(urgency_name(kind.urgency), kind.code, valid_utf8(text));
+  if (problems == nullptr) return out;
+  const std::size_t shown = std::min(problems->count, problems->rows.size());
+  for (std::size_t i = 0; i < shown; ++i) {
+    const shmem::ProblemList::Row& row = problems->rows.at(i);
+    std::string message = valid_utf8(row.message.view());
+    if (i + 1 == shown && shown < problems->count)
+      message += fmt::format(" ({} more problems are not shown.)", problems->count - shown);
+    out.add(row.level.view(), row.code.view(), message);
   }
   return out;
 }

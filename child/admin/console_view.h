@@ -32,10 +32,10 @@ struct ConsoleView {
   std::vector<ledger::Override> overrides;
   std::vector<DatabaseTraffic> traffic;
   shmem::EventTotals events;
-  StatementReport statements;                       // for SHOW STATEMENTS, ADVICE and GAIN
-  std::shared_ptr<const shmem::BudgetBoard> budget; // for SHOW BUDGET and SHOW TENANTS
-  std::shared_ptr<const shmem::Warnings> warnings;  // for SHOW WARNINGS
-  const shmem::PoolerState* pooler = nullptr;       // null: no command has set anything
+  StatementReport statements;                         // for SHOW STATEMENTS, ADVICE and GAIN
+  std::shared_ptr<const shmem::BudgetBoard> budget;   // for SHOW BUDGET and SHOW TENANTS
+  std::shared_ptr<const shmem::ProblemList> warnings; // for SHOW WARNINGS
+  const shmem::PoolerState* pooler = nullptr;         // null: no command has set anything
   // By the name with which they logged in. The users of the password file are listed too.
   std::map<std::string, std::int32_t> clients_by_user;
 };

@@ -179,8 +179,8 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     view.budget = board;
   }
   if (command_.show == admin::ConsoleShow::Warnings) {
-    const auto warnings = std::make_shared<shmem::Warnings>();
-    mapping.status().warnings.read(*warnings);
+    const auto warnings = std::make_shared<shmem::ProblemList>();
+    mapping.status().problems.read(*warnings);
     view.warnings = warnings;
   }
   if (shows_statements(command_.show) || command_.show == admin::ConsoleShow::StatementLimits) {

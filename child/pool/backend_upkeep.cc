@@ -278,6 +278,7 @@ void BackendCache::note_refusal(Group& group, const std::optional<auth::Secret>&
   if (failure.kind == LoginFailure::Kind::Saturated || services_.cluster.is_primary(node)) return;
   RefusalBackoff& refusal = group.refusal ? *group.refusal : group.refusal.emplace();
   const bool again = refusal.on_failure(services_.runtime.loop().now(), secret);
+  refusal.set_error(usual && failure.is_refusal() ? failure.error.message : "");
   // A client must learn of an outdated password, so that it can log in again.
   if (failure.error.sqlstate == sqlstate::kInvalidPassword) refusal.forget_secret();
   // What concerns the whole server health sees as well, and says so: here only if it does not.
@@ -295,15 +296,33 @@ void BackendCache::note_taken(Group& group) {
   if (!group.refusal) return;
   const auto [database, user, node] = group.key.name();
   if (group.refusal->logged())
-    log::print(log::Level::Log, about(group),
+    log::print(log::Level::Warning, about(group),
                "node {} accepts connections of user \"{}\" to database \"{}\" again", node, user,
                database);
   group.refusal.reset();
   services_.cluster.draw_readers_anew();
 }
 
+static shmem::RefusedLogin first_refused_login(const auto& groups, Monotonic now) {
+  shmem::RefusedLogin refused;
+  const DatabaseTarget* first = nullptr;
+  for (const auto& [key, group] : groups) {
+    const std::string_view error = group->refusal ? group->refusal->lasting_error(now) : "";
+    const bool is_other_pool = first != nullptr && key.target != *first;
+    if (error.empty() || is_other_pool) continue;
+    first = &key.target;
+    refused.nodes.set(static_cast<std::size_t>(key.node));
+    refused.database.assign(key.target.database);
+    refused.user.assign(key.target.user);
+    refused.error.assign(error);
+  }
+  return refused;
+}
+
 // Once a second.
 void BackendCache::ask_refusing(Monotonic now) {
+  const process::RoleContext& context = services_.runtime.context();
+  context.mapping->child_row(context.slot).refused_login.publish(first_refused_login(groups_, now));
   if (services_.runtime.draining()) return;
   for (auto& [key, group] : groups_) {
     const int node = key.node;

@@ -32,6 +32,14 @@ public:
   bool logged() const { return logged_; }
   void set_logged() { logged_ = true; }
 
+  // The server's reason for the last failure. Empty unless it has refused the user or database.
+  void set_error(std::string error) { error_ = std::move(error); }
+  // That reason, if a recent retry has failed too. The first failure may come from replication lag.
+  std::string_view lasting_error(Monotonic now) const {
+    const bool lasts = pause_ > kFirstPause && now < retry_at_ + kLongestPause;
+    return lasts ? std::string_view(error_) : std::string_view();
+  }
+
 private:
   static constexpr Milliseconds kFirstPause{5000};
   static constexpr Milliseconds kLongestPause{20000};
@@ -39,6 +47,7 @@ private:
   Monotonic retry_at_{};
   Milliseconds pause_{};
   std::optional<auth::Secret> secret_;
+  std::string error_;
   bool blocks_reads_ = false;
   bool logged_ = false;
 };

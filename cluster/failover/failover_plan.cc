@@ -369,6 +369,14 @@ FailoverPlan plan_failover(const shmem::NodeView& view,
                            const FailoverPolicy& policy) {
   if (view.primary >= 0) return nothing({});
   if (!view.has(facts.lost) || view.at(facts.lost).status == NodeStatus::Unused) {
+    const auto may_have_primary = [](const Observation& seen) {
+      return seen.belief != shmem::Belief::Up || seen.streams;
+    };
+    if (std::ranges::all_of(observations, may_have_primary) &&
+        std::ranges::any_of(observations, &Observation::streams))
+      return nothing(
+          "no primary has been seen since pgweir started, but the standbys are connected to one. "
+          "Check its backend_hostnameN and backend_portN, and the network to it");
     return nothing("no primary has been seen since pgweir started, so it is unknown which server "
                    "has the latest data. Start the primary, or run PROMOTE NODE");
   }

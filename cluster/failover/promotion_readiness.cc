@@ -55,6 +55,9 @@ std::string promotion_obstacle(const shmem::NodeView& view,
                                const std::vector<shmem::Observation>& seen,
                                const ReadinessFacts& facts, const FailoverPolicy& policy) {
   if (!view.has(facts.primary)) return "no primary has been seen; see reason in SHOW POOL_NODES";
+  if (view.at(facts.primary).always_primary &&
+      seen.at(static_cast<std::size_t>(facts.primary)).is_known_standby())
+    return fmt::format("node {} has the flag ALWAYS_PRIMARY, but is a standby", facts.primary);
   if (!view.at(facts.primary).allow_to_failover)
     return fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.primary);
   std::string obstacles;

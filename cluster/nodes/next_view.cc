@@ -205,6 +205,9 @@ struct ViewBuilder {
   std::string_view why_not_primary(int id, const std::vector<int>& candidates) const {
     const shmem::Node& node = view.at(id);
     const auto timeline = [&](int of) { return seen(of).timeline; };
+    if (view.primary >= 0 && view.at(view.primary).always_primary &&
+        seen(view.primary).is_known_standby())
+      return "it is writable, but a standby has the flag ALWAYS_PRIMARY: remove that flag";
     if (view.primary >= 0 && node.fenced() && timeline(id) < timeline(view.primary) &&
         seen(id).replication.is_closed_for(seen(view.primary).replication))
       return "it is the old primary, and is read-only: run \"pgweir rejoin\" on its machine";

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <atomic>
+#include <bitset>
 #include <chrono>
 #include <cstdint>
 
@@ -31,6 +32,14 @@ struct ClientList {
   std::array<FixedText<200>, 3> names{}; // of the first ones
 };
 
+// The first of a child's pools whose logins a standby keeps refusing.
+struct RefusedLogin {
+  std::bitset<kMaxNodes> nodes; // none: there is no such pool
+  FixedText<64> database;
+  FixedText<64> user;
+  FixedText<256> error;
+};
+
 struct ChildRow {
   std::atomic<std::int32_t> pid{0};
   std::atomic<ChildState> state{ChildState::Empty};
@@ -56,6 +65,7 @@ struct ChildRow {
   Published<ClientList> awaited;
   Published<ClientList> abandoned;
   std::atomic<std::uint64_t> work_epoch{0}; // of the node table by which these were counted
+  Published<RefusedLogin> refused_login;
   // The ServerStatus::config_generation that it has applied.
   std::atomic<std::uint64_t> config_generation{0};
   // The WatchdogBoard::vip_closes_at_ms for which it has closed all clients of the VIP.

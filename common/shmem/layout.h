@@ -80,6 +80,7 @@ struct ServerStatus {
   std::atomic<bool> has_managed_list{false};
   Published<FailoverStatus> failover;              // writer: the parent
   Published<Warnings> warnings;                    // writer: the parent
+  Published<ProblemList> problems;                 // writer: the parent
   std::atomic<DiskSpace> disk_space{};             // writer: the parent
   std::atomic<std::uint64_t> config_generation{0}; // grows with each reload that took effect
   // statements seen that may have changed what logins give: child/state/login_defaults.h

@@ -113,6 +113,7 @@ struct Observation {
   bool several_servers = false;            // its address leads to more than one server
   std::int64_t storage_wait_ms = 0;        // see health/storage_watch.h
   bool tls_failed = false;                 // for the last new connection
+  bool refuses_check_user = false;         // likewise, and `text` has the error
   bool forwarded = false;                  // these two: see ServerEndpoint
   bool balances = false;
   // The streaming standbys that new connections have found at its address, the latest first.
@@ -135,6 +136,9 @@ struct Observation {
     return {{started_at, system, in_recovery == 1 ? 0 : timeline, in_recovery == 1},
             forwarded,
             balances};
+  }
+  bool is_known_standby() const {
+    return (in_recovery >= 0 ? in_recovery : reported_in_recovery) == 1;
   }
   bool storage_stalled() const { return storage_wait_ms >= 8000; }
 };

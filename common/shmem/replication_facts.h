@@ -62,6 +62,8 @@ struct ReplicationFacts {
   bool is_closed_for(const ReplicationFacts& primary) const {
     return is_read_only && !primary.is_read_only;
   }
+  // False if the check has not read them, as with a wrong password.
+  bool has_settings() const { return replay_parameters.front() != 0; }
   bool all_commits_wait() const { return commits_wait && lazy_commits.view().empty(); }
   bool can_replay() const { return replay_obstacle.view().empty(); }
   bool may_be_promoted() const { return can_replay() && !is_delayed() && !has_recovery_target; }

@@ -1,4 +1,6 @@
 // Faults that no client notices yet appear in SHOW WARNINGS, the status, the metrics and doctor.
+#include <filesystem>
+
 #include "test/support/etcd_server.h"
 #include "test/support/node_fixture.h"
 #include "test/support/small_disk.h"
@@ -15,8 +17,8 @@ protected:
   }
   void expect_warning(const std::string& code, const std::string& text) const {
     expect_metric("warning{code=\"" + code + "\"} 1");
-    for (const std::string& shown :
-         {console("SHOW WARNINGS").text(), http_.get("/api/v1/status"), command("doctor").out})
+    expect_soon(text, [&] { return console("SHOW WARNINGS").text().find(text) != text.npos; });
+    for (const std::string& shown : {http_.get("/api/v1/status"), command("doctor").out})
       EXPECT_NE(shown.find(text), std::string::npos) << shown;
   }
   void expect_no_warning(const std::string& code) const {
@@ -59,6 +61,47 @@ TEST_F(WarningsTest, a_pending_restart) {
   weir_->set("num_init_children", "2");
   EXPECT_EQ(command("reload").out, "");
   expect_no_warning("restart_pending");
+}
+
+TEST_F(WarningsTest, an_outage_without_http_port) {
+  start({{"http_port", "0"}});
+  cluster_.kill_hard(0);
+  expect_soon("the problem", [&] {
+    return console("SHOW WARNINGS").text().find("no_primary") != std::string::npos;
+  });
+}
+
+TEST_F(WarningsTest, a_read_only_primary) {
+  start();
+  configure(0, "default_transaction_read_only", "on");
+  expect_warning("primary_read_only", "has default_transaction_read_only = on");
+  EXPECT_EQ(command("doctor").code, 1);
+  configure(0, "default_transaction_read_only", "off");
+  expect_no_warning("primary_read_only");
+}
+
+TEST_F(WarningsTest, a_work_dir_without_write_access) {
+  const ScopedFolder folder("state");
+  start({{"work_dir", "'" + folder.path() + "'"}});
+  std::filesystem::permissions(folder.path(), std::filesystem::perms{0500});
+  expect_warning("work_dir_unwritable", "a restart would forget");
+  std::filesystem::permissions(folder.path(), std::filesystem::perms{0700});
+  expect_no_warning("work_dir_unwritable");
+  weir_.reset();
+}
+
+TEST_F(WarningsTest, more_problems_than_fit) {
+  start();
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  for (int i = 10; i < 45; ++i) {
+    admin.must("DISABLE d" + std::to_string(i));
+    admin.must("PAUSE d" + std::to_string(i));
+  }
+  expect_soon("the last row counts the rest", [&] {
+    return admin.exec("SHOW WARNINGS").text().find("more problems are not shown") !=
+           std::string::npos;
+  });
+  EXPECT_EQ(admin.exec("SHOW WARNINGS").rows.size(), 64U);
 }
 
 TEST_F(WarningsTest, a_disk_that_fills) {
@@ -104,6 +147,21 @@ TEST_F(WarningsTest, a_node_that_only_one_member_has_is_reported_and_gets_no_swi
   const Answer refused = console("SWITCHOVER TO 2");
   EXPECT_FALSE(refused.ok());
   EXPECT_EQ(sql(2, "SELECT pg_is_in_recovery()"), "t") << refused.text();
+}
+
+// A second process with the same number waits as a member does that was killed and restarted.
+TEST_F(WarningsTest, a_member_that_cannot_vote_yet_blocks_promotion) {
+  const Settings settings = with_etcd({});
+  weir_ = start_member(0, settings);
+  auto earlier = start_member(1, settings);
+  expect_soon("it is registered", [&] {
+    return console("SHOW POOL_WATCHDOG").text().find("STANDBY") != std::string::npos;
+  });
+  expect_promotion("armed");
+  const auto restarted = start_member(1, settings);
+  expect_warning("failover_blocked", "member 1 cannot vote");
+  earlier.reset();
+  expect_promotion("armed");
 }
 
 TEST_F(WarningsTest, slow_a_vip_that_no_member_can_set) {

@@ -207,3 +207,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, code: restart_pending}
             exp_annotations: {summary: "A changed parameter needs a restart. SHOW WARNINGS names it."}
+  - interval: 1m
+    input_series:
+      - {series: 'pgweir_warning{code="primary_is_standby"}', values: 1x20}
+      - {series: 'pgweir_warning{code="paused"}', values: 1x20}
+      - {series: 'pgweir_warning{code="no_primary"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PgweirCritical",code="primary_is_standby"}', value: 1}
+          - {labels: '{alertname="PgweirWarning",code="paused"}', value: 1}

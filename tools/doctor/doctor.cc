@@ -210,7 +210,8 @@ private:
           fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
           "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
     if (primaries_.empty() && unreached_ == 0)
-      report_.problem("every node is a standby", "add the primary as a node, or promote a standby");
+      report_.problem("every node is a standby",
+                      "add the primary as a node. If it is lost, promote a standby");
     if (primaries_.size() == 1) failover_.conclude();
     if (primaries_.size() == 1 && !has_shared_address_ && config_.backend_discovery == "off" &&
         std::ssize(streaming_) > standbys_ + unreached_)
@@ -242,7 +243,7 @@ private:
     const bool has_positions = streams() && check_wal_position(id, *server, standby);
     if (has_positions && standby && monitors) check_wal_receiver(id, *server);
     if (streams()) check_cluster(id, *server);
-    if (streams()) failover_.check_weight(id, standby);
+    if (streams()) failover_.check_settings(id, standby);
     if (has_positions) {
       check_inactive_slots(config_, id, *server, standby);
       rejoin_.check_node(id, login, *server);
@@ -316,6 +317,12 @@ private:
     }
     if (*member == "t") {
       DoctorReport::ok(fmt::format("node {}: {} is a member of pg_monitor", id, user));
+    } else if (config_.synchronous_mode != "off") {
+      report_.problem(
+          fmt::format(
+              "node {}: {} is not a member of pg_monitor, so there is no synchronous standby and no failover",
+              id, user),
+          fmt::format("GRANT pg_monitor TO {};", double_quoted(user)));
     } else {
       DoctorReport::warn(
           fmt::format(
@@ -407,8 +414,10 @@ private:
   void check_wal_receiver(int id, const SetupConnection& standby) {
     const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
     if (!status) return DoctorReport::not_checked(id, "whether it streams WAL", status.error());
-    report_.check(*status == "streaming", fmt::format("node {}: streams WAL", id),
-                  "see primary_conninfo and the log of that standby, or run pgweir rejoin there");
+    report_.check(
+        *status == "streaming",
+        fmt::format("node {}: {} WAL", id, *status == "streaming" ? "streams" : "does not stream"),
+        "see primary_conninfo and the log of that standby, or run pgweir rejoin there");
   }
 
   void check_cluster(int id, const SetupConnection& server) {
@@ -416,7 +425,7 @@ private:
     if (!cluster) return DoctorReport::not_checked(id, "its system identifier", cluster.error());
     if (cluster_.empty()) cluster_ = *cluster;
     if (*cluster != cluster_)
-      report_.problem(fmt::format("node {}: belongs to the same cluster", id),
+      report_.problem(fmt::format("node {}: belongs to another cluster", id),
                       "correct its host and port, or rebuild it if the primary was upgraded");
   }
 

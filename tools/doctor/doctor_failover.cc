@@ -114,7 +114,9 @@ void DoctorFailover::check_mark(int id, const SetupConnection& server,
                   double_quoted(admin)));
 }
 
-void DoctorFailover::check_weight(int id, bool standby) const {
+void DoctorFailover::check_settings(int id, bool standby) const {
+  if (standby && config_.backends[static_cast<std::size_t>(id)].always_primary)
+    report_.add(findings::finding<findings::Kind::FlaggedStandby>(id));
   if (!config_.load_balance_mode || config_.backends[static_cast<std::size_t>(id)].weight > 0)
     return;
   if (standby)
@@ -147,7 +149,7 @@ void DoctorFailover::conclude() {
   if (const std::string slots = cluster::logical_slot_problem(layout_.primary); !slots.empty())
     DoctorReport::warn(slots);
   for (cluster::Replica& standby : layout_.replicas) {
-    if (standby.facts.replay_parameters.front() == 0) continue; // the query has failed
+    if (!standby.facts.has_settings()) continue;
     standby.facts.replay_obstacle.assign(
         health::parameter_obstacle(standby.facts, layout_.primary));
     standby.candidate = standby.candidate && standby.facts.can_replay();

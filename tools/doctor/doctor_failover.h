@@ -15,7 +15,7 @@ public:
   // `admin` is the role that changes the servers.
   void add_node(int id, const SetupConnection& server, bool standby, const std::string& admin);
   // Warns if node `id` gets no reads as a standby, now or after a change of primary.
-  void check_weight(int id, bool standby) const;
+  void check_settings(int id, bool standby) const;
   void check_database(const std::string& name, const SetupConnection& primary) const;
   // Call after the last node, if there is exactly one primary.
   void conclude();

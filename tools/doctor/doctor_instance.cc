@@ -37,9 +37,11 @@ void check_instance(const config::Config& config, DoctorReport& report) {
   if (warnings->rows.empty()) DoctorReport::ok("the running pgweir has no warnings");
   for (const auto& row : warnings->rows) {
     // doctor tests these itself, also while pgweir is stopped.
-    if (row.at(1).starts_with("disk_") || row.at(1) == "vip_unusable") continue;
+    constexpr std::array kOwnCodes{"disk_low",      "disk_full",    "vip_unusable",
+                                   "inactive_slot", "logical_slot", "failover_risk"};
+    if (std::ranges::count(kOwnCodes, row.at(1)) > 0) continue;
     row.at(0) == "critical"
-        ? report.problem(row.at(2), "see this code in the runbook: " + row.at(1))
+        ? report.problem(row.at(2), "see " + row.at(1) + " under \"Problems\" in doc/monitoring.md")
         : DoctorReport::warn(row.at(2));
   }
 }

@@ -112,8 +112,8 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   const auto board = std::make_shared<shmem::BudgetBoard>();
   board->node_count = board->tenant_count = 1;
   view_.budget = board;
-  const auto warnings = std::make_shared<shmem::Warnings>();
-  warnings->front().assign("The disk is full.");
+  const auto warnings = std::make_shared<shmem::ProblemList>();
+  warnings->count = 1;
   view_.warnings = warnings;
   view_.census.peers.push_back({1, 0, 0});
   view_.census.memory.push_back({1, 1});

@@ -1,6 +1,7 @@
 // The alert rules and the manual agree with findings.def.
 #include "common/base/findings.h"
 
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <map>
@@ -58,13 +59,23 @@ TEST(Findings, EachAlertBelongsToAFindingAndHasItsSeverity) {
   // These need Prometheus's history, or compare several proxies.
   Codes expected{"PgweirPrimaryChanged", "PgweirConnectionChurn", "PgweirInternalError",
                  "PgweirMixedVersions"};
+  std::map<std::string, Codes> shared_alerts;
   for (std::size_t i = 0; i < std::size(kList); ++i) {
     const findings::Definition& row = kList[i];
-    if (row.alert.empty()) continue;
+    if (row.alert.empty()) {
+      shared_alerts[row.urgency == Urgency::Critical ? "PgweirCritical" : "PgweirWarning"].emplace(
+          row.code);
+      continue;
+    }
     expected.emplace(row.alert);
     expect_in_rule(row.alert, fmt::format("{{severity: {}}}", urgency_name(row.urgency)));
     if (i < kWarnings)
       expect_in_rule(row.alert, fmt::format("pgweir_warning{{code=\"{}\"}} == 1", row.code));
+  }
+  for (const auto& [alert, codes] : shared_alerts) {
+    expected.insert(alert);
+    expect_in_rule(alert,
+                   fmt::format("pgweir_warning{{code=~\"{}\"}} == 1", fmt::join(codes, "|")));
   }
   Codes names;
   for (const auto& [name, text] : alert_rules()) names.insert(name);

@@ -148,7 +148,7 @@ const std::map<std::string, Rule>& rules() {
       {"parent",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
          "common/command", "common/security", "common/pgclient", "common/admin", "watchdog",
-         "cluster"},
+         "cluster", "monitor"},
         {"openssl/crypto.h", "libpq-fe.h", "event2/", "fmt/", "bsd/"}}},
       {"cli",
        {{"common/base", "common/config", "common/admin", "parser", "watchdog", "parent", "tools"},
