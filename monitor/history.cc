@@ -18,6 +18,12 @@ RecentQueries difference(RecentQueries later, const RecentQueries& earlier) {
   return later;
 }
 
+std::string status_event(const NodeState& node) {
+  if (node.fenced) return fmt::format("node {} is fenced", node.id);
+  return fmt::format("node {} is {}{}{}", node.id, node.status, node.reason.empty() ? "" : ": ",
+                     node.reason);
+}
+
 } // namespace
 
 History::Counters History::counters_of(const Snapshot& now) {
@@ -56,8 +62,7 @@ void History::record_changes(const Snapshot& now) {
     const auto before = std::ranges::find(last_.nodes, node.id, &NodeState::id);
     const bool known = before != last_.nodes.end();
     if (node.status != "unknown" && (!known || before->status != node.status))
-      add(fmt::format("node {} is {}{}{}", node.id, node.status, node.reason.empty() ? "" : ": ",
-                      node.reason));
+      add(status_event(node));
     if (node.primary && (!known || !before->primary))
       add(fmt::format("node {} is the primary", node.id));
   }

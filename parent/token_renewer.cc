@@ -19,7 +19,7 @@ void log_token_run(const shmem::ServerTokens::Job& job, const Result<std::string
     log::warning("server_password_command for user \"{}\" on {}:{} {}", user, host, port,
                  token.error().message);
   } else if (token && !job.last_problem.empty()) {
-    log::info("server_password_command for user \"{}\" on {}:{} works again", user, host, port);
+    log::warning("server_password_command for user \"{}\" on {}:{} works again", user, host, port);
   }
 }
 

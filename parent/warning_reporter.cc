@@ -130,7 +130,7 @@ void WarningReporter::look(const config::Config& config, shmem::Mapping& mapping
     const std::string_view text = now.at(i).view();
     const bool is_logged_by_reload = i == static_cast<std::size_t>(findings::Kind::RestartPending);
     if (text.empty() == last_.at(i).view().empty() || is_logged_by_reload) continue;
-    text.empty() ? log::info("the warning {} has ended", findings::kList[i].code)
+    text.empty() ? log::warning("the warning {} has ended", findings::kList[i].code)
                  : log::warning("{}", text);
   }
   mapping.status().warnings.publish(last_ = now);

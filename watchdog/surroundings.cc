@@ -81,7 +81,7 @@ void Surroundings::look_at_links() {
 void Surroundings::tell(bool before) {
   if (reached() == before) return;
   if (reached())
-    log::info("watchdog: the network checks of this member succeed again");
+    log::warning("watchdog: the network checks of this member succeed again");
   else
     log::warning("watchdog: {}",
                  linked_ ? "no host in trusted_servers responds; this member will not "

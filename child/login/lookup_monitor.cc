@@ -176,7 +176,7 @@ void LookupMonitor::end_round(const std::string& problem) {
   published.read(text);
   if (text.view().empty() && !problem.empty()) log::warning("clients cannot log in: {}", problem);
   if (!text.view().empty() && problem.empty())
-    log::info("auth_query works again, so clients can log in");
+    log::warning("auth_query works again, so clients can log in");
   text.assign(problem);
   published.publish(text);
 }

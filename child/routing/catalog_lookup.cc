@@ -453,7 +453,7 @@ void CatalogLookup::retry_service(Database& database, Monotonic now) {
                 if (!rows && rows.error().sqlstate == sqlstate::kInvalidCatalogName)
                   database.has_answered = false;
                 if (rows && std::exchange(database.failing, false))
-                  log::info("the catalog of database \"{}\" can be read again", database.name);
+                  log::warning("the catalog of database \"{}\" can be read again", database.name);
               });
 }
 

@@ -11,6 +11,9 @@
 namespace weir::cluster {
 
 void FailoverReporter::update() {
+  const int primary = cluster_.view().primary;
+  if (primary >= 0 && std::exchange(last_primary_, primary) != primary)
+    unsettled_at_ = monotonic_now();
   shmem::FailoverStatus now = status();
   follow_leader(now);
   add_risks(now);
@@ -20,14 +23,21 @@ void FailoverReporter::update() {
   const std::string text =
       fmt::format("automatic promotion is {}: {}", admin::failover_mode_name(now.mode),
                   admin::failover_detail(now));
-  // A start and a change of the primary always pass through this state.
-  constexpr std::chrono::seconds kStartup{10};
-  const bool is_settling = monotonic_now() - created_at_ < kStartup ||
-                           std::ranges::any_of(cluster_.view().nodes, &shmem::Node::in_transition);
-  const bool warns = blocked && !(is_settling && cluster_.view().primary >= 0);
+  const bool warns = blocked && !is_settling();
   const std::pair line(text, warns);
-  if (std::exchange(logged_, line) != line)
-    log::print(warns ? log::Level::Warning : log::Level::Log, {}, "{}", text);
+  if (std::exchange(logged_, line) == line) return;
+  log::Level level = log::Level::Log;
+  if (warns) level = blocked_.raise();
+  if (!blocked) level = blocked_.clear();
+  log::print(level, {}, "{}", text);
+}
+
+// After a start or a promotion, the failover is blocked until a standby follows.
+bool FailoverReporter::is_settling() const {
+  constexpr std::chrono::seconds kSettlingTime{10};
+  const shmem::NodeView& view = cluster_.view();
+  return view.primary >= 0 && (monotonic_now() - unsettled_at_ < kSettlingTime ||
+                               std::ranges::any_of(view.nodes, &shmem::Node::in_transition));
 }
 
 // Only the leader knows why its attempts to replace a lost primary have stopped.
@@ -53,16 +63,19 @@ void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
     commits_ = {};
     return;
   }
-  const ReplicationLayout layout = cluster_.layout();
+  ReplicationLayout layout = cluster_.layout();
+  for (Replica& standby : layout.replicas) standby.candidate &= standby.facts.has_settings();
   const std::string_view list = layout.primary.synchronous_list.view();
   cluster_.host.mapping.status().has_managed_list = !list.empty() && is_managed_list(list);
   const shmem::Observation seen = cluster_.nodes.observations().at(primary.index());
+  // Commits always wait while the standbys are re-pointed.
+  if (change_.state().step == ChangeStep::Repointing && is_settling()) commits_ = {};
   if (commits_.is_blocked(layout.primary, seen.asked_at_ms))
     status.blocked_commits.assign(blocked_commits_text(layout));
   if (seen.storage_stalled()) status.blocked_commits.assign(kStalledStorageText);
   status.slot_problem.assign(logical_slot_problem(layout.primary));
   // Patroni chooses the standby and sets the lists by its own rules.
-  if (!cluster_.managed_by_patroni()) {
+  if (!cluster_.managed_by_patroni() && layout.primary.has_settings()) {
     status.loss_cause.assign(data_loss_cause(layout, cluster_.proven_standbys()));
     if (layout.mode != SynchronousMode::Off && cluster_.synchronous.member_lacks_mode())
       status.loss_cause.assign("not every member has synchronous_mode");
@@ -89,7 +102,7 @@ void FailoverReporter::log_risks(const shmem::FailoverStatus& status) {
   warn_if_new(&shmem::FailoverStatus::hang_risk);
   warn_if_new(&shmem::FailoverStatus::losses);
   if (status.blocked_commits.view().empty() && !logged_risks_.blocked_commits.view().empty())
-    log::info("commits are no longer blocked");
+    log::warning("commits are no longer blocked");
   logged_risks_ = status;
 }
 

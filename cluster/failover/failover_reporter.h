@@ -8,6 +8,7 @@
 #include "cluster/failover/primary_change.h"
 #include "cluster/failover/promotion_readiness.h"
 #include "cluster/synchronous/synchronous_keeper.h"
+#include "common/base/log_alarm.h"
 
 namespace weir::cluster {
 
@@ -23,6 +24,7 @@ public:
 private:
   shmem::FailoverStatus status();
   std::string obstacle(bool by_command);
+  bool is_settling() const;
   void follow_leader(shmem::FailoverStatus& status);
   void add_risks(shmem::FailoverStatus& status);
   void log_risks(const shmem::FailoverStatus& status);
@@ -31,7 +33,9 @@ private:
   const PrimaryChange& change_;
   const SynchronousKeeper& keeper_;
   PromotionReadiness readiness_{cluster_};
-  const Monotonic created_at_ = monotonic_now();
+  Monotonic unsettled_at_ = monotonic_now(); // the start, or the last promotion
+  int last_primary_ = -1;
+  log::Alarm blocked_;
   std::pair<std::string, bool> logged_; // the text, and whether as a warning
   CommitWatch commits_;
   shmem::FailoverStatus logged_risks_;

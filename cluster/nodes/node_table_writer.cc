@@ -71,6 +71,15 @@ void explain_transition(shmem::NodeView& view, const std::vector<shmem::Observat
   }
 }
 
+// Completes "node N is". A fenced node is called so, whether its server answers or not.
+std::string state_text(const shmem::Node& node) {
+  constexpr std::string_view kSubject = "it is ";
+  const std::string_view reason = node.reason.view();
+  if (reason.starts_with("it is fenced")) return std::string(reason.substr(kSubject.size()));
+  const std::string state = node.fenced() ? "fenced" : lower(enum_name(node.status));
+  return reason.empty() ? state : fmt::format("{}: {}", state, reason);
+}
+
 } // namespace
 
 bool NodeTableWriter::update(const config::Config& config) {
@@ -180,13 +189,14 @@ void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& obse
   }
 }
 
-void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
-  if (view_.primary < 0 && old.primary < 0 && all_checked(view_) && !all_checked(old))
-    log::warning("there is no primary; see SHOW POOL_NODES");
-  if (view_.primary < 0 && old.primary >= 0 && !view_.at(old.primary).in_transition)
-    log::warning("there is no primary any more; see SHOW POOL_NODES");
+void NodeTableWriter::log_changes(const shmem::NodeView& old) {
+  const bool never_had_one = old.primary < 0 && all_checked(view_) && !all_checked(old);
+  const bool has_lost_it = old.primary >= 0 && !view_.at(old.primary).in_transition;
+  if (view_.primary < 0 && (never_had_one || has_lost_it))
+    log::print(no_primary_.raise(), {}, "there is no primary{}; see SHOW POOL_NODES",
+               has_lost_it ? " any more" : "");
   if (view_.primary >= 0 && view_.primary != old.primary)
-    log::info("node {} is the primary", view_.primary);
+    log::print(no_primary_.clear(), {}, "node {} is the primary", view_.primary);
   for (int id = 0; id < view_.count; ++id) {
     const shmem::Node& now = view_.at(id);
     const shmem::Node& before = old.at(id);
@@ -196,12 +206,18 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) const {
     const bool has_new_warning =
         (now.usable() || before.in_transition) && before.reason.view() != now.reason.view();
     if (before.status == now.status && !has_new_warning) continue;
+    // A rejoin stops and starts a fenced server, which is no news.
+    const bool was_logged = before.status != shmem::NodeStatus::Unknown;
+    if (was_logged && before.fenced() && now.reason.view().starts_with("it is fenced")) continue;
     const bool is_well = now.status == shmem::NodeStatus::Up && now.reason.view().empty();
-    const log::Level level = is_well || now.in_transition ? log::Level::Log : log::Level::Warning;
+    log::Alarm& alarm = node_alarms_.at(static_cast<std::size_t>(id));
+    log::Level level = log::Level::Log;
+    if (is_well)
+      level = alarm.clear();
+    else if (!now.in_transition)
+      level = alarm.raise();
     log::print(level, {.client = {}, .database = {}, .user = {}, .application = {}, .node = id},
-               "node {} ({}:{}) is {}{}{}", id, now.hostname.view(), now.port,
-               lower(enum_name(now.status)), now.reason.view().empty() ? "" : ": ",
-               now.reason.view());
+               "node {} ({}:{}) is {}", id, now.hostname.view(), now.port, state_text(now));
   }
 }
 
@@ -224,7 +240,8 @@ void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_vi
   const char* what = admin == shmem::NodeAdmin::Ready ? "attached"
                      : admin == shmem::NodeAdmin::Draining
                          ? "waiting to be detached and gets no new transactions"
-                         : "detached";
+                     : admin == shmem::NodeAdmin::Fenced ? "fenced"
+                                                         : "detached";
   log::info("node {} ({}:{}) is {}{}{}", node, it.hostname.view(), it.port, what,
             by.empty() ? "" : ", requested by ", by);
 }
@@ -233,6 +250,7 @@ void NodeTableWriter::set_drain(int node, shmem::Drain drain) {
   if (!view_.has(node)) return;
   const shmem::Drain before = std::exchange(view_.at(node).drain, drain);
   if (before != drain) admin_changed_ = true;
+  if (before.active() != drain.active()) view_.at(node).changed_at = epoch_seconds(wall_now());
   if (node == incumbent_.node && before.active() && !drain.active())
     incumbent_.may_be_upgraded = true;
 }

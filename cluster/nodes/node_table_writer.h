@@ -14,6 +14,7 @@
 #include "cluster/nodes/rival_primary.h"
 #include "cluster/nodes/standby_progress.h"
 #include "common/base/clock.h"
+#include "common/base/log_alarm.h"
 #include "common/config/config.h"
 #include "common/shmem/mapping.h"
 
@@ -73,9 +74,11 @@ private:
   void update_incumbent(const config::Config& config,
                         const std::vector<shmem::Observation>& observations);
   void note_primary(const shmem::Node& primary, const shmem::Observation& seen);
-  void log_changes(const shmem::NodeView& old) const;
+  void log_changes(const shmem::NodeView& old);
 
   shmem::Mapping& mapping_;
+  log::Alarm no_primary_;
+  std::array<log::Alarm, shmem::kMaxNodes> node_alarms_;
   shmem::NodeView view_;
   bool admin_changed_ = false;
   Timeline newest_;

@@ -1,4 +1,6 @@
 // What the status and the log say during a change of the primary.
+#include <sstream>
+
 #include "test/support/node_fixture.h"
 #include "test/support/provoked_events.h"
 
@@ -41,6 +43,31 @@ TEST_F(IncidentStatusTest, it_names_the_lost_primary_and_the_next_step) {
   ASSERT_TRUE(console("RESUME FAILOVER").ok());
   expect_status("is now the primary, and node 0");
   expect_status("sudo pgweir rejoin");
+}
+
+TEST_F(IncidentStatusTest, each_alarm_of_a_failover_and_a_repair_has_an_all_clear_at_its_level) {
+  for (int node = 0; node < kNodes; ++node) configure(node, "synchronous_commit", "on");
+  start({{"auto_promote", "on"}, {"synchronous_mode", "on"}, {"backend_promote_priority1", "2"}});
+  expect_metric("failover_armed 1");
+  cluster_.wait_replayed();
+  const std::size_t begin = weir_->log_size();
+  cluster_.kill_hard(0);
+  expect_logged("failover complete");
+  const int primary = sql(1, "SELECT pg_is_in_recovery()") == "f" ? 1 : 2;
+  cluster_.rebuild(0, primary);
+  const auto has_warned = [&](const std::string& text) {
+    std::istringstream lines(weir_->log().substr(begin));
+    for (std::string line; std::getline(lines, line);) {
+      if (line.find("WARNING") != line.npos && line.find(text) != line.npos) return true;
+    }
+    return false;
+  };
+  expect_soon("the node's all-clear",
+              [&] { return has_warned(std::to_string(cluster_.port(0)) + ") is up"); });
+  EXPECT_TRUE(has_warned("node " + std::to_string(primary) + " is the primary"));
+  EXPECT_FALSE(has_warned("commits are blocked"));
+  EXPECT_FALSE(weir_->logged("it is fenced"));
+  EXPECT_FALSE(weir_->logged("is detached, requested"));
 }
 
 TEST_F(IncidentStatusTest, the_replication_state_needs_no_configured_name) {

@@ -204,7 +204,12 @@ void Pgweir::start(const std::vector<std::string>& options) {
   // Asking whether a node answers starts a server process, so the log is read first.
   const auto await = [this](int node, const std::string& line) {
     // Earlier releases write "is Up".
-    const auto is_logged = [&] { return lower(log()).find(line) != std::string::npos; };
+    const auto is_logged = [&] {
+      const std::string text = lower(log());
+      const std::string fenced = ":" + std::to_string(cluster_.port(node)) + ") is fenced";
+      return text.find(line) != text.npos ||
+             (line.ends_with("up") && text.find(fenced) != text.npos);
+    };
     if (!wait_until(is_logged, std::chrono::milliseconds(50)) && cluster_.answers(node))
       expect_soon("the log has: " + line, is_logged);
   };

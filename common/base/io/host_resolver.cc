@@ -114,7 +114,7 @@ void HostResolver::answered(const std::string& host, const Result<Addresses>& fo
                    entry.addresses.empty() ? "" : "; its last addresses stay in use");
     return;
   }
-  if (was_failing) log::info("host name \"{}\" resolves again", host);
+  if (was_failing) log::warning("host name \"{}\" resolves again", host);
   // Only the second such answer in a row is accepted.
   entry.lacked_family = !entry.lacked_family && lacks_family(entry.addresses, *found);
   if (entry.lacked_family) {
