@@ -47,6 +47,8 @@ json::object node_object(const NodeState& node) {
           {"reason", text_or_null(node.reason)},
           {"primary", node.primary},
           {"former_primary", node.former_primary},
+          {"fenced", node.fenced},
+          {"changed_epoch_seconds", known_or_null(node.changed_at != 0, node.changed_at)},
           {"weight", node.weight},
           {"connections", node.connections},
           {"lag_bytes", known_or_null(has_lag && node.lag.bytes >= 0, node.lag.bytes)},
@@ -111,6 +113,8 @@ json::object budget_object(const Snapshot& now) {
                         {"demand_connections", entry.second.demand}};
   };
   return {{"coordination", now.coordination.empty() ? "none" : now.coordination},
+          {"configured", now.has_budget},
+          {"has_tenants", now.has_tenants},
           {"nodes", std::move(nodes)},
           {"tenants", objects_of(now.tenants, tenant_object)}};
 }

@@ -32,6 +32,8 @@ TEST_F(StatusPageTest, the_page_follows_a_failover) {
   EXPECT_TRUE(has(before, R"(id="health" class="ok")")) << before;
   EXPECT_TRUE(has(before, R"(<article class="advice">)") && has(before, ">pgweir console"));
   EXPECT_FALSE(has(before, "pg_sleep") || has(before, "&lt;i&gt;y"));
+  EXPECT_LT(before.find(">up for "), before.find(R"(<article class="advice">)"));
+  EXPECT_FALSE(has(before, ">Granted here<")) << "no budget or tenant is configured";
   EXPECT_FALSE(has(before, "undefined<") || has(before, "NaN")) << before;
   weir.set("http_statement_text", "on");
   weir.reload();
@@ -47,6 +49,7 @@ TEST_F(StatusPageTest, the_page_follows_a_failover) {
               has(after, "Node 0 accepts writes, but is not the primary"));
   EXPECT_TRUE(has(after, "&lt;i&gt;y") && !has(after, "a secret")) << after;
   EXPECT_TRUE(has(after, "Node 1: primary") && has(after, "Node 0: former primary")) << after;
+  EXPECT_TRUE(has(after, ">fenced for "));
 
   cluster.kill_hard(0);
   cluster.kill_hard(1);
