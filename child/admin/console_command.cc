@@ -370,11 +370,14 @@ std::string_view show_name(ConsoleShow show) {
 
 std::string console_help() {
   std::string text = "\n";
-  for (const Show& show : kShows) {
-    std::string name(show.name);
+  const auto add_show = [&text](std::string name, std::string_view help) {
     for (char& c : name) c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
-    text += fmt::format("\tSHOW {}: {}\n", name, show.help);
-  }
+    text += fmt::format("\tSHOW {}: {}\n", name, help);
+  };
+  for (const Show& show : kShows) add_show(std::string(show.name), show.help);
+#define COMMAND(enumerator, name, help) add_show(name, help);
+#include "child/admin/commands.def"
+#undef COMMAND
   text +=
       "\tPAUSE [db] [TIMEOUT seconds]\n\tRESUME [db]\n\tDISABLE db\n\tENABLE db\n\tRECONNECT [db]\n\tWAIT_CLOSE [db]\n";
   text += "\tKILL [db]\n\tKILL_CLIENT id\n\tSUSPEND\n\tRELOAD\n\tSET parameter = value\n";

@@ -131,8 +131,8 @@ TEST(ParseConsole, every_show_has_its_name_and_help) {
     ASSERT_TRUE(command) << show_name(show);
     EXPECT_EQ(command->show, show);
   }
-  for (const char* line :
-       {"\tSHOW POOLS: ", "\tSHOW STATS_TOTALS: ", "\tSET POOL user.database = "})
+  for (const char* line : {"\tSHOW POOLS: ", "\tSHOW POOL_NODES: ", "\tSHOW STATS_TOTALS: ",
+                           "\tSET POOL user.database = "})
     EXPECT_NE(help.find(line), std::string::npos) << line;
 }
 
