@@ -450,7 +450,9 @@ void WalSampler::report_outage(std::int64_t now) {
   const std::int64_t since = silence_.outage_since();
   const bool matters = since != 0 && now - since >= kIdleSamplePeriod && !primary_is_unreadable_ &&
                        positions_.requests().barrier_us() > horizons_.last_primary_sample_us();
-  if (!matters || std::exchange(reported_outage_, since) == since) return;
+  // If it only refuses the sampler, as when it is full, reads run there. on_failure() logs why.
+  const bool serves_clients = view_.primary >= 0 && view_.at(view_.primary).usable();
+  if (!matters || serves_clients || std::exchange(reported_outage_, since) == since) return;
   if (horizons_.unmet_outage_condition().empty())
     return log::info("the primary does not respond; causal reads continue, because "
                      "the synchronous standbys have every acknowledged commit");

@@ -30,7 +30,9 @@ Result<StoredUser> read_auth_query(const Result<QueryRows>& rows, const std::str
     return fail(
         make_error(sqlstate::kInternalError,
                    fmt::format("expected at most 1 row from auth_query, not {}", rows->size())));
-  if (rows->empty()) return unknown("auth_query did not return the user");
+  if (rows->empty())
+    return unknown(
+        "auth_query did not return the user. The lookup that pgweir init installs leaves out superusers and pgweir's own roles");
   const auto& row = rows->front();
   if (row.size() != 2)
     return fail(make_error(sqlstate::kInternalError,

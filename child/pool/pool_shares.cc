@@ -221,6 +221,7 @@ std::uint64_t PoolShares::find_culprit(std::uint64_t statement,
 }
 
 void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage) {
+  if (usage.capacity <= 0) return; // a limit blocks the pool, and not the statement
   if (now() - group.share.reported_at < kRefreshPeriod) return;
   group.share.reported_at = now();
   shmem::PoolFiller filler;

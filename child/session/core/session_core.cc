@@ -88,6 +88,9 @@ std::pair<std::optional<Error>, Monotonic> SessionCore::check_timers(Monotonic n
   if (over != TimeOver::NotifyWaiting) return {std::move(error), next};
   if (attempt.behind().any() && phase != ClientState::AwaitBackend)
     error.message = "waiting for the primary, or for a standby to catch up (causal_reads)";
+  else if (phase == ClientState::AwaitPrimary && !client.standby_only &&
+           client.servers->writer() < 0)
+    error.message = "waiting for a primary, because none is available";
   output.notice(error);
   return {std::nullopt, next};
 }

@@ -196,6 +196,9 @@ Error RecoveryPart::on_timeout(Error error) {
     return error;
   }
   error.sqlstate = sqlstate::kStatementCompletionUnknown;
+  // The second sentence of time_error()'s detail would say the opposite.
+  if (const std::size_t end = error.detail.rfind("\". "); end != std::string::npos)
+    error.detail.resize(end + 2);
   error.hint = "The request was not canceled, because of synchronous_mode, and may still commit.";
   return error;
 }
