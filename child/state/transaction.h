@@ -80,7 +80,11 @@ public:
     status_ = status;
     ties_.confirm();
     if (status == 'I') enter(Phase::Idle);
-    if (status != 'I' && node_ < 0) open_on(node, primary);
+    if (status != 'I' && node_ < 0) {
+      open_on(node, primary);
+      // Only this reply has shown that the standby was promoted, so its cursors are the primary's.
+      if (primary && ties_.node() == node) ties_.clear();
+    }
     has_unread_locals_ = status == 'T' && on_standby() && !locals_.empty();
     if (!has_unread_locals_) locals_.clear();
     return state_.on_ready(status, failed);

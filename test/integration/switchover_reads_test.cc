@@ -59,11 +59,14 @@ TEST_F(SwitchoverReadsTest, reports_finish_where_they_run) {
 
 TEST_F(SwitchoverReadsTest, a_report_can_begin_on_the_target_before_its_promotion_is_noticed) {
   start({{"backend_weight2", "0"},
+         {"pool_mode", "session"}, // each client keeps a connection from before the promotion
          {"causal_reads", "off"},
          {"failover_command", "'sleep 3'"},
          {"log_min_messages", "info"}});
   Connection client(weir_->conninfo());
+  Connection exporter(weir_->conninfo());
   ASSERT_TRUE(weir_->reaches_standby(client, kCount));
+  ASSERT_TRUE(weir_->reaches_standby(exporter, kCount));
   Connection admin(weir_->conninfo("app", "pgweir"));
   const Pending switchover(admin, "SWITCHOVER TO 1");
   expect_logged("promoting the standby");
@@ -72,10 +75,13 @@ TEST_F(SwitchoverReadsTest, a_report_can_begin_on_the_target_before_its_promotio
   cluster_.promote(1);
   client.must("BEGIN READ ONLY");
   EXPECT_EQ(client.value(kCount), "0");
+  exporter.must(std::string("BEGIN READ ONLY; DECLARE export CURSOR FOR ") + kCount);
   ::kill(health, SIGCONT);
   EXPECT_TRUE(switchover.answer().ok());
   EXPECT_EQ(client.value(kCount), "0");
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  EXPECT_EQ(exporter.value("FETCH export"), "0");
+  EXPECT_EQ(exporter.exec("COMMIT").tag, "COMMIT");
 }
 
 TEST_F(SwitchoverReadsTest, a_select_that_writes_is_awaited_while_reads_continue) {
