@@ -42,6 +42,11 @@ def process_file(pid, name):
         return ""
 
 
+def is_dead(pid):
+    """A killed process keeps its sockets open until it is a zombie."""
+    return process_file(pid, "stat").rpartition(") ")[2][:1] in ("", "Z", "X")
+
+
 def wait_for_exit(pids):
     wait_for("processes to exit",
              lambda: not any(process_file(pid, "stat") for pid in pids))
@@ -80,8 +85,7 @@ class Server:
                    if "logger" not in process_file(pid, "cmdline")]
         send_signal(victims, signal.SIGSTOP)
         send_signal(victims, signal.SIGKILL)
-        wait_for("the server to die", lambda: not any(
-            process_file(pid, "cmdline") for pid in victims))
+        wait_for("the server to die", lambda: all(map(is_dead, victims)))
         return pids
 
     def crash(self, pid):
