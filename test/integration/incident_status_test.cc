@@ -25,6 +25,11 @@ TEST_F(IncidentStatusTest, a_switchover_raises_no_false_warning) {
   EXPECT_FALSE(status_has("second_primary"));
   for (const char* text : {"it is writable", "data is stale"})
     EXPECT_FALSE(weir_->logged(text)) << text;
+  const auto doctor = [&] {
+    return run({.argv = {weir_->binary(), "-f", weir_->config_file(), "doctor"}}).out;
+  };
+  EXPECT_EQ(doctor().find("all writable"), std::string::npos) << doctor();
+  EXPECT_NE(doctor().find("node 0 is fenced, because another node"), std::string::npos) << doctor();
 
   configure(0, "default_transaction_read_only", "off");
   expect_status("second_primary");
@@ -43,6 +48,8 @@ TEST_F(IncidentStatusTest, it_names_the_lost_primary_and_the_next_step) {
   ASSERT_TRUE(console("RESUME FAILOVER").ok());
   expect_status("is now the primary, and node 0");
   expect_status("sudo pgweir rejoin");
+  const Output doctor = run({.argv = {weir_->binary(), "-f", weir_->config_file(), "doctor"}});
+  EXPECT_EQ(doctor.out.find("start the server"), std::string::npos) << doctor.out;
 }
 
 TEST_F(IncidentStatusTest, each_alarm_of_a_failover_and_a_repair_has_an_all_clear_at_its_level) {

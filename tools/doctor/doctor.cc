@@ -222,10 +222,22 @@ private:
           streaming_.size(), fmt::join(streaming_, ", "), standbys_ + unreached_));
   }
 
+  // It may have rejoined while pgweir was stopped.
+  bool needs_rejoin(int id, const security::ServiceLogin& login) {
+    if (!is_replaced_primary(config_, id)) return false;
+    if (!connector_.resolve(login.address)) return true;
+    const SetupConnection server(connector_.conninfo(login));
+    return !server.ok() || !server.is_standby().value_or(false);
+  }
+
   void check_node(int id) {
     ++unreached_;
     const auto login = login_to(id, security::ServiceRole::Monitor);
     if (!has_check_role(id, login)) return check_node_without_role(id, login);
+    if (needs_rejoin(id, login))
+      return report_.problem(
+          fmt::format("node {} is fenced, because another node has replaced it as the primary", id),
+          "run sudo pgweir rejoin on its machine, unless Patroni manages it. If you only start it, it may accept writes");
     const auto server = logins_.connect(node_label(id), login);
     if (!server) return;
     if (const std::int64_t end = security::server_certificate_end(server->get()); end != 0)

@@ -1,5 +1,6 @@
 #include "tools/doctor/doctor_instance.h"
 
+#include "cluster/status_file.h"
 #include "common/base/findings.h"
 #include "parent/warning_reporter.h"
 #include "tools/console_client/console.h"
@@ -23,6 +24,15 @@ void check_inactive_slots(const config::Config& config, int id, const SetupConne
   }
 }
 
+bool is_replaced_primary(const config::Config& config, int id) {
+  const std::string text =
+      cluster::StatusFile(config.resolve_path(config.work_dir) + "/pgpool_status").read();
+  const config::BackendConfig& node = config.backends.at(static_cast<std::size_t>(id));
+  const auto primary = cluster::last_primary_in(text);
+  return primary && primary->server != fmt::format("{}:{}", node.hostname, node.port) &&
+         std::ranges::count(cluster::fenced_in(text, config.backends), id) > 0;
+}
+
 void check_instance(const config::Config& config, DoctorReport& report) {
   if (const auto disk = parent::StateDisk::of(config)) {
     const auto shortage = disk->shortage();
@@ -35,14 +45,16 @@ void check_instance(const config::Config& config, DoctorReport& report) {
     return;
   }
   if (warnings->rows.empty()) DoctorReport::ok("the running pgweir has no warnings");
+  const bool has_own_problems = report.problems() > 0;
   for (const auto& row : warnings->rows) {
     // doctor tests these itself, also while pgweir is stopped.
     constexpr std::array kOwnCodes{"disk_low",      "disk_full",    "vip_unusable",
                                    "inactive_slot", "logical_slot", "failover_risk"};
     if (std::ranges::count(kOwnCodes, row.at(1)) > 0) continue;
-    row.at(0) == "critical"
-        ? report.problem(row.at(2), "see " + row.at(1) + " under \"Problems\" in doc/monitoring.md")
-        : DoctorReport::warn(row.at(2));
+    const std::string fix = has_own_problems
+                                ? "begin with the problems above, which may cause this one"
+                                : "see " + row.at(1) + " under \"Problems\" in doc/monitoring.md";
+    row.at(0) == "critical" ? report.problem(row.at(2), fix) : DoctorReport::warn(row.at(2));
   }
 }
 
