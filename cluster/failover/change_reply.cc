@@ -34,7 +34,7 @@ std::string failed_switchover_reply(const FailedChange& failed) {
   std::string stays = fmt::format("node {} stays the primary.", state.primary);
   if (failed.target_fenced)
     stays += fmt::format(
-        " Node {} is detached: it may have been promoted, and must be rebuilt as a standby.",
+        " Node {} is fenced: it may have been promoted, and must be rebuilt as a standby.",
         state.target);
   if (state.failure == ChangeFailure::TargetLost)
     return fmt::format("node {} failed during the switchover: {}", state.target, stays);
@@ -68,7 +68,7 @@ std::string failure_reply(const FailedChange& failed) {
 std::string switchover_reply(const ChangeState& state, std::chrono::duration<double> held,
                              bool has_follow_command) {
   return fmt::format("node {} is the primary; writes waited for {:.2f} s. Node {} "
-                     "is detached, and must be rebuilt as a standby: {}",
+                     "is fenced, and must be rebuilt as a standby: {}",
                      state.primary, held.count(), state.replaced,
                      has_follow_command ? "follow_primary_command runs for it now"
                                         : "run \"pgweir rejoin\" on its machine");

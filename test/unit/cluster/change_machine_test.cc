@@ -298,7 +298,7 @@ TEST(ChangeMachine, a_target_that_was_told_to_promote_is_fenced_when_the_switcho
   EXPECT_FALSE(run.state.holds_clients());
   EXPECT_TRUE(failure_reply({run.state, "", {}, 8s, true})
                   .starts_with("node 1 did not become the primary in time: node 0 stays the "
-                               "primary. Node 1 is detached"));
+                               "primary. Node 1 is fenced"));
 
   run = command_at(ChangeKind::Switchover, Following);
   run.step(after(8s));
