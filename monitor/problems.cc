@@ -12,6 +12,11 @@ namespace {
 using Problems = std::vector<Problem>;
 using enum findings::Kind;
 
+constexpr std::string_view kCheckLoginFix =
+    "Correct the check user's password, its database or the server's pg_hba.conf, and reload.";
+constexpr std::string_view kTlsFix =
+    "Correct the server's TLS settings, or server_tls_sslmode and its files, and reload.";
+
 Problem problem_of(findings::Kind kind, std::string_view message) {
   const findings::Definition& row = findings::kList[static_cast<std::size_t>(kind)];
   return {row.urgency, row.code, valid_utf8(message)};
@@ -96,18 +101,20 @@ void check_failover(const Snapshot& now, Problems& out) {
     add_no_primary(now, out);
   std::set<int> refusing;
   std::string_view error;
+  std::string_view fix;
   for (const NodeState& node : now.nodes) {
     if (node.check_login_error.empty()) continue;
     refusing.insert(node.id);
     error = node.check_login_error;
+    fix = node.tls_failed ? kTlsFix : kCheckLoginFix;
   }
   const bool is_blocked =
       now.failover_mode == "blocked" && std::ranges::none_of(now.nodes, &NodeState::in_transition);
   const bool all_refuse = !refusing.empty() && refusing.size() == now.nodes.size();
   if (is_blocked && all_refuse)
-    return add<CheckLoginBlocksFailover>(out, nodes_text(refusing), error);
+    return add<CheckLoginBlocksFailover>(out, nodes_text(refusing), error, fix);
   if (is_blocked) add<FailoverBlocked>(out, reason_suffix(now.failover.obstacle.view()));
-  if (!refusing.empty()) add<CheckLoginFails>(out, nodes_text(refusing), error);
+  if (!refusing.empty()) add<CheckLoginFails>(out, nodes_text(refusing), error, fix);
 }
 
 void check_pauses(const Snapshot& now, Problems& out) {
@@ -123,6 +130,7 @@ void check_commits(const shmem::FailoverStatus& now, Problems& out) {
     add<SynchronousModeFails>(out, now.synchronous_problem.view());
   if (!now.slot_problem.view().empty()) add<LogicalSlot>(out, now.slot_problem.view());
   if (!now.hang_risk.view().empty()) add<FailoverRisk>(out, now.hang_risk.view());
+  if (!now.missing_rights.view().empty()) add<MissingRights>(out, now.missing_rights.view());
 }
 
 // Reports one problem at most, because each of these states explains the later ones.
@@ -135,6 +143,7 @@ void check_node_state(const Snapshot& now, const NodeState& node, Problems& out)
   if (node.fenced) return add_fenced(now, node, out);
   if (node.status == "unknown") return add<NodeUnchecked>(out, node.id, reason);
   if (node.status == "down" && !node.former_primary) return add<StandbyDown>(out, node.id, reason);
+  if (node.status == "drained" && node.primary) return add<PrimaryDrained>(out, node.id);
   if (node.status == "drained" || node.status == "detached")
     return add<NodeWithdrawn>(out, node.id, node.status,
                               node.reason == "it is detached" ? "" : reason);
@@ -155,8 +164,8 @@ void check_read_share(const Snapshot& now, const NodeState& node, Problems& out)
 }
 
 void check_lag(const Snapshot& now, const NodeState& node, Problems& out) {
-  if (node.lag.measured_at == 0) return;
-  const bool by_time = now.lag_limit_us > 0; // overrides the limit in bytes
+  if (node.lag.measured_at == 0 || node.not_following) return; // that problem explains its lag
+  const bool by_time = now.lag_limit_us > 0;                   // overrides the limit in bytes
   const bool loses_reads = by_time
                                ? node.lag.microseconds > now.lag_limit_us
                                : now.lag_limit_bytes > 0 && node.lag.bytes > now.lag_limit_bytes;

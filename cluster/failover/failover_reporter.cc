@@ -87,23 +87,23 @@ void FailoverReporter::add_risks(shmem::FailoverStatus& status) {
       status.hang_risk.assign(risks.hang);
     status.losses.assign(fmt::format("{}", fmt::join(risks.losses, "; ")));
   }
-  log_risks(status);
+  log_risks(status, layout.primary.has_settings());
 }
 
-void FailoverReporter::log_risks(const shmem::FailoverStatus& status) {
-  const auto warn_if_new = [&](auto field) {
-    if (status.*field != logged_risks_.*field && !(status.*field).view().empty())
-      log::warning("{}", (status.*field).view());
+void FailoverReporter::log_risks(const shmem::FailoverStatus& status, bool knows_settings) {
+  const auto log_change = [&](auto field, std::string_view all_clear) {
+    if (std::exchange(logged_risks_.*field, status.*field) == status.*field) return;
+    const std::string_view text = (status.*field).view();
+    if (!text.empty() || !all_clear.empty()) log::warning("{}", text.empty() ? all_clear : text);
   };
-  warn_if_new(&shmem::FailoverStatus::lost_commits);
-  warn_if_new(&shmem::FailoverStatus::blocked_commits);
-  warn_if_new(&shmem::FailoverStatus::synchronous_problem);
-  warn_if_new(&shmem::FailoverStatus::slot_problem);
-  warn_if_new(&shmem::FailoverStatus::hang_risk);
-  warn_if_new(&shmem::FailoverStatus::losses);
-  if (status.blocked_commits.view().empty() && !logged_risks_.blocked_commits.view().empty())
-    log::warning("commits are no longer blocked");
-  logged_risks_ = status;
+  using Status = shmem::FailoverStatus;
+  log_change(&Status::lost_commits, "");
+  log_change(&Status::blocked_commits, "commits are no longer blocked");
+  log_change(&Status::synchronous_problem, "synchronous_mode works again");
+  log_change(&Status::slot_problem, "the problem of the logical replication slots has ended");
+  if (!knows_settings) return;
+  log_change(&Status::hang_risk, "a promotion would no longer block commits");
+  log_change(&Status::losses, "the earlier warning about a change of primary no longer applies");
 }
 
 // The configured mode, unless a promotion could not happen now.
@@ -118,6 +118,7 @@ shmem::FailoverStatus FailoverReporter::status() {
   }
   status.obstacle.assign(obstacle(status.mode == Command));
   if (!status.obstacle.view().empty()) status.mode = Blocked;
+  status.missing_rights.assign(readiness_.missing_rights());
   if (status.mode != Blocked && cluster_.view().primary < 0)
     status.progress.assign(change_.progress());
   return status;

@@ -27,7 +27,7 @@ private:
   bool is_settling() const;
   void follow_leader(shmem::FailoverStatus& status);
   void add_risks(shmem::FailoverStatus& status);
-  void log_risks(const shmem::FailoverStatus& status);
+  void log_risks(const shmem::FailoverStatus& status, bool knows_settings);
 
   ClusterContext& cluster_;
   const PrimaryChange& change_;

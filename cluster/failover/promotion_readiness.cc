@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "cluster/failover/rights.h"
 #include "cluster/failover/standby_report.h"
 
 namespace weir::cluster {
@@ -121,14 +122,30 @@ void PromotionReadiness::check_privilege(int node) {
              "'pg_catalog.pg_promote(boolean, integer)', 'EXECUTE')",
              kRehearsalLimit, [this, node, user = login.user](const Result<SqlRows>& rows) {
                if (!rows) return finish(node, "cannot be queried: " + rows.error().one_line());
-               finish(node, rows->empty()
-                                ? fmt::format("does not let \"{}\" call pg_promote()", user)
-                                : "");
+               if (!rows->empty()) return check_other_rights(node);
+               finish(node, fmt::format("does not let \"{}\" call pg_promote()", user));
              });
 }
 
-void PromotionReadiness::finish(int node, std::string error) {
+// The promotion itself needs none of them, so a failure of this query is no obstacle.
+void PromotionReadiness::check_other_rights(int node) {
+  rehearsals_.at(node).query->ask(
+      rights_query(), kRehearsalLimit, [this, node](const Result<SqlRows>& rows) {
+        const auto rights = rows ? rights_in(*rows) : std::nullopt;
+        finish(node, {}, rights ? cluster::missing_rights(*rights) : "");
+      });
+}
+
+std::string PromotionReadiness::missing_rights() const {
+  for (const auto& [node, rehearsal] : rehearsals_) {
+    if (!rehearsal.missing_rights.empty()) return rehearsal.missing_rights;
+  }
+  return {};
+}
+
+void PromotionReadiness::finish(int node, std::string error, std::string missing_rights) {
   Rehearsal& rehearsal = rehearsals_.at(node);
+  rehearsal.missing_rights = std::move(missing_rights);
   rehearsal.due_ms = monotonic_milliseconds(monotonic_now()) +
                      (error.empty() ? kRehearsalPeriodMs : kRehearsalRetryMs);
   facts_.errors.erase(node);

@@ -27,13 +27,15 @@ std::string promotion_obstacle(const shmem::NodeView& view,
                                const ReadinessFacts& facts, const FailoverPolicy& policy);
 
 // Rehearses a promotion on each standby every few seconds: the logins, the guard's query and the
-// privilege for pg_promote(). A changed password goes unnoticed on the health check's connection.
+// privileges. A changed password goes unnoticed on the health check's connection.
 class PromotionReadiness {
 public:
   explicit PromotionReadiness(const ClusterContext& cluster) : cluster_(cluster) {}
 
   // Call about once a second. Returns promotion_obstacle(). `by_command`: a script promotes.
   std::string look(int primary, bool by_command);
+  // See cluster::missing_rights(). A standby could be promoted without them, but not followed.
+  std::string missing_rights() const;
   // The configuration has changed.
   void rehearse_soon() { rehearsals_.clear(); }
 
@@ -42,10 +44,12 @@ private:
     std::unique_ptr<ServerQuery> query;
     std::int64_t due_ms = 0;
     shmem::Answer last_check = shmem::Answer::None;
+    std::string missing_rights;
   };
   void rehearse(int node, bool by_command);
   void check_privilege(int node);
-  void finish(int node, std::string error);
+  void check_other_rights(int node);
+  void finish(int node, std::string error, std::string missing_rights = {});
 
   const ClusterContext& cluster_;
   std::map<int, Rehearsal> rehearsals_;

@@ -181,8 +181,8 @@ std::string blocked_commits_text(const ReplicationLayout& layout) {
       "run ALTER SYSTEM SET synchronous_standby_names = '' on the primary and reload it";
   if (layout.mode == SynchronousMode::Strict) alternative = "set synchronous_mode = on";
   if (layout.mode == SynchronousMode::On)
-    alternative =
-        "wait for synchronous_mode to release them, which needs the primary to be attached";
+    alternative = "wait for synchronous_mode to release them, unless it reports a problem or the "
+                  "primary is detached";
   return fmt::format(
       "commits are blocked: they wait for a synchronous standby (synchronous_standby_names is '{}'). Start or rejoin a {}standby, or {}",
       layout.primary.synchronous_list.view(), layout.mode == SynchronousMode::Off ? "listed " : "",

@@ -40,9 +40,10 @@ std::string failover_data_loss(const shmem::FailoverStatus& status) {
 
 Rowset show_failover(const shmem::FailoverStatus& status) {
   std::string warnings;
-  for (const std::string_view text : {status.lost_commits.view(), status.blocked_commits.view(),
-                                      status.synchronous_problem.view(), status.slot_problem.view(),
-                                      status.hang_risk.view(), status.losses.view()}) {
+  for (const std::string_view text :
+       {status.lost_commits.view(), status.blocked_commits.view(),
+        status.synchronous_problem.view(), status.slot_problem.view(), status.hang_risk.view(),
+        status.missing_rights.view(), status.losses.view()}) {
     if (!text.empty()) warnings += (warnings.empty() ? "" : "; ") + valid_utf8(text);
   }
   return {{{"automatic_promotion"}, {"detail"}, {"data_loss"}, {"warnings"}},

@@ -62,9 +62,10 @@ struct FailoverStatus {
   FixedText<800> blocked_commits;
   FixedText<400> synchronous_problem;
   FixedText<800> slot_problem;
-  FixedText<800> hang_risk; // after a promotion
-  FixedText<1200> losses;   // other things that would not survive it
-  FixedText<160> progress;  // of a failover that has no obstacle
+  FixedText<800> hang_risk;      // after a promotion
+  FixedText<600> missing_rights; // with which a promotion would not be completed
+  FixedText<1200> losses;        // other things that would not survive it
+  FixedText<160> progress;       // of a failover that has no obstacle
 };
 
 struct ServerStatus {

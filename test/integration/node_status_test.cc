@@ -80,7 +80,8 @@ TEST_F(NodeStatusTest, armed_means_that_a_promotion_could_happen_now) {
   EXPECT_TRUE(http_.replies("/status.json", "call pg_promote()"));
   expect_logged("automatic promotion is blocked: no standby can be promoted");
   sql(0, "GRANT EXECUTE ON FUNCTION pg_promote TO weir_check");
-  expect_promotion("armed");
+  expect_promotion("armed", "GRANT EXECUTE ON FUNCTION pg_reload_conf()");
+  expect_metric("warning{code=\"failover_risk\"} 1");
 
   // The health check's open connections survive this.
   sql(0, "ALTER ROLE weir_check NOLOGIN");

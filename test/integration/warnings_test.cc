@@ -80,6 +80,14 @@ TEST_F(WarningsTest, a_read_only_primary) {
   expect_no_warning("primary_read_only");
 }
 
+TEST_F(WarningsTest, a_paused_replay_has_an_all_clear) {
+  start();
+  sql(1, "SELECT pg_wal_replay_pause()");
+  expect_logged("replay is paused on node 1");
+  sql(1, "SELECT pg_wal_replay_resume()");
+  expect_logged("no longer applies");
+}
+
 TEST_F(WarningsTest, a_work_dir_without_write_access) {
   const ScopedFolder folder("state");
   start({{"work_dir", "'" + folder.path() + "'"}});

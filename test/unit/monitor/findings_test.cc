@@ -121,12 +121,13 @@ TEST(Findings, AProblemHasItsNodeItsCauseAndItsFix) {
   std::string shown;
   for (const Problem& one : find_problems(now))
     shown += fmt::format("{} {} {}\n", one.code, one.node, one.message);
-  EXPECT_EQ(shown,
-            "disk_full -1 Cut \uFFFD\n"
-            "node_not_up 2 Node 2 is drained. To use it again, run ATTACH NODE 2.\n"
-            "inactive_slot 2 Node 2: replication slot \"old\" is inactive and retains 1 kB of WAL. "
-            "Start its standby or subscriber. If that is gone, run on this node: "
-            "SELECT pg_drop_replication_slot('old');\n");
+  EXPECT_EQ(
+      shown,
+      "disk_full -1 Cut \uFFFD\n"
+      "node_not_up 2 Node 2 is the primary and is drained, so writes wait. To use it again, run ATTACH NODE 2.\n"
+      "inactive_slot 2 Node 2: replication slot \"old\" is inactive and retains 1 kB of WAL. "
+      "Start its standby or subscriber. If that is gone, run on this node: "
+      "SELECT pg_drop_replication_slot('old');\n");
 }
 
 } // namespace
