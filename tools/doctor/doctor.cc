@@ -2,46 +2,30 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
 #include <set>
 
 #include "cluster/failover/rights.h"
 #include "common/base/findings.h"
-#include "common/base/io/inet_address.h"
 #include "common/base/sqlstate.h"
 #include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
-#include "common/process/descriptors.h"
 #include "common/security/certificate_expiry.h"
 #include "health/check_queries.h"
 #include "parent/connection_report.h"
 #include "parent/failover_warnings.h"
-#include "parent/listen_sockets.h"
-#include "parent/log_rotation.h"
-#include "parent/pid_file.h"
 #include "parser/pg_version.h"
-#include "tools/deploy/member_certificate.h"
 #include "tools/doctor/doctor_advice.h"
 #include "tools/doctor/doctor_catalog.h"
 #include "tools/doctor/doctor_failover.h"
 #include "tools/doctor/doctor_instance.h"
 #include "tools/doctor/doctor_logins.h"
+#include "tools/doctor/doctor_machine.h"
 #include "tools/doctor/doctor_rejoin.h"
 #include "tools/setup_connection.h"
-#include "watchdog/settings.h"
 
 namespace weir::tools {
 namespace {
-
-bool has_program(const std::string& name) {
-  return std::ranges::any_of(
-      std::array{"/usr/bin/", "/usr/sbin/", "/usr/local/bin/", "/sbin/"},
-      [&](const char* dir) { return ::access((dir + name).c_str(), X_OK) == 0; });
-}
 
 // Leaves out base backups and logical replication.
 constexpr const char* kStreamingStandbys =
@@ -62,8 +46,7 @@ public:
       : config_(*accepted.config), credentials_{accepted.security, accepted.libpq_tls} {}
 
   int run() {
-    check_machine();
-    if (config_.use_watchdog) check_watchdog();
+    check_machine(config_, report_);
     for (const std::string& text : credentials_.settings->warnings) warn(text);
     check_certificate_names();
     check_certificate_files();
@@ -116,82 +99,6 @@ private:
       if (one.needs_renewal(now_) && expiring_.insert(one.file).second)
         DoctorReport::warn(one.warning(now_), std::string(one.fix()));
     }
-  }
-
-  // pgweir creates some directories itself, so the parent of those may do.
-  void check_directory(const char* purpose, const std::filesystem::path& path, bool created) {
-    std::filesystem::path tested = path;
-    while (created && ::access(tested.c_str(), F_OK) != 0 && tested != tested.root_path())
-      tested = tested.parent_path();
-    report_.check(
-        ::access((tested / ".").c_str(), W_OK) == 0,
-        fmt::format("write access to {} ({})", path.string(), purpose),
-        fmt::format("install -d -o pgweir {}, with the user that runs pgweir", path.string()));
-  }
-
-  void check_machine() {
-    if (::geteuid() == 0) warn("root can access any file; run doctor as the user that runs pgweir");
-    const std::filesystem::path pid_file = config_.resolve_path(config_.pid_file_name);
-    if (!config_.pid_file_name.empty())
-      check_directory("pid_file_name", pid_file.parent_path(), false);
-    check_directory("work_dir", config_.resolve_path(config_.work_dir),
-                    !config_.sources.contains("work_dir"));
-    for (const std::string& directory : config_.unix_socket_directories)
-      check_directory("unix_socket_directories", directory, false);
-    for (const std::string& directory : config_.pcp_socket_dir)
-      check_directory("pcp_socket_dir", directory, false);
-    if (const std::string directory = parent::log_directory(config_); !directory.empty())
-      check_directory("log files", directory, config_.logging_collector);
-    if (parent::running_pid(pid_file, false) == 0) check_ports();
-    const std::int64_t limit = process::raise_descriptor_limit();
-    const std::string shortage =
-        process::descriptor_warning(limit, config_.num_init_children, config_.max_client_conn,
-                                    process::connections_per_client(config_));
-    report_.check(shortage.empty(), fmt::format("open-file limit {}", limit), shortage);
-  }
-
-  void check_ports() {
-    config::Config tcp = config_;
-    tcp.unix_socket_directories = tcp.pcp_socket_dir = {};
-    parent::ListenSockets sockets;
-    Status opened = sockets.open(tcp);
-    if (opened) opened = sockets.open_pcp(tcp);
-    if (opened) opened = sockets.open_http(tcp);
-    const bool may_be_pgweir = !opened && config_.pid_file_name.empty() &&
-                               opened.error().message.ends_with(std::strerror(EADDRINUSE));
-    if (may_be_pgweir)
-      return warn("a port is in use. That is expected if pgweir is running, which doctor cannot "
-                  "check without a pid file: " +
-                  opened.error().message);
-    report_.check(opened.has_value(), opened ? "the ports are free" : opened.error().message,
-                  "stop the program that uses it, or change port, pcp_port or http_port");
-  }
-
-  void check_watchdog() {
-    // The others may be witnesses, which have no clients.
-    const auto self = static_cast<std::size_t>(config::read_own_id(config_).value_or(0));
-    for (const std::string& host : deploy::members_missing_in_certificate(config_)) {
-      if (host == config_.pgweirs.at(self).hostname)
-        DoctorReport::warn("the certificate for clients does not name this member, " + host,
-                           "replace it if clients connect to that address with verify-full");
-    }
-    if (config_.wd_etcd == "managed")
-      report_.check(
-          has_program("etcd"), "the program etcd",
-          "install etcd 3.4 or later (Debian: etcd-server; RHEL: see doc/installation.md)");
-    if (config_.delegate_ip.empty()) return;
-    if (config_.sources.contains("if_up_cmd")) {
-      const std::string obstacle = watchdog::vip_obstacle(config_);
-      if (!obstacle.empty()) report_.add(findings::finding<findings::Kind::VipUnusable>(obstacle));
-      return;
-    }
-    report_.check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
-    report_.check(!interface_for(config_.delegate_ip).empty(),
-                  "an interface in the network of " + config_.delegate_ip,
-                  "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
-    if (!may_set_addresses())
-      warn(
-          "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
   }
 
   security::ServiceLogin login_to(int id, security::ServiceRole role) const {
