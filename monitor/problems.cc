@@ -63,6 +63,12 @@ void add_fenced(const Snapshot& now, const NodeState& node, Problems& out) {
   add<FencedUntilStreaming>(out, change);
 }
 
+void add_withdrawn(const NodeState& node, Problems& out) {
+  if (node.status == "drained" && node.primary) return add<PrimaryDrained>(out, node.id);
+  add<NodeWithdrawn>(out, node.id, node.status,
+                     node.reason == "it is detached" ? "" : reason_suffix(node.reason));
+}
+
 std::string nodes_text(const std::set<int>& nodes) {
   return fmt::format("node{} {}", nodes.size() > 1 ? "s" : "", fmt::join(nodes, ", "));
 }
@@ -143,10 +149,7 @@ void check_node_state(const Snapshot& now, const NodeState& node, Problems& out)
   if (node.fenced) return add_fenced(now, node, out);
   if (node.status == "unknown") return add<NodeUnchecked>(out, node.id, reason);
   if (node.status == "down" && !node.former_primary) return add<StandbyDown>(out, node.id, reason);
-  if (node.status == "drained" && node.primary) return add<PrimaryDrained>(out, node.id);
-  if (node.status == "drained" || node.status == "detached")
-    return add<NodeWithdrawn>(out, node.id, node.status,
-                              node.reason == "it is detached" ? "" : reason);
+  if (node.status == "drained" || node.status == "detached") return add_withdrawn(node, out);
   if (!node.up()) return add<NodeNotUp>(out, node.id, node.status, reason);
   if (node.replay_blocked) return add<ReplayBlocked>(out, node.id, reason);
   if (node.not_following && has_patroni) return add<NotFollowingUnderPatroni>(out, node.id, reason);
