@@ -83,6 +83,8 @@ protected:
     weir_ = std::make_unique<Pgweir>(cluster_, settings, Pgweir::Unstarted{});
     weir_->launch();
     ASSERT_TRUE(weir_->wait_ready());
+    // Until the primary is known, a standby decides who may log in.
+    if (mistake.standby_rule != nullptr) expect_logged("node 0 is the primary");
   }
   void repair(const Mistake& mistake) {
     set_standby_rule("");
