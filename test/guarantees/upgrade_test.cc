@@ -7,7 +7,14 @@
 namespace weir::test {
 namespace {
 
-class UpgradeTest : public VipFixture, public testing::WithParamInterface<int> {};
+class UpgradeTest : public VipFixture, public testing::WithParamInterface<int> {
+protected:
+  // The health checks of the first releases trust search_path, so they would fail in traps.sql.
+  void prepare_servers() override {
+    Connection(cluster_->conninfo(0, "postgres")).must("ALTER ROLE weir_check RESET search_path");
+    cluster_->wait_replayed();
+  }
+};
 
 std::string previous_binary() {
   if (const char* set = std::getenv("PGWEIR_PREVIOUS_BINARY")) return set;

@@ -35,6 +35,9 @@ protected:
     EXPECT_EQ(observer_->most(), 1) << "holders of the VIP at one time";
   }
 
+  // make() calls it before any member starts.
+  virtual void prepare_servers() {}
+
   void make(int members, Settings settings = {}) {
     network_ = std::make_unique<Network>(members + 1);
     inside_ = std::make_unique<InNetwork>(network_->fd(members));
@@ -42,6 +45,7 @@ protected:
       network_->run(machine,
                     "ip addr add fd77::" + std::to_string(machine + 1) + "/64 dev eth0 nodad");
     cluster_ = std::make_unique<Cluster>(Cluster::Listen::Network);
+    prepare_servers();
     settings.insert({{"listen_addresses", "'*'"},
                      {"port", "9999"},
                      {"use_watchdog", "on"},
