@@ -265,7 +265,7 @@ private:
     if (user.empty()) return;
     auto secret = auth::service_password(security_->passwords, user, own, security_->password_key);
     if (secret) {
-      target.password = *std::move(secret);
+      security::use_password(target, *std::move(secret));
     } else if (!std::exchange(warned_secret_, true)) {
       log::warning("could not use the health check's password: {}", secret.error().one_line());
     }

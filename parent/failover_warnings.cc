@@ -7,6 +7,8 @@
 #include "cluster/standbys/conninfo.h"
 #include "common/base/ascii.h"
 #include "common/config/topology.h"
+#include "common/security/service_password.h"
+#include "common/security/token_source.h"
 #include "parent/state_directory.h"
 
 namespace weir::cli {
@@ -78,6 +80,26 @@ std::vector<std::string> failover_warnings(const config::Config& config) {
         host));
   if (runs_etcd && config.pgweirs.size() > 2) add_majority_warnings(config, warnings);
   return warnings;
+}
+
+std::string check_password_warning(const config::Config& config,
+                                   const security::Settings& security) {
+  const bool is_shared = !config.sr_check_user.empty();
+  for (const config::BackendConfig& node : config.backends) {
+    const std::string& user = is_shared ? config.sr_check_user : node.health_check_user;
+    if (!node.is_configured() || security::uses_token(config, user)) continue;
+    const auto password = auth::service_password(
+        security.passwords, user, is_shared ? config.sr_check_password : node.health_check_password,
+        security.password_key);
+    if (password) continue;
+    const bool fails_over = config::configured_nodes(config) > 1 &&
+                            (config.auto_promote || config::has_failover_command(config));
+    return fmt::format(
+        "{} if the servers request a password from the check user \"{}\", because {}",
+        fails_over ? "failover is off" : "the health checks cannot log in", user,
+        password.error().message);
+  }
+  return {};
 }
 
 } // namespace weir::cli

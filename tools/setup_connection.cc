@@ -5,7 +5,10 @@ namespace weir::tools {
 SetupConnection::SetupConnection(const std::string& conninfo,
                                  const std::map<std::string, std::string>& overrides,
                                  ServiceSearchPath search_path)
-    : BlockingConnection(conninfo, overrides), search_path_(search_path) {
+    : SetupConnection(BlockingConnection(conninfo, overrides), search_path) {}
+
+SetupConnection::SetupConnection(BlockingConnection connection, ServiceSearchPath search_path)
+    : BlockingConnection(std::move(connection)), search_path_(search_path) {
   if (!is_connected()) return;
   const std::string settings = service_settings_sql({.server_version = PQserverVersion(get()),
                                                      .statement_timeout = std::chrono::seconds(10),

@@ -13,6 +13,7 @@ public:
   explicit SetupConnection(const std::string& conninfo,
                            const std::map<std::string, std::string>& overrides = {},
                            ServiceSearchPath search_path = ServiceSearchPath::Catalog);
+  SetupConnection(BlockingConnection connection, ServiceSearchPath search_path);
 
   bool ok() const { return is_connected() && set_up_; }
   // The rows, or the server's error.

@@ -1,10 +1,31 @@
 #include "common/pgclient/libpq.h"
 
+#include <poll.h>
+
 #include <algorithm>
 
+#include "common/base/clock.h"
 #include "common/base/sqlstate.h"
+#include "common/security/password_request.h"
 
 namespace weir {
+namespace {
+
+void complete_login(PGconn* connection, const security::ServiceLogin& login) {
+  const Monotonic deadline = monotonic_now() + std::chrono::seconds(5);
+  PostgresPollingStatusType state = PGRES_POLLING_WRITING;
+  while (state != PGRES_POLLING_OK && PQstatus(connection) != CONNECTION_BAD) {
+    const auto left = std::chrono::duration_cast<Milliseconds>(deadline - monotonic_now()).count();
+    const short events = state == PGRES_POLLING_READING ? POLLIN : POLLOUT;
+    pollfd socket{PQsocket(connection), events, 0};
+    if (left <= 0 || ::poll(&socket, 1, static_cast<int>(left)) <= 0) return;
+    const security::NextLoginStep step = security::next_login_step(connection, login);
+    if (step == security::NextLoginStep::Refuse) return;
+    if (step == security::NextLoginStep::Poll) state = PQconnectPoll(connection);
+  }
+}
+
+} // namespace
 
 std::string on_single_line(const char* message) {
   std::string text = message != nullptr ? message : "";
@@ -53,7 +74,18 @@ BlockingConnection::BlockingConnection(const std::string& conninfo,
   connection_.reset(PQconnectdbParams(keywords.data(), values.data(), 1));
 }
 
+BlockingConnection::BlockingConnection(const security::ServiceLogin& login,
+                                       const std::string& conninfo) {
+  if (login.md5_hash.empty()) {
+    *this = BlockingConnection(conninfo);
+    return;
+  }
+  connection_.reset(PQconnectStart(conninfo.c_str()));
+  complete_login(get(), login);
+}
+
 std::string BlockingConnection::error() const {
+  if (!is_connected() && PQstatus(get()) != CONNECTION_BAD) return "the login has timed out";
   std::string text = on_single_line(PQerrorMessage(get()));
   std::erase(text, '\t');
   return text;

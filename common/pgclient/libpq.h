@@ -15,6 +15,9 @@
 #include "common/base/sql_literal.h"
 
 namespace weir {
+namespace security {
+struct ServiceLogin;
+}
 
 struct LibpqDeleter {
   void operator()(PGconn* connection) const { PQfinish(connection); }
@@ -45,6 +48,8 @@ public:
   // connect_timeout is 5 s.
   explicit BlockingConnection(const std::string& conninfo,
                               const std::map<std::string, std::string>& overrides = {});
+  // The same, and it can use the md5 hash of `login`. All of its addresses then share the 5 s.
+  BlockingConnection(const security::ServiceLogin& login, const std::string& conninfo);
 
   bool is_connected() const { return PQstatus(get()) == CONNECTION_OK; }
   // libpq's last message, on one line.

@@ -24,11 +24,12 @@ ServiceLogin service_login(const config::Config& config, const config::BackendCo
   login.host = backend.hostname;
   login.tls = credentials.tls;
   std::string password;
+  const bool has_own_user = role == ServiceRole::Health && !backend.health_check_user.empty();
   if (role == ServiceRole::Admin && !config.recovery_user.empty()) {
     login.user = config.recovery_user;
     login.database = config.recovery_database;
     password = config.recovery_password;
-  } else if (!config.sr_check_user.empty()) {
+  } else if (!config.sr_check_user.empty() && !has_own_user) {
     login.user = config.sr_check_user;
     login.database = config.sr_check_database;
     password = config.sr_check_password;
@@ -39,9 +40,9 @@ ServiceLogin service_login(const config::Config& config, const config::BackendCo
   }
   login.tokens = credentials.tokens.for_user(config, login.user);
   // Without a usable password the caller reports the server's refusal.
-  login.password = auth::service_password(credentials.settings->passwords, login.user, password,
-                                          credentials.settings->password_key)
-                       .value_or("");
+  use_password(login, auth::service_password(credentials.settings->passwords, login.user, password,
+                                             credentials.settings->password_key)
+                          .value_or(auth::ServicePassword()));
   return login;
 }
 

@@ -19,6 +19,7 @@ struct ServiceCredentials {
 enum class ServiceRole : std::uint8_t {
   Monitor, // sr_check_user, else health_check_user
   Admin,   // recovery_user, else the same
+  Health,  // health_check_user, else sr_check_user
 };
 
 // The user is empty if none is configured. `node` must be in both `config` and `view`.

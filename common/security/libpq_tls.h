@@ -9,6 +9,7 @@
 #include "common/base/result.h"
 #include "common/base/server_identity.h"
 #include "common/security/memory_file.h"
+#include "common/security/service_password.h"
 #include "common/security/settings.h"
 #include "common/security/token_source.h"
 
@@ -43,7 +44,13 @@ struct ServiceLogin {
   TokenSource tokens{};                // if set, a token replaces `password`
   bool discovered = false; // the operator has not named this server; see password_request.h
   ServerId server = 0;     // that the address led to at its last health check
+  std::string md5_hash{};  // answers a server that requests md5; see password_request.h
 };
+
+inline void use_password(ServiceLogin& login, auth::ServicePassword password) {
+  login.password = std::move(password.clear_text);
+  login.md5_hash = std::move(password.md5_hash);
+}
 
 // For PQconnectStart(). It contains secrets. LOGIN.tls must live until the connection is
 // established.

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/auth/md5_password.h"
 #include "common/auth/verifier.h"
 
 namespace weir::auth {
@@ -11,27 +12,32 @@ tl::unexpected<Error> unusable_password(std::string_view where, std::string_view
   return invalid_setting(fmt::format("the password in {} {}", where, why));
 }
 
-Result<std::string> clear_text(const Secret& secret, std::string_view where) {
-  if (secret.kind() != Secret::Kind::Plain)
-    return unusable_password(where,
-                             "is a hash, but a clear-text or AES-encrypted password is required");
-  return secret.plain();
+Result<ServicePassword> usable_password(const Secret& secret, std::string_view where) {
+  if (secret.kind() == Secret::Kind::Scram)
+    return unusable_password(where, "is a SCRAM verifier, with which no client can log in");
+  return service_password(secret);
 }
 
 } // namespace
 
-Result<std::string> service_password(const PasswordFile& file, const std::string& user,
-                                     const std::string& own, std::string_view key) {
+ServicePassword service_password(const Secret& secret) {
+  if (secret.kind() == Secret::Kind::Scram) return {};
+  if (secret.kind() == Secret::Kind::Md5) return {.md5_hash = secret.md5_hash()};
+  return {secret.plain(), is_md5_hash(secret.plain()) ? secret.plain() : ""};
+}
+
+Result<ServicePassword> service_password(const PasswordFile& file, const std::string& user,
+                                         const std::string& own, std::string_view key) {
   if (!own.empty()) {
     const auto secret = Secret::parse(own, key);
-    if (secret) return clear_text(*secret, "the configuration");
+    if (secret) return usable_password(*secret, "the configuration");
     return unusable_password("the configuration", "cannot be read: " + secret.error().one_line());
   }
   const auto found = file.users.find(user);
-  if (user.empty() || found == file.users.end()) return std::string();
+  if (user.empty() || found == file.users.end()) return ServicePassword();
   const PasswordFile::Entry& entry = found->second;
   if (!entry.error.empty()) return unusable_password(file.path, "cannot be read: " + entry.error);
-  return entry.secret ? clear_text(*entry.secret, file.path) : std::string();
+  return entry.secret ? usable_password(*entry.secret, file.path) : ServicePassword();
 }
 
 } // namespace weir::auth

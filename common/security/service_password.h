@@ -9,10 +9,20 @@
 
 namespace weir::auth {
 
+// Either may be empty. Both are set for a decrypted text that has the form of a hash, which
+// Pgpool-II uses as one.
+struct ServicePassword {
+  std::string clear_text{};
+  std::string md5_hash{};
+};
+
+// Nothing usable for a SCRAM verifier.
+ServicePassword service_password(const Secret& secret);
+
 // Of USER: OWN, as the configuration has it, else what pool_passwd says; empty if neither does. KEY
-// decrypts AES secrets. An error: there is one that cannot be sent, since it is a hash or cannot be
-// decrypted; it says where it stands.
-Result<std::string> service_password(const PasswordFile& file, const std::string& user,
-                                     const std::string& own, std::string_view key);
+// decrypts AES secrets. An error: there is one that cannot be used, since it is a SCRAM verifier or
+// cannot be decrypted; it says where it stands.
+Result<ServicePassword> service_password(const PasswordFile& file, const std::string& user,
+                                         const std::string& own, std::string_view key);
 
 } // namespace weir::auth

@@ -120,11 +120,11 @@ TEST(DoctorTest, the_servers_of_a_pgbouncer_ini_are_checked) {
   const IniPgweir weir(
       Cluster::shared(),
       "app = @0\n* = @1\nforced = @0 dbname=app user=weir_scram password='scram secret'\n"
-      "hashed = @0 dbname=app user=weir_md5 password=md5" +
-          std::string(32, '0') + "\nlookup = @0 dbname=app auth_user=postgres");
+      "hashed = @0 dbname=app user=weir_md5 password=" +
+          std::string(kMd5RoleHash) + "\nlookup = @0 dbname=app auth_user=postgres");
   const Output well = run_doctor(weir, "pgbouncer.ini");
   EXPECT_EQ(well.code, 0) << well.out;
-  for (const char* line : {"login as weir_scram", "stored as a hash", "auth_query runs"})
+  for (const char* line : {"login as weir_scram", "login as weir_md5, with", "auth_query runs"})
     EXPECT_TRUE(contains(well.out, line)) << well.out;
 
   weir.write_ini("gone = host=127.0.0.1 port=" + std::to_string(reserve_port()) +

@@ -20,6 +20,7 @@ namespace {
 constexpr const char* kHostsslRules = R"(
 local   all         all                     trust
 hostssl all         weir_scram 127.0.0.1/32 scram-sha-256
+hostssl all         weir_md5   127.0.0.1/32 md5
 hostssl all         postgres   127.0.0.1/32 trust
 hostssl all         all        127.0.0.1/32 trust clientcert=verify-ca
 hostssl replication all        127.0.0.1/32 trust
@@ -121,6 +122,14 @@ struct ServerTlsTest : testing::Test {
   Cluster cluster;
   std::unique_ptr<Pgweir> weir;
 };
+
+TEST_F(ServerTlsTest, the_health_checks_log_in_with_an_md5_hash) {
+  start({{"sr_check_user", "weir_md5"}, {"sr_check_password", kMd5RoleHash}});
+  expect_soon("the check's session", [&] {
+    return sql(1, "SELECT bool_or(ssl) FROM pg_stat_activity JOIN pg_stat_ssl USING (pid) "
+                  "WHERE usename = 'weir_md5' AND state = 'idle'") == "t";
+  });
+}
 
 TEST_F(ServerTlsTest, pipelines_reads) {
   start({{"pool_mode", "transaction"},

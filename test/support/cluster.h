@@ -14,6 +14,8 @@
 namespace weir::test {
 
 inline constexpr int kNodes = 3;
+// What the servers store for the role weir_md5.
+inline constexpr const char* kMd5RoleHash = "md51e1b72f6d97c0f5fdd3bf4e841f8be31";
 
 // Folder of PostgreSQL's programs.
 const std::string& postgres_bin();

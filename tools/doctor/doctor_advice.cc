@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/sqlstate.h"
+#include "common/command/placeholders.h"
 #include "common/security/policy.h"
 
 namespace weir::tools {
@@ -30,9 +31,10 @@ std::string login_fix(std::string_view error, const std::string& user) {
         "first installation, run the SQL that init printed",
         user);
   if (mentions("no password supplied"))
-    return fmt::format("put the password of {} in pool_passwd, not as a hash. If another proxy "
-                       "works, copy pool_passwd from it",
-                       user);
+    return fmt::format(
+        "put the password of {} in pool_passwd, not as a SCRAM verifier. If another proxy "
+        "works, copy pool_passwd from it",
+        user);
   if (mentions("pg_hba.conf") || mentions("authentication failed"))
     return fmt::format("allow the role {} from this machine in the server's pg_hba.conf, or in the "
                        "network rules of a managed service",
@@ -119,6 +121,10 @@ bool exposes_passwords(const config::Config& config) {
                         !security::uses_hba(config);
   return forwards && security::client_ssl_mode(config) < security::SslMode::Require &&
          !std::ranges::all_of(config.listen_addresses, is_loopback);
+}
+
+std::string shell_word(const std::string& text) {
+  return command::expand("%w", {{'w', text}}).value_or(command::quoted(text));
 }
 
 } // namespace weir::tools

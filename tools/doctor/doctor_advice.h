@@ -39,4 +39,7 @@ std::string stale_reads_warning(const config::Config& config);
 // Whether pgweir requests clear-text passwords on an unencrypted listener that is not local.
 bool exposes_passwords(const config::Config& config);
 
+// For a command that the operator will copy. It has quotes only if it needs them.
+std::string shell_word(const std::string& text);
+
 } // namespace weir::tools

@@ -63,6 +63,11 @@ std::string DoctorConnector::conninfo(const security::ServiceLogin& login) {
   return conninfo_at(login, resolve(login.address).value());
 }
 
+SetupConnection DoctorConnector::connect(const security::ServiceLogin& login,
+                                         ServiceSearchPath search_path) {
+  return {BlockingConnection(login, conninfo(login)), search_path};
+}
+
 bool DoctorConnector::needs_tls(security::ServiceLogin login) {
   if (login.tls != nullptr || is_socket_directory(login.address)) return false;
   login.password.clear();
@@ -85,7 +90,8 @@ DoctorConnector::Servers DoctorConnector::servers_behind(const security::Service
   std::optional<SetupConnection> first; // stays open, for a balancer that counts connections
   for (std::size_t i = 0; i < kConnections && !addresses.empty(); ++i) {
     const std::string address = addresses[i % addresses.size()];
-    SetupConnection server(conninfo_at(login, {address}));
+    SetupConnection server(BlockingConnection(login, conninfo_at(login, {address})),
+                           ServiceSearchPath::Catalog);
     const auto identity =
         server.rows("SELECT pg_is_in_recovery(), extract(epoch FROM pg_postmaster_start_time())");
     if (identity) {

@@ -25,6 +25,8 @@ public:
   const Result<std::string>* token(const security::ServiceLogin& login);
   // Tries the addresses in order. A token replaces the password.
   std::string conninfo(const security::ServiceLogin& login);
+  SetupConnection connect(const security::ServiceLogin& login,
+                          ServiceSearchPath search_path = ServiceSearchPath::Catalog);
 
   // Whether the server refuses `login` without TLS, and admits it or asks for its password with
   // TLS. Always false if TLS is configured. No password is sent.

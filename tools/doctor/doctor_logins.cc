@@ -37,7 +37,7 @@ bool DoctorLogins::resolves(const std::string& label, const std::string& host) {
 
 std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
                                                      const security::ServiceLogin& login,
-                                                     bool password_is_hash) {
+                                                     bool has_verifier) {
   if (!resolves(label, login.address)) return std::nullopt;
   const std::string subject =
       fmt::format("{} ({}:{}): login as {}", label, login.address, login.port, login.user);
@@ -47,13 +47,13 @@ std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
     report_.problem(subject + ": " + token->error().message, kTokenCommandFix);
     return std::nullopt;
   }
-  SetupConnection server(connector_.conninfo(login));
+  SetupConnection server = connector_.connect(login);
   if (server.ok()) {
     if (reported_.insert(subject).second)
       DoctorReport::ok(subject + (PQsslInUse(server.get()) != 0 ? ", with TLS" : ", without TLS"));
     return server;
   }
-  if (password_is_hash && PQconnectionNeedsPassword(server.get()) != 0) {
+  if (has_verifier && PQconnectionNeedsPassword(server.get()) != 0) {
     DoctorReport::warn(subject + " was not tested, because its password is stored as a hash");
   } else {
     // A server that does not answer would make each further attempt wait.
@@ -63,6 +63,9 @@ std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
     std::string fix = login_fix(error, login.user);
     if (token != nullptr && error.find("authentication failed") != std::string::npos)
       fix = kRejectedTokenFix;
+    if (!login.md5_hash.empty() && PQconnectionNeedsPassword(server.get()) != 0)
+      fix = "its password is stored as an md5 hash, but the server requests another method. Store "
+            "the password in clear text or AES-encrypted";
     if (was_refused && connector_.needs_tls(login)) fix = kTlsOnlyFix;
     report_.problem(subject + ": " + error, fix);
   }
@@ -72,9 +75,9 @@ std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
 std::optional<SetupConnection> DoctorLogins::connect_with(const std::string& label,
                                                           security::ServiceLogin& login,
                                                           const auth::Secret* secret) {
-  const bool is_hash = secret != nullptr && secret->kind() != auth::Secret::Kind::Plain;
-  login.password = secret != nullptr && !is_hash ? secret->plain() : "";
-  return connect(label, login, is_hash);
+  security::use_password(login, secret != nullptr ? auth::service_password(*secret)
+                                                  : auth::ServicePassword());
+  return connect(label, login, secret != nullptr && secret->kind() == auth::Secret::Kind::Scram);
 }
 
 void DoctorLogins::check_auth_query(const std::string& label, security::ServiceLogin login,
@@ -83,7 +86,8 @@ void DoctorLogins::check_auth_query(const std::string& label, security::ServiceL
                                       login.database, lookup.user, lookup.query);
   if (!tested_lookups_.insert(key).second) return;
   // A role that also checks the nodes may have its password in the configuration.
-  const bool has_password = login.user == lookup.user && !login.password.empty();
+  const bool has_password =
+      login.user == lookup.user && !(login.password.empty() && login.md5_hash.empty());
   login.user = lookup.user;
   const auto server =
       has_password ? connect(label, login)
@@ -92,7 +96,7 @@ void DoctorLogins::check_auth_query(const std::string& label, security::ServiceL
   auto rows = server->rows(lookup.query, lookup.user.c_str());
   // pgweir also runs it again with the role's search path, if it names an unknown object.
   if (!rows && names_unknown_object(rows.error())) {
-    const SetupConnection with_path(connector_.conninfo(login), {}, ServiceSearchPath::OfRole);
+    const SetupConnection with_path = connector_.connect(login, ServiceSearchPath::OfRole);
     if (with_path.ok()) rows = with_path.rows(lookup.query, lookup.user.c_str());
     if (rows)
       DoctorReport::warn(label + ": auth_query depends on search_path, which the database's owner "
@@ -106,10 +110,10 @@ void DoctorLogins::check_auth_query(const std::string& label, security::ServiceL
 std::optional<SetupConnection> DoctorLogins::connect_as_client(security::ServiceLogin& login) {
   int attempts_left = 3; // a server may lock out an address after failed logins
   for (const auto& [user, entry] : credentials_.settings->passwords.users) {
-    if (!entry.secret || entry.secret->kind() != auth::Secret::Kind::Plain) continue;
+    if (!entry.secret || entry.secret->kind() == auth::Secret::Kind::Scram) continue;
     login.user = user;
-    login.password = entry.secret->plain();
-    SetupConnection server(connector_.conninfo(login));
+    security::use_password(login, auth::service_password(*entry.secret));
+    SetupConnection server = connector_.connect(login);
     if (server.ok()) return server;
     if (--attempts_left == 0) break;
   }

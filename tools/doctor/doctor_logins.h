@@ -23,11 +23,10 @@ public:
       : config_(config), credentials_(credentials), connector_(connector), report_(report) {}
 
   // Reports the result, once for each login. `label` names the node or the entry. With
-  // `password_is_hash`, a server that asks for the password is only a warning: pgweir's children
-  // may be able to use a hash, but libpq cannot.
-  std::optional<SetupConnection> connect(const std::string& label,
-                                         const security::ServiceLogin& login,
-                                         bool password_is_hash = false);
+  // `has_verifier`, a server that asks for the password is only a warning: pgweir's children
+  // may be able to use a SCRAM verifier, but libpq cannot.
+  std::optional<SetupConnection>
+  connect(const std::string& label, const security::ServiceLogin& login, bool has_verifier = false);
   // Runs the lookup on the server of `login`, in the database `login.database`.
   void check_auth_query(const std::string& label, security::ServiceLogin login,
                         const config::EffectiveAuthQuery& lookup);

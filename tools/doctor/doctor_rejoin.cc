@@ -144,8 +144,8 @@ bool DoctorRejoin::check_role(const SetupConnection& server) const {
 // Privileges on functions are per database.
 void DoctorRejoin::check_grants(security::ServiceLogin login) {
   login.database = database();
-  const auto may_rewind = SetupConnection(connector_.conninfo(login))
-                              .value("SELECT " + may_rewind_sql(sql_literal(role())));
+  const auto may_rewind =
+      connector_.connect(login).value("SELECT " + may_rewind_sql(sql_literal(role())));
   if (!may_rewind)
     return DoctorReport::warn("could not check the privileges for pg_rewind: " +
                               may_rewind.error().message);

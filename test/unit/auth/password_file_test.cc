@@ -30,14 +30,27 @@ TEST(PasswordFileText, EditorsChangeNothing) {
 
 TEST(PasswordFileText, PasswordThatEndsInABlank) {
   EXPECT_EQ(passwords_of("ann:TEXTpw ").users.at("ann").untrimmed, Secret::from_plain("pw "));
-  EXPECT_EQ(service_password(passwords_of(R"("ann" "pw ")"), "ann", "", ""), "pw ");
+  EXPECT_EQ(service_password(passwords_of(R"("ann" "pw ")"), "ann", "", "")->clear_text, "pw ");
+}
+
+TEST(ServicePassword, MayBeAnMd5HashButNoVerifier) {
+  const std::string hash = "md5b350798a23d7544eb353a6f8dca231c2";
+  const PasswordFile file =
+      passwords_of("ann:" + hash + "\nbob:pw\ncy:" + format_scram_verifier(KeyCache().mock("cy")));
+  EXPECT_EQ(service_password(file, "ann", "", "")->md5_hash, hash);
+  EXPECT_EQ(service_password(file, "ann", "", "")->clear_text, "");
+  EXPECT_EQ(service_password(file, "bob", "", "")->md5_hash, "");
+  EXPECT_EQ(service_password(file, "bob", hash, "")->md5_hash, hash);
+  EXPECT_EQ(service_password(file, "bob", "TEXT" + hash, "")->md5_hash, hash);
+  EXPECT_EQ(service_password(file, "bob", "TEXT" + hash, "")->clear_text, hash);
+  EXPECT_FALSE(service_password(file, "cy", "", ""));
 }
 
 TEST(PasswordFileText, DuplicateAndUnusableEntries) {
   const PasswordFile file = passwords_of("ann:old\nann:new\nann:\n\"bob\" \"\"\ncy:old\ncy:AESx\n");
-  EXPECT_EQ(service_password(file, "ann", "", ""), "new");
-  EXPECT_EQ(service_password(file, "ann", "own", ""), "own");
-  EXPECT_EQ(service_password(file, "eve", "", ""), "");
+  EXPECT_EQ(service_password(file, "ann", "", "")->clear_text, "new");
+  EXPECT_EQ(service_password(file, "ann", "own", "")->clear_text, "own");
+  EXPECT_EQ(service_password(file, "eve", "", "")->clear_text, "");
   EXPECT_FALSE(service_password(file, "cy", "", ""));
   EXPECT_TRUE(file.contains("bob"));
   EXPECT_FALSE(file.contains("eve"));
