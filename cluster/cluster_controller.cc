@@ -14,6 +14,7 @@ ClusterController::ClusterController(ClusterHost host) : cluster_(std::move(host
 void ClusterController::start(bool discard_status) {
   cluster_.nodes.update(cluster_.config());
   cluster_.stored.restore(cluster_.config(), discard_status);
+  if (!cluster_.stored.primary()) cluster_.nodes.heed_standbys_at_start();
   cluster_.synchronous.update(cluster_.config());
   change_.restore();
 }

@@ -73,7 +73,8 @@ int choose_primary(const shmem::NodeView& view, const std::vector<int>& writable
     const int only = writable.front();
     const bool may_be_rival = only != incumbent.node && seen_of(seen, only).timeline > 1 &&
                               !has_follower(view, seen, only);
-    return incumbent.awaits_checks && may_be_rival ? -1 : only;
+    const bool may_be_replaced = incumbent.node < 0;
+    return incumbent.awaits_checks && (may_be_rival || may_be_replaced) ? -1 : only;
   }
   const bool contends = std::ranges::count(writable, incumbent.node) > 0;
   const bool never_left =
@@ -87,8 +88,10 @@ int choose_primary(const shmem::NodeView& view, const std::vector<int>& writable
   std::ranges::copy_if(writable, std::back_inserter(followed),
                        [&](int id) { return has_follower(view, seen, id); });
   if (followed.size() == 1) {
-    const bool evidence_conflicts = never_left && followed.front() != incumbent.node;
-    return evidence_conflicts ? -1 : followed.front();
+    const int in_use = followed.front();
+    const bool record_disagrees = never_left && in_use != incumbent.node;
+    const bool timelines_disagree = in_use != incumbent.node && highest >= 0 && highest != in_use;
+    return record_disagrees || timelines_disagree ? -1 : in_use;
   }
   if (never_left) return incumbent.node;
   return contends ? -1 : highest;

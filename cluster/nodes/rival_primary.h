@@ -41,7 +41,8 @@ int writer_endpoint(int primary, const std::vector<int>& writable,
 //
 // A last primary that has run without a restart stays. Otherwise pgweir may have missed a failover,
 // and the standbys show which server is in use. The highest timeline alone decides only if the last
-// primary is not among the writable nodes.
+// primary is not among the writable nodes. Without a last primary, none is chosen before the first
+// checks, or if the standbys follow the earlier timeline.
 int choose_primary(const shmem::NodeView& view, const std::vector<int>& writable,
                    const std::vector<shmem::Observation>& seen, const Incumbent& incumbent);
 

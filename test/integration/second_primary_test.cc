@@ -18,6 +18,11 @@ protected:
     expect_soon("it is detached", [&] { return is_down(*weir_, node); });
     EXPECT_EQ(shown(*weir_, 0, "role"), "primary");
   }
+  void launch_without_status() {
+    const Settings settings{{"admin_users", "'app'"}, {"query_wait_timeout", "2"}};
+    weir_ = std::make_unique<Pgweir>(cluster_, settings, Pgweir::Unstarted{});
+    relaunch();
+  }
   void relaunch(const std::vector<std::string>& options = {}) const {
     weir_->launch(options);
     ASSERT_TRUE(weir_->wait_ready());
@@ -64,13 +69,34 @@ TEST_F(SecondPrimaryTest, a_promotion_while_pgweir_is_stopped_replaces_nothing) 
   relaunch();
   EXPECT_EQ(count(), "1");
   ASSERT_NO_FATAL_FAILURE(expect_refused(1));
-  weir_->stop();
+}
 
-  cluster_.start(2); // and now only its standby does
-  cluster_.wait_streaming(1);
-  relaunch({"-D"});
-  EXPECT_EQ(count(), "1");
-  expect_refused(1);
+TEST_F(SecondPrimaryTest, without_a_status_file_conflicting_evidence_blocks_all_writes) {
+  cluster_.promote(1);                 // node 2 still follows node 0
+  configure(1, "pre_auth_delay", "1"); // and node 0 answers first
+  launch_without_status();
+  EXPECT_FALSE(insert());
+  ASSERT_TRUE(expect_reason(0, "writes are blocked until one of them is detached"));
+  EXPECT_FALSE(insert());
+  EXPECT_EQ(sql(0, kCount) + sql(1, kCount), "00");
+
+  ASSERT_TRUE(console("DETACH NODE 0").ok());
+  expect_soon("a write", [&] { return insert(); });
+  EXPECT_EQ(sql(0, kCount), "0");
+}
+
+TEST_F(SecondPrimaryTest, without_a_status_file_a_standby_shows_that_the_primary_was_replaced) {
+  cluster_.promote(1);
+  cluster_.rebuild(2, 1);
+  cluster_.stop(1);
+  launch_without_status();
+  EXPECT_FALSE(insert());
+  ASSERT_TRUE(expect_reason(0, "it lacks the commits of a newer primary"));
+  EXPECT_EQ(sql(0, kCount), "0");
+
+  cluster_.start(1);
+  expect_soon("a write", [&] { return insert(); });
+  EXPECT_EQ(sql(0, kCount), "0");
 }
 
 TEST_F(SecondPrimaryTest, a_standby_with_all_commits_is_adopted_unless_detach_false_primary_is_on) {

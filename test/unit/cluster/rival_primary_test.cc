@@ -57,6 +57,7 @@ TEST(ChoosePrimary, table) {
   const Incumbent stored{.node = 0, .started_at = kStarted};
   const Incumbent restarted{.node = 0, .started_at = 1, .watched = true};
   const Incumbent starting{.node = 0, .started_at = kStarted, .awaits_checks = true};
+  const Incumbent unrecorded{.awaits_checks = true};
   struct Case {
     const char* what = nullptr;
     const char* nodes = nullptr;
@@ -72,7 +73,11 @@ TEST(ChoosePrimary, table) {
            Case{"a restart beside a restored server", "P1P2S1", restarted, 0},
            Case{"either of these", "P1P2s1", restarted, -1},
            Case{"a former primary returns", "P2P1S1", restarted, 0},
-           Case{"no record, but a standby", "P1P2S1", {}, 0},
+           Case{"no record, and the standby follows the earlier timeline", "P1P2S1", {}, -1},
+           Case{"no record, and it follows the later one", "P1P2S2", {}, 1},
+           Case{"the last primary is neither", "s1P1P2S1", restarted, -1},
+           Case{"no record, and a replaced primary answers first", "P1s0S1", unrecorded, -1},
+           Case{"no record, and the other server is down", "P1s0S1", {}, 0},
            Case{"no record and no standby", "P1P2", {}, 1},
            Case{"the rival answers first", "s0P2s0", starting, -1},
            Case{"a new primary with its standby answers first", "s0P2S2", starting, 1},
