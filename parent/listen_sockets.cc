@@ -30,6 +30,31 @@ tl::unexpected<Error> cannot(const std::string& where, const char* why) {
       make_fatal(sqlstate::kConnectionFailure, fmt::format("cannot listen on {}: {}", where, why)));
 }
 
+// The address may come to this machine later. A pgbouncer.ini cannot say which one is virtual.
+bool may_be_absent(const std::string& host, const addrinfo& address, const config::Config& config) {
+  if (config.dialect == config::Dialect::PgBouncer && config.listen_addresses.size() > 1 &&
+      is_ip_literal(host) && host != "::1")
+    return true;
+  const FoundAddresses vip = find_addresses(config.delegate_ip.c_str(), 0, AI_NUMERICHOST);
+  return vip.error == 0 &&
+         numeric_addresses(vip.first.get()).front() == numeric_addresses(&address).front();
+}
+
+bool bind_to(int fd, const std::string& host, const addrinfo& address,
+             const config::Config& config) {
+  if (::bind(fd, address.ai_addr, address.ai_addrlen) == 0) return true;
+  const int cause = errno;
+  if (cause != EADDRNOTAVAIL || !may_be_absent(host, address, config)) {
+    errno = cause;
+    return false;
+  }
+  if (config.delegate_ip.empty())
+    log::warning("{} is not an address of this machine; pgweir serves on it once it is", host);
+  const int on = 1;
+  setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof on); // also for IPv6
+  return ::bind(fd, address.ai_addr, address.ai_addrlen) == 0;
+}
+
 // Somebody answers on the socket file.
 bool answers(const sockaddr_un& address) {
   UniqueFd fd(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -62,7 +87,7 @@ Status ListenSockets::open_port(const config::Config& config, std::int64_t port)
                                      128, 10000));
   Status last;
   for (const std::string& host : config.listen_addresses) {
-    last = open_tcp(host, static_cast<int>(port), backlog, &config);
+    last = open_tcp(host, static_cast<int>(port), backlog, config, config.so_reuseport);
     // PgBouncer starts if any address works, and files list addresses that come and go.
     if (config.dialect != config::Dialect::PgBouncer) WEIR_TRY(last);
     if (!last && config.listen_addresses.size() > 1) log::warning("{}", last.error().message);
@@ -76,7 +101,7 @@ Status ListenSockets::open_port(const config::Config& config, std::int64_t port)
 
 Status ListenSockets::open_pcp(const config::Config& config) {
   for (const std::string& host : config.pcp_listen_addresses)
-    WEIR_TRY(open_tcp(host, static_cast<int>(config.pcp_port), kPcpBacklog));
+    WEIR_TRY(open_tcp(host, static_cast<int>(config.pcp_port), kPcpBacklog, config));
   for (const std::string& directory : config.pcp_socket_dir)
     WEIR_TRY(open_unix(directory, config.pcp_port, config, kPcpBacklog));
   return {};
@@ -86,14 +111,14 @@ Status ListenSockets::open_http(const config::Config& config) {
   if (config.http_port == 0) return {};
   Status outcome;
   for (const std::string& host : config.http_listen_addresses) {
-    const Status opened = open_tcp(host, static_cast<int>(config.http_port), kPcpBacklog);
+    const Status opened = open_tcp(host, static_cast<int>(config.http_port), kPcpBacklog, config);
     if (outcome) outcome = opened;
   }
   return outcome;
 }
 
 Status ListenSockets::open_tcp(const std::string& host, int port, int backlog,
-                               const config::Config* for_clients) {
+                               const config::Config& config, bool shares_port) {
   const std::string where = fmt::format("{} port {}", host, port);
   const auto [found, result] =
       find_addresses(host == "*" ? nullptr : host.c_str(), port, AI_PASSIVE);
@@ -109,12 +134,10 @@ Status ListenSockets::open_tcp(const std::string& host, int port, int backlog,
     const int on = 1;
     set_tcp_options(fd.get()); // accepted sockets inherit them
     setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (for_clients != nullptr && for_clients->so_reuseport)
-      setsockopt(fd.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+    if (shares_port) setsockopt(fd.get(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
     if (address->ai_family == AF_INET6)
       setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
-    if (::bind(fd.get(), address->ai_addr, address->ai_addrlen) != 0 ||
-        ::listen(fd.get(), backlog) != 0) {
+    if (!bind_to(fd.get(), host, *address, config) || ::listen(fd.get(), backlog) != 0) {
       last_error = errno;
       if (last_error == EADDRNOTAVAIL && address->ai_family == AF_INET6) continue;
       return cannot(where, std::strerror(last_error));

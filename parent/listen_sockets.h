@@ -37,8 +37,8 @@ public:
 
 private:
   Status open_port(const config::Config& config, std::int64_t port);
-  Status open_tcp(const std::string& host, int port, int backlog,
-                  const config::Config* for_clients = nullptr);
+  Status open_tcp(const std::string& host, int port, int backlog, const config::Config& config,
+                  bool shares_port = false);
   Status open_unix(const std::string& directory, std::int64_t port, const config::Config& config,
                    int backlog);
 
