@@ -9,6 +9,9 @@
 
 namespace weir::cli {
 
+inline constexpr const char* kDebianPgpoolFile = "/etc/pgpool2/pgpool.conf";
+inline constexpr const char* kDebianPgpoolState = "/var/log/postgresql"; // its default of logdir
+
 using PathTest = std::function<bool(const std::string& path)>;
 
 // The file to read without -f. Under the name pgpool it is Pgpool-II's, unless `own` exists.

@@ -12,6 +12,7 @@
 
 #include "cluster/status_file.h"
 #include "common/base/unique_fd.h"
+#include "parent/pgpool_paths.h"
 #include "parent/start_failure.h"
 
 namespace weir::cli {
@@ -72,6 +73,16 @@ void copy_state(const fs::path& directory, const config::Config& config, int mem
   fs::remove_all(old / etcd);
 }
 
+// The first releases kept their state in the default of work_dir.
+bool has_newer_state(const config::Config& config, const fs::path& than) {
+  const fs::path old = config.resolve_path(config.work_dir);
+  std::error_code missing; // its time is then the earliest
+  const bool has_status = is_ours(old / "pgpool_status", S_IFREG) &&
+                          fs::last_write_time(old / "pgpool_status", missing) >
+                              fs::last_write_time(than / "pgpool_status", missing);
+  return has_status || is_ours(old / config.wd_etcd_directory / "url", S_IFREG);
+}
+
 } // namespace
 
 std::vector<fs::path> state_candidates(const std::map<std::string, std::string>& variables,
@@ -105,8 +116,13 @@ std::optional<fs::path> default_state_directory(const config::Config& config) {
   }
   // Not $HOME, which depends on how the user was switched.
   const passwd* user = ::getpwuid(::geteuid());
-  return choose_state_directory(
+  auto own = choose_state_directory(
       state_candidates(variables, user != nullptr ? user->pw_dir : "", config.port));
+  const bool is_in_use = own && is_ours(*own, S_IFDIR);
+  const bool can_share =
+      config.file == kDebianPgpoolFile && ::access(kDebianPgpoolState, W_OK) == 0;
+  if (is_in_use || !can_share || has_newer_state(config, kDebianPgpoolState)) return own;
+  return kDebianPgpoolState;
 }
 
 Status create_state_directory(const fs::path& directory, const config::Config& config, int member) {

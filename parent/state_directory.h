@@ -23,6 +23,8 @@ state_candidates(const std::map<std::string, std::string>& variables, const std:
 std::optional<std::filesystem::path>
 choose_state_directory(const std::vector<std::filesystem::path>& candidates);
 // The same for this process. Nothing if work_dir is set, or if no candidate is writable.
+// With Debian's pgpool.conf and no earlier state, it is Pgpool-II's own directory, so that each
+// program reads the status file that the other has left.
 std::optional<std::filesystem::path> default_state_directory(const config::Config& config);
 
 // Creates `directory` with this instance's state from config.work_dir, unless it exists. `member`
