@@ -111,6 +111,8 @@ struct ServerStatus {
   // When a child last had no file descriptor for a client, on the monotonic clock; 0: never.
   std::atomic<std::int64_t> lacked_descriptors_at_ms{0};
   std::atomic<std::int64_t> client_capacity{0}; // of each child, by its descriptors; the parent's
+  // By their hash: the functions that the log has named for keeping a session on the primary.
+  std::array<std::atomic<std::uint64_t>, 256> logged_pin_causes{};
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection

@@ -1,5 +1,7 @@
 #include "child/session/tracking/code_hold.h"
 
+#include "common/shmem/mapping.h"
+
 namespace weir::child {
 
 using parser::Effect;
@@ -58,8 +60,26 @@ bool CodeHold::update(bool needs_probe) {
   if (std::exchange(migrates_, false) && state_ == State::None && code_.has(Effect::OutlivesReset))
     return false;
   if (state_ == State::Justified && needs_probe) state_ = State::None;
-  if (state_ == State::None && is_uncertain(code_)) state_ = State::Uncertain;
+  if (state_ == State::None && is_uncertain(code_)) {
+    state_ = State::Uncertain;
+    log_lost_split();
+  }
   return true;
+}
+
+// With transaction pooling the pin gives way, and log_giving_way() names the cause.
+void CodeHold::log_lost_split() const {
+  const bool balances = client_.has_other_nodes() && client_.policy().load_balance();
+  if (client_.shares_connections() || !balances || cause_.empty()) return;
+  const std::string subject = client_.catalog() + '\n' + cause_;
+  const std::uint64_t hash = std::hash<std::string>()(subject);
+  auto& logged = client_.services.runtime.context().mapping->status().logged_pin_causes;
+  // Two causes that share a slot are logged at most once by each child.
+  if (logged.at(hash % logged.size()).exchange(hash) == hash) return;
+  client_.warn_once(
+      subject,
+      "cannot determine how {} changes session state, so sessions that run it read only on the primary; if it leaves no state, list the function in session_safe_function_list",
+      cause_);
 }
 
 // Unexamined code may have set a parameter whose name pgweir does not know. A probe cannot read

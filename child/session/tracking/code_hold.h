@@ -58,6 +58,7 @@ private:
   std::optional<bool> sets_its_argument(const parser::Name& function) const; // empty: not known
   void stay_pinned(std::string_view why);
   void log_giving_way() const;
+  void log_lost_split() const;
 
   const ClientContext& client_;
   ParseContext& parsing_;
