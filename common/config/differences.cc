@@ -65,12 +65,25 @@ void add_pgpool_hazards(const Config& config, DifferenceList& list) {
         "auto_promote", "off",
         "pgweir promotes a standby when the primary fails, also a standby with "
         "DISALLOW_TO_FAILOVER. Pgpool-II promotes nothing without a failover_command.");
+  // With either list, Pgpool-II does not look at a function's volatility.
+  const bool lists_functions =
+      !config.write_function_list.empty() || !config.read_only_function_list.empty();
   if (balances(config))
-    list.add_default("causal_reads", "global",
-                     "Reads of system catalogs, and VOLATILE functions that only read, run on "
-                     "standbys. Pgpool-II runs them on the primary, so they never miss another "
-                     "connection's write. The line below prevents stale reads, at the cost of "
-                     "waiting for a standby; use strict with several proxies.");
+    list.add_default(
+        "causal_reads", "global",
+        fmt::format("Reads of system catalogs{} run on standbys. Pgpool-II runs them on the "
+                    "primary, so they never miss another connection's write. The line below "
+                    "prevents stale reads, at the cost of waiting for a standby; use strict with "
+                    "several proxies.",
+                    lists_functions ? "" : ", and VOLATILE functions that only read,"));
+}
+
+void add_unknown_code(DifferenceList& list, std::string_view consequence) {
+  list.add_default("session_safe_function_list", "'my_report'  # put your functions here",
+                   fmt::format("After a function that runs dynamic SQL or is in another language, "
+                               "{} The log names such functions. List those that leave no state "
+                               "in the session.",
+                               consequence));
 }
 
 void add_pgpool_failover(const Config& config, DifferenceList& list) {
@@ -84,6 +97,9 @@ void add_pgpool_failover(const Config& config, DifferenceList& list) {
                      fmt::format("follow_primary_command is killed after {} s. Pgpool-II waits for "
                                  "it without a limit.",
                                  config.follow_primary_command_timeout));
+  if (has_failover_command(config) && config.failover_on_backend_error)
+    list.add("A lost connection starts a health check, and the failover waits for its retries and "
+             "for promote_delay. Pgpool-II fails over at once.");
   if (any_node_has_zero(config, &BackendConfig::health_check_period))
     list.add("pgweir checks every server's health, although health_check_period is 0. Raise "
              "health_check_max_retries if short outages must not count.");
@@ -157,6 +173,9 @@ void add_pgpool(const Config& config, DifferenceList& list) {
   add_pgpool_hazards(config, list);
   add_pgpool_failover(config, list);
   add_pgpool_watchdog(config, list);
+  if (balances(config))
+    add_unknown_code(list,
+                     "the session's reads stay on the primary. Pgpool-II keeps balancing them.");
   add_pgpool_clients(config, list);
   add_pgpool_tools(config, list);
   add_pgpool_reads(config, list);
@@ -175,6 +194,9 @@ void add_pgbouncer(const Config& config, DifferenceList& list) {
     list.add("In transaction pooling, a client with a temporary table or a session-level advisory "
              "lock keeps its server connection. PgBouncer leaves them to the next client. Allow "
              "for such clients in the pool size.");
+  if (lends_connections(config))
+    add_unknown_code(list, "the client keeps its server connection until another one needs it, and "
+                           "it is then reset or closed. PgBouncer passes it on as it is.");
   if (config.client_idle_limit > 0)
     list.add("client_idle_timeout also disconnects an idle client that has a server connection, as "
              "in session pooling or in a transaction. PgBouncer spares it.",

@@ -37,7 +37,12 @@ TEST(Differences, depend_on_the_file) {
     bool is_listed;
   };
   const char* const pcp = "pcp_compat_version = 4.7  # put the version of your programs here";
+  const char* const safe = "session_safe_function_list = 'my_report'  # put your functions here";
   const Case cases[] = {
+      {kPgpool, safe, true},
+      {kPgpool + "load_balance_mode = off", safe, false},
+      {kPgBouncer, safe, false},
+      {kPgBouncer + "pool_mode = transaction", safe, true},
       {kPgpool, "auto_promote = off", true},
       {kPgpool + "auto_promote = on", "auto_promote = off", false},
       {kPgpool + "failover_command = 'x'", "auto_promote = off", false},
@@ -80,6 +85,15 @@ TEST(Differences, each_restoring_line_is_valid_and_ends_its_difference) {
       EXPECT_EQ(restoring_lines(file + line), others);
     }
   }
+}
+
+TEST(Differences, volatility_matters_only_without_function_lists) {
+  const auto names_volatile = [](const std::string& line) {
+    return differences_report(loaded(kPgpool + line)).find("VOLATILE") != std::string::npos;
+  };
+  EXPECT_TRUE(names_volatile(""));
+  EXPECT_FALSE(names_volatile("write_function_list = 'nextval'"));
+  EXPECT_FALSE(names_volatile("white_function_list = 'count'"));
 }
 
 TEST(Differences, the_report_begins_with_the_most_dangerous) {
