@@ -93,7 +93,7 @@ void adjust_databases(Rowset& result, const ConsoleView& view) {
         view.pooler->of(row.front().value_or("")).paused == shmem::PauseCause::None)
       cell_of(result, row, "paused") = "0";
     if (row.front() != kAdminName) continue;
-    cell_of(result, row, "reserve_pool_size") = "0";
+    cell_of(result, row, view.config->show_reserve_pool_as) = "0";
     cell_of(result, row, "server_lifetime") = std::to_string(view.config->connection_max_age);
     cell_of(result, row, "max_connections") = std::to_string(view.config->max_db_connections);
   }
@@ -198,7 +198,8 @@ struct PgBouncerResult {
 };
 
 // SHOW PEERS, PEER_POOLS, DNS_HOSTS, DNS_ZONES and STATE have no additions.
-std::vector<PgBouncerResult> pgbouncer_results(bool with_login_counts) {
+std::vector<PgBouncerResult> pgbouncer_results(const config::Config& config) {
+  const bool with_login_counts = shows_login_counts(config);
   const auto logins = [with_login_counts](const std::string& prefix) {
     return with_login_counts ? " " + prefix + "client_login_count" : "";
   };
@@ -224,9 +225,9 @@ std::vector<PgBouncerResult> pgbouncer_results(bool with_login_counts) {
        "pool_mode load_balance_hosts",
        set_host_order},
       {ConsoleShow::Databases,
-       "name host port database force_user pool_size min_pool_size reserve_pool_size "
-       "server_lifetime pool_mode load_balance_hosts max_connections current_connections "
-       "max_client_connections current_client_connections paused disabled",
+       "name host port database force_user pool_size min_pool_size " + config.show_reserve_pool_as +
+           " server_lifetime pool_mode load_balance_hosts max_connections current_connections "
+           "max_client_connections current_client_connections paused disabled",
        adjust_databases},
       {ConsoleShow::Users,
        "name pool_size reserve_pool_size pool_mode max_user_connections current_connections "
@@ -253,7 +254,7 @@ std::vector<PgBouncerResult> pgbouncer_results(bool with_login_counts) {
 
 std::optional<PgBouncerResult> find_pgbouncer_result(ConsoleShow show,
                                                      const config::Config& config) {
-  const std::vector<PgBouncerResult> results = pgbouncer_results(shows_login_counts(config));
+  const std::vector<PgBouncerResult> results = pgbouncer_results(config);
   const auto found = std::ranges::find(results, show, &PgBouncerResult::show);
   return found != results.end() ? std::optional(*found) : std::nullopt;
 }

@@ -193,6 +193,14 @@ TEST(ExactShowTest, a_new_session_has_a_load_balance_node) {
       << nodes.text();
 }
 
+TEST(ExactShowTest, the_reserve_pool_can_have_its_old_name) {
+  const IniPgweir weir(Cluster::shared(), "app = @0 reserve_pool=3",
+                       "show_reserve_pool_as = reserve_pool");
+  EXPECT_EQ(weir.admin("SHOW DATABASES").columns.size(), 17U);
+  EXPECT_EQ(weir.cell("DATABASES", "name", "app", "reserve_pool"), "3");
+  EXPECT_EQ(weir.cell("DATABASES", "name", "pgbouncer", "reserve_pool"), "0");
+}
+
 TEST(ExactShowTest, the_login_counts_can_be_left_out) {
   IniPgweir weir(Cluster::shared(), "app = @0", "show_login_counts = off");
   Connection console(weir.conninfo("postgres", "pgbouncer"));

@@ -123,7 +123,7 @@ REASONS = {
         server_reset_query_always track_extra_parameters""",
     "It changes the names, columns or errors that the judge reads.": """
         application_name_add_host error_compatibility exact_show_columns
-        show_login_counts""",
+        show_login_counts show_reserve_pool_as""",
     "It moves, reformats or floods the log that a failure prints.": """
         client_min_messages log_backend_messages log_client_messages
         log_connections log_destination log_directory log_disconnections
