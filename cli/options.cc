@@ -102,7 +102,7 @@ void declare(CLI::App& app, Options& options, Words& words) {
   app.add_option(
          "command", words.commands,
          "stop, reload, doctor or init CONNINFO; or, with their own --help, console, "
-         "rejoin, export, install, prepare, add-node, remove-node, replace-member or uninstall")
+         "rejoin, export, install, prepare, add-node, remove-node, replace-member, take-over or uninstall")
       ->type_name("");
 }
 
@@ -167,6 +167,7 @@ std::string options_manual() {
       "Both show their changes, stop there with \\-\\-dry\\-run, and replace a file only with \\-\\-overwrite.\n"
       ".TP\n.B add\\-node HOST[:PORT], remove\\-node ID\nEdit the nodes in the configuration and in rejoin.conf.\n"
       ".TP\n.B replace\\-member ID HOST\nGives a stopped member another address in the configuration and the certificate.\n"
+      ".TP\n.B take\\-over [\\-\\-undo] UNIT\nMakes the systemd unit of Pgpool\\-II or PgBouncer run pgweir from its next start, or undoes that.\n"
       ".TP\n.B uninstall CONNINFO, uninstall \\-\\-server\nUndo init on the servers, and prepare on this machine. They change nothing without \\-\\-apply.\n"
       ".TP\n.B doctor\nTests the configuration against this machine and the servers, and prints a fix for each problem.\n"
       "Exits with status 1 if there is a problem.\n" +

@@ -14,6 +14,13 @@ foreach(row IN LISTS rows)
 endforeach()
 install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/links/ DESTINATION ${tools})
 
+# The names under which a unit runs pgweir after "pgweir take-over".
+file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/aliases)
+foreach(name pgpool pgbouncer)
+  file(CREATE_LINK ../../../bin/pgweir ${CMAKE_CURRENT_BINARY_DIR}/aliases/${name} SYMBOLIC)
+endforeach()
+install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/aliases/ DESTINATION lib/pgweir/sbin)
+
 # install_compressed(SOURCE NAME DESTINATION)
 function(install_compressed source name destination)
   cmake_path(ABSOLUTE_PATH source BASE_DIRECTORY ${PROJECT_SOURCE_DIR})

@@ -13,8 +13,9 @@
 namespace weir::deploy {
 namespace {
 
-constexpr std::array<std::string_view, 7> kSetupCommands{
-    "export", "install", "prepare", "add-node", "remove-node", "replace-member", "uninstall"};
+constexpr std::array<std::string_view, 8> kSetupCommands{
+    "export",      "install",        "prepare",   "add-node",
+    "remove-node", "replace-member", "uninstall", "take-over"};
 
 void declare_server(CLI::App& app, rejoin::Options& server) {
   server.servers_file = rejoin::kDefaultServersFile;
@@ -80,6 +81,14 @@ void declare_command(std::string_view command, CLI::App& app, Options& options) 
   }
 }
 
+void declare_take_over(CLI::App& app, Options& options) {
+  app.description(
+      "Makes the systemd unit of Pgpool-II or PgBouncer run pgweir from its next start, "
+      "with the same user, options and files.");
+  app.add_option("unit", options.target, "such as pgpool2 or pgbouncer")->required();
+  app.add_flag("--undo", options.undo, "make it run the original program again");
+}
+
 Result<Bundle> read_input(Bundle::For wanted) {
   std::ostringstream text;
   if (::isatty(STDIN_FILENO) == 0) text << std::cin.rdbuf();
@@ -92,6 +101,7 @@ Result<Bundle> read_input(Bundle::For wanted) {
 
 Status execute_command(std::string_view command, const Options& options) {
   if (command == "export") return export_files(options);
+  if (command == "take-over") return take_over(options);
   if (command == "add-node") return add_node(options);
   if (command == "remove-node") return remove_node(options);
   if (command == "replace-member") return replace_member(options);
@@ -116,7 +126,7 @@ int run_setup_command(const std::vector<std::string>& arguments) {
   const std::string& command = arguments.front();
   Options options;
   CLI::App app("", "pgweir " + command);
-  declare_command(command, app, options);
+  command == "take-over" ? declare_take_over(app, options) : declare_command(command, app, options);
   Status status;
   try {
     app.parse(std::vector<std::string>(arguments.rbegin(), arguments.rend() - 1));

@@ -26,8 +26,10 @@ struct Options {
   bool overwrite = false;
   bool force = false;
   bool apply = false;
-  std::string target; // of uninstall: a connection string, or VERSION/NAME with for_server
-  std::string node;   // HOST[:PORT]
+  bool undo = false;
+  // Of uninstall: a connection string, or VERSION/NAME with for_server. Of take-over: a unit.
+  std::string target;
+  std::string node; // HOST[:PORT]
   std::size_t node_id = 0;
 };
 
@@ -49,6 +51,8 @@ Status uninstall_from_cluster(const Options& options);
 void say_uninstall_result(const Options& options, bool plan_is_empty);
 // uninstall_server.cc
 Status uninstall_from_server(const Options& options);
+// take_over.cc
+Status take_over(const Options& options);
 // node_list.cc
 Status add_node(const Options& options);
 Status remove_node(const Options& options);

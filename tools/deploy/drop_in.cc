@@ -8,7 +8,6 @@
 namespace weir::deploy {
 namespace {
 
-constexpr const char* kUnitDirectory = "/etc/systemd/system";
 constexpr const char* kDebianDropIn = "postgresql-rejoin.conf";
 constexpr const char* kPgdataDropIn = "postgresql-rejoin-pgdata.conf";
 

@@ -6,6 +6,8 @@
 
 namespace weir::deploy {
 
+inline constexpr const char* kUnitDirectory = "/etc/systemd/system";
+
 struct DropIn {
   fs::path link;
   fs::path target;
