@@ -36,6 +36,7 @@
 #include "tools/console_client/options.h"
 #include "tools/deploy/commands.h"
 #include "tools/doctor/doctor.h"
+#include "tools/doctor/doctor_report.h"
 #include "tools/init/init.h"
 #include "tools/rejoin/rejoin.h"
 #include "watchdog/settings.h"
@@ -113,18 +114,27 @@ weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create
   return {};
 }
 
-int check_config(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
-                 const Options& options) {
+void print_load_messages(const weir::config::LoadOutcome& outcome) {
   for (const std::string& notice : outcome.notices)
     std::fprintf(stderr, "%s: notice: %s\n", outcome.config->file.c_str(), notice.c_str());
   for (const auto& warning : outcome.warnings)
     std::fprintf(stderr, "warning: %s\n", weir::config::conf_error_text(warning).c_str());
-  if (is_witness(*outcome.config)) return 0;
-  if (const auto error = weir::config::nothing_to_serve(*outcome.config)) {
-    print_error(weir::config::conf_error_text(*error));
+}
+
+int check_config(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
+                 const Options& options) {
+  const auto unusable = weir::config::nothing_to_serve(*outcome.config);
+  if (is_witness(*outcome.config) || unusable) {
+    print_load_messages(outcome);
+    if (is_witness(*outcome.config)) return 0;
+    print_error(weir::config::conf_error_text(*unusable));
     return 1;
   }
   const auto accepted = load_security(outcome, inputs, options);
+  const std::string urgent =
+      accepted ? weir::cli::check_password_warning(*outcome.config, *accepted->security) : "";
+  if (!urgent.empty()) fmt::print(stderr, "warning: {}\n", urgent);
+  print_load_messages(outcome);
   if (!accepted) {
     std::fprintf(stderr, "%s\n", accepted.error().one_line().c_str());
     return 1;
@@ -141,10 +151,20 @@ int check_config(const weir::config::LoadOutcome& outcome, weir::security::Input
   return 0;
 }
 
+// After an error that has been printed.
+int refusal_status(const Options& options) {
+  return options.action == Options::Action::Doctor ? weir::tools::conclude_without_checks() : 1;
+}
+
 int doctor(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs,
            const Options& options) {
   const auto accepted = load_security(outcome, inputs, options);
-  return accepted ? weir::tools::run_doctor(*accepted) : exit_status(weir::fail(accepted.error()));
+  // As in --check-config, because a line that is ignored may explain a problem.
+  for (const auto& warning : outcome.warnings)
+    weir::tools::DoctorReport::warn(weir::config::conf_error_text(warning));
+  if (accepted) return weir::tools::run_doctor(*accepted);
+  exit_status(weir::fail(accepted.error()));
+  return refusal_status(options);
 }
 
 // Nobody reads the standard error of a daemon.
@@ -176,6 +196,8 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
                                        .replaces = options.reboot};
   weir::parent::Server server(*std::move(accepted), ready_pipe, flags, *std::move(activation));
   if (const weir::Status prepared = server.prepare(inputs); !prepared) return exit_status(prepared);
+  const std::string urgent = weir::cli::check_password_warning(*outcome.config, *settings);
+  if (!urgent.empty()) weir::log::warning("{}", urgent);
   weir::parent::log_load_messages(outcome, *settings);
   for (const std::string& warning : weir::cli::failover_warnings(*outcome.config))
     weir::log::warning("{}", warning);
@@ -264,7 +286,7 @@ int main(int argc, char** argv, char** envp) {
     if (options.action == Options::Action::CheckConfig &&
         weir::config::loads_as_pgpool_file(load_request(options), inputs.reader()))
       print_error(fmt::format("{}: {}", options.config_file, weir::config::kPgpoolDialectHint));
-    return 1;
+    return refusal_status(options);
   }
   const bool starts = options.action == Options::Action::Run;
   outcome.config = with_local_paths(*outcome.config, starts);
@@ -275,7 +297,7 @@ int main(int argc, char** argv, char** envp) {
   // The state directory depends on the user.
   if (usable && starts && options.as_pgbouncer) usable = weir::cli::switch_user(*outcome.config);
   if (usable) usable = use_state_directory(outcome, starts);
-  if (!usable) return exit_status(usable);
+  if (exit_status(usable) != 0) return refusal_status(options);
   switch (options.action) {
   case Options::Action::CheckConfig: return check_config(outcome, inputs, options);
   case Options::Action::Doctor: return doctor(outcome, inputs, options);

@@ -1,2 +1,3 @@
 fuzz_target(rejoin_formats weir_cli)
 fuzz_target(bundle weir_cli)
+fuzz_target(takeover weir_cli)

@@ -17,6 +17,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
+#include "common/base/user_name.h"
 #include "common/config/environment.h"
 #include "common/config/loader.h"
 #include "common/process/socket_options.h"
@@ -179,11 +180,6 @@ std::vector<std::string> other_usual_files() {
   if (config::names_a_node(config::pgweir_environment()))
     files.emplace(files.begin(), config::kNoFile);
   return files;
-}
-
-std::string user_name(uid_t uid) {
-  const passwd* entry = ::getpwuid(uid);
-  return entry != nullptr ? entry->pw_name : fmt::format("#{}", uid);
 }
 
 } // namespace

@@ -5,9 +5,10 @@
 
 #include <set>
 
-#include "cluster/failover/rights.h"
 #include "common/base/findings.h"
 #include "common/base/sqlstate.h"
+#include "common/config/differences.h"
+#include "common/config/foreign_files.h"
 #include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/certificate_expiry.h"
@@ -21,7 +22,10 @@
 #include "tools/doctor/doctor_instance.h"
 #include "tools/doctor/doctor_logins.h"
 #include "tools/doctor/doctor_machine.h"
+#include "tools/doctor/doctor_promotion.h"
 #include "tools/doctor/doctor_rejoin.h"
+#include "tools/doctor/doctor_scripts.h"
+#include "tools/doctor/doctor_verdict.h"
 #include "tools/setup_connection.h"
 
 namespace weir::tools {
@@ -46,7 +50,17 @@ public:
       : config_(*accepted.config), credentials_{accepted.security, accepted.libpq_tls} {}
 
   int run() {
-    check_machine(config_, report_);
+    if (predecessor_) {
+      fmt::print("{}\n", config::differences_report(config_));
+      const auto check_user = security::service_login(
+          config_, config_.backends.empty() ? config::BackendConfig() : config_.backends.front(),
+          "", credentials_, security::ServiceRole::Monitor);
+      detached_ = check_takeover(config_, *predecessor_, check_user, report_);
+    }
+    const std::string unusable = cli::check_password_warning(config_, *credentials_.settings);
+    if (!unusable.empty()) warn(unusable);
+    check_machine(config_, predecessor_.has_value(), report_);
+    check_scripts(config_, predecessor_.has_value(), report_);
     for (const std::string& text : credentials_.settings->warnings) warn(text);
     check_certificate_names();
     check_certificate_files();
@@ -65,20 +79,32 @@ public:
     if (streams() && config::has_nodes(config_)) check_primaries();
     logins_.check_direct_entries();
     logins_.check_token_command();
-    check_instance(config_, report_);
-    fmt::print("problems: {}\n", report_.problems());
-    return report_.problems() > 0 ? 1 : 0;
+    check_state_disk(config_, report_);
+    if (!predecessor_) check_instance(config_, report_);
+    if (predecessor_ && lacks_check_role_ && config::has_failover_command(config_))
+      report_.problem("pgweir runs no failover command without a check user",
+                      "set sr_check_user to a role that can log in");
+    return DoctorReport::conclude(
+        verdict({report_.problems(), report_.untested(), outlook()}, predecessor_),
+        report_.problems());
   }
 
 private:
+  FailoverOutlook outlook() const {
+    using enum FailoverOutlook;
+    if (lacks_check_role_) return NoCheckUser;
+    if (!streams() || primaries_.size() != 1 || config_.backend_discovery != "off")
+      return NotApplicable;
+    const bool has_command = config::has_failover_command(config_);
+    if (!has_command && (!config_.auto_promote || failover_.has_patroni())) return Off;
+    if (!config_.backends[static_cast<std::size_t>(primaries_.front())].allow_to_failover)
+      return Disallowed;
+    if (standbys_ == 0) return NoStandby;
+    return has_command ? Command : Promotion;
+  }
+
   bool streams() const { return config_.backend_clustering_mode == "streaming_replication"; }
   static void warn(const std::string& text) { DoctorReport::warn(text); }
-
-  // A query that pgweir also runs has failed. The checks that need its answer are left out.
-  void query_failed(int id, const char* what, const Error& error) {
-    report_.problem(fmt::format("node {}: could not read {}: {}", id, what, error.message),
-                    "run that query on the server as the same role. The server's log has its text");
-  }
 
   // A pgbouncer.ini keeps PgBouncer's behaviour.
   void check_certificate_names() const {
@@ -121,7 +147,7 @@ private:
                       "add the primary as a node. If it is lost, promote a standby");
     if (primaries_.size() == 1) failover_.conclude();
     if (primaries_.size() == 1 && !has_shared_address_ && config_.backend_discovery == "off" &&
-        std::ssize(streaming_) > standbys_ + unreached_)
+        std::ssize(streaming_) > standbys_ + unreached_ + std::ssize(detached_))
       warn(fmt::format(
           "{} standbys stream from the primary ({}), but the configuration has {}. "
           "Add backend_hostnameN, backend_portN and backend_weightN for each one that should serve "
@@ -133,11 +159,16 @@ private:
   bool needs_rejoin(int id, const security::ServiceLogin& login) {
     if (!is_replaced_primary(config_, id)) return false;
     if (!connector_.resolve(login.address)) return true;
-    const SetupConnection server(connector_.conninfo(login));
+    const SetupConnection server = connector_.connect(login);
     return !server.ok() || !server.is_standby().value_or(false);
   }
 
   void check_node(int id) {
+    // An old primary is stopped or still writable, and the usual advice would be to start it.
+    if (std::ranges::count(detached_, id) > 0)
+      return DoctorReport::warn(
+          fmt::format("node {} is down in Pgpool-II, so it stays detached and was not checked", id),
+          "recover it with pcp_recovery_node, now or after the takeover");
     ++unreached_;
     const auto login = login_to(id, security::ServiceRole::Monitor);
     if (!has_check_role(id, login)) return check_node_without_role(id, login);
@@ -152,7 +183,7 @@ private:
           {{security::kNodeCertificate, fmt::format("{}:{}", login.address, login.port), end}});
     const bool monitors = check_monitor_role(id, *server, login.user);
     const Result<bool> is_standby = server->is_standby();
-    if (!is_standby) return query_failed(id, "its role", is_standby.error());
+    if (!is_standby) return report_.query_failed(id, "its role", is_standby.error());
     const bool standby = *is_standby;
     --unreached_;
     if (check_one_server(id, login) && !check_distinct(id, *server)) return;
@@ -171,9 +202,10 @@ private:
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
     if (!standby) check_primary(id, login, *server);
-    if (standby && config_.auto_promote && config_.failover_command.empty() &&
-        config_.primary_failover_command.empty())
-      check_promotion(id);
+    const auto health = login_to(id, security::ServiceRole::Health);
+    if (health.user != login.user) logins_.connect(node_label(id), health);
+    const auto admin = login_to(id, security::ServiceRole::Admin);
+    standby ? promotion_.check_standby(id, admin) : promotion_.check_primary(admin);
   }
 
   void check_primary(int id, const security::ServiceLogin& login, const SetupConnection& server) {
@@ -204,8 +236,7 @@ private:
     const bool checks_are_off =
         config_.sr_check_period == 0 &&
         config_.backends[static_cast<std::size_t>(id)].health_check_period == 0;
-    return !checks_are_off || !connector_.resolve(login.address) ||
-           SetupConnection(connector_.conninfo(login)).ok();
+    return !checks_are_off || !connector_.resolve(login.address) || connector_.connect(login).ok();
   }
 
   void check_node_without_role(int id, security::ServiceLogin login) {
@@ -290,7 +321,7 @@ private:
     for (const std::string& database : application_databases(primary)) {
       login.database = database;
       const std::string label = "database " + database;
-      const SetupConnection server(connector_.conninfo(login));
+      const SetupConnection server = connector_.connect(login);
       if (server.ok()) {
         failover_.check_database(database, server);
         check_catalog(label, server,
@@ -362,7 +393,7 @@ private:
         server.rows("SELECT current_setting('max_connections')::int, "
                     "current_setting('superuser_reserved_connections')::int + "
                     "coalesce(current_setting('reserved_connections', true)::int, 0)");
-    if (!rows) return query_failed(id, "max_connections", rows.error());
+    if (!rows) return report_.query_failed(id, "max_connections", rows.error());
     shmem::Observation seen;
     seen.max_connections = std::stoi(rows->at(0).at(0).value_or("0"));
     seen.reserved_connections = std::stoi(rows->at(0).at(1).value_or("0"));
@@ -386,25 +417,13 @@ private:
                              {config_.auth_user, config_.auth_query, login.database});
   }
 
-  void check_promotion(int id) {
-    const auto server = logins_.connect(node_label(id), login_to(id, security::ServiceRole::Admin));
-    if (!server) return;
-    const auto rows = server->rows(cluster::rights_query());
-    if (!rows) return query_failed(id, "the privileges for auto_promote", rows.error());
-    const auto rights = cluster::rights_in(*rows);
-    if (rights && rights->managed)
-      return warn("Patroni manages the servers, so pgweir promotes none");
-    const std::string missing =
-        rights ? cluster::missing_rights(*rights) : "the server's answer is malformed";
-    report_.check(missing.empty(), fmt::format("node {}: privileges for auto_promote", id),
-                  missing);
-  }
-
   const config::Config& config_;
   security::ServiceCredentials credentials_;
   DoctorReport report_;
   DoctorConnector connector_{config_};
   DoctorLogins logins_{config_, credentials_, connector_, report_};
+  const std::optional<Predecessor> predecessor_ = find_predecessor(config_);
+  DoctorPromotion promotion_{config_, connector_, logins_, report_};
   DoctorRejoin rejoin_{config_, connector_};
   DoctorFailover failover_{config_, report_};
   std::int64_t now_ = epoch_seconds(wall_now());
@@ -415,6 +434,7 @@ private:
   std::vector<std::string> streaming_; // addresses of the primary's standbys
   int standbys_ = 0;
   int unreached_ = 0;
+  std::vector<int> detached_; // by Pgpool-II
   bool lacks_check_role_ = false;
   bool has_shared_address_ = false; // a node stands for an unknown number of standbys
 };
@@ -423,6 +443,10 @@ private:
 
 int run_doctor(const parent::Accepted& accepted) {
   return Doctor(accepted).run();
+}
+
+int conclude_without_checks() {
+  return DoctorReport::conclude("not ready. pgweir would not start.", 1);
 }
 
 } // namespace weir::tools

@@ -8,5 +8,7 @@ namespace weir::tools {
 
 // The exit status: 1 if there is a problem, else 0.
 int run_doctor(const parent::Accepted& accepted);
+// The verdict after an error in the configuration, which the caller has printed. Returns 1.
+int conclude_without_checks();
 
 } // namespace weir::tools

@@ -19,6 +19,7 @@ public:
   void check_database(const std::string& name, const SetupConnection& primary) const;
   // Call after the last node, if there is exactly one primary.
   void conclude();
+  bool has_patroni() const { return layout_.primary.has_patroni; }
 
 private:
   void check_mode(int id, const SetupConnection& server, const std::string& admin);

@@ -33,11 +33,14 @@ bool is_replaced_primary(const config::Config& config, int id) {
          std::ranges::count(cluster::fenced_in(text, config.backends), id) > 0;
 }
 
-void check_instance(const config::Config& config, DoctorReport& report) {
+void check_state_disk(const config::Config& config, DoctorReport& report) {
   if (const auto disk = parent::StateDisk::of(config)) {
     const auto shortage = disk->shortage();
     shortage ? report.add(*shortage) : DoctorReport::ok("free space in " + disk->directory);
   }
+}
+
+void check_instance(const config::Config& config, DoctorReport& report) {
   const auto warnings = console_client::query_console(config.file, "SHOW WARNINGS");
   if (!warnings) {
     if (config.use_watchdog)

@@ -14,8 +14,10 @@ void check_inactive_slots(const config::Config& config, int id, const SetupConne
 // The status file says that another node has replaced this one as the primary.
 bool is_replaced_primary(const config::Config& config, int id);
 
-// Checks the free space, and reports the warnings of the instance if it runs. Call it last, because
-// root becomes that instance's user.
+void check_state_disk(const config::Config& config, DoctorReport& report);
+
+// Reports the warnings of the instance if it runs. Call it last, because root becomes that
+// instance's user.
 void check_instance(const config::Config& config, DoctorReport& report);
 
 } // namespace weir::tools

@@ -7,22 +7,18 @@
 #include <filesystem>
 
 #include "common/base/io/inet_address.h"
+#include "common/config/foreign_files.h"
 #include "common/config/topology.h"
 #include "common/process/descriptors.h"
 #include "parent/listen_sockets.h"
 #include "parent/log_rotation.h"
 #include "parent/pid_file.h"
 #include "tools/deploy/member_certificate.h"
+#include "tools/doctor/doctor_vip.h"
 #include "watchdog/settings.h"
 
 namespace weir::tools {
 namespace {
-
-bool has_program(const std::string& name) {
-  return std::ranges::any_of(
-      std::array{"/usr/bin/", "/usr/sbin/", "/usr/local/bin/", "/sbin/"},
-      [&](const char* dir) { return ::access((dir + name).c_str(), X_OK) == 0; });
-}
 
 // pgweir creates some directories itself, so the parent of those may do.
 void check_directory(DoctorReport& report, const char* purpose, const std::filesystem::path& path,
@@ -68,22 +64,32 @@ void check_watchdog(const config::Config& config, DoctorReport& report) {
   if (config.delegate_ip.empty()) return;
   if (config.sources.contains("if_up_cmd")) {
     const std::string obstacle = watchdog::vip_obstacle(config);
-    if (!obstacle.empty()) report.add(findings::finding<findings::Kind::VipUnusable>(obstacle));
-    return;
+    if (!obstacle.empty())
+      return report.add(findings::finding<findings::Kind::VipUnusable>(obstacle));
+  } else {
+    report.check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
+    report.check(!interface_for(config.delegate_ip).empty(),
+                 "an interface in the network of " + config.delegate_ip,
+                 "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
   }
-  report.check(has_program("ip"), "the program ip", "install iproute2 (RHEL: iproute)");
-  report.check(!interface_for(config.delegate_ip).empty(),
-               "an interface in the network of " + config.delegate_ip,
-               "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
-  if (!may_set_addresses())
+  if (config::is_foreign_file(config)) return check_vip_privileges(config, report);
+  if (!may_set_addresses() && !config.sources.contains("if_up_cmd"))
     DoctorReport::warn(
         "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
 }
 
 } // namespace
 
-void check_machine(const config::Config& config, DoctorReport& report) {
-  if (::geteuid() == 0)
+bool has_program(const std::string& name) {
+  if (name.starts_with('/')) return ::access(name.c_str(), X_OK) == 0;
+  return std::ranges::any_of(
+      std::array{"/usr/bin/", "/usr/sbin/", "/usr/local/bin/", "/usr/local/sbin/", "/bin/",
+                 "/sbin/"},
+      [&](const char* dir) { return ::access((dir + name).c_str(), X_OK) == 0; });
+}
+
+void check_machine(const config::Config& config, bool before_takeover, DoctorReport& report) {
+  if (::geteuid() == 0 && !before_takeover)
     DoctorReport::warn("root can access any file; run doctor as the user that runs pgweir");
   const std::filesystem::path pid_file = config.resolve_path(config.pid_file_name);
   if (!config.pid_file_name.empty())
@@ -96,7 +102,7 @@ void check_machine(const config::Config& config, DoctorReport& report) {
     check_directory(report, "pcp_socket_dir", directory, false);
   if (const std::string directory = parent::log_directory(config); !directory.empty())
     check_directory(report, "log files", directory, config.logging_collector);
-  if (parent::running_pid(pid_file, false) == 0) check_ports(config, report);
+  if (!before_takeover && parent::running_pid(pid_file, false) == 0) check_ports(config, report);
   const std::int64_t limit = process::raise_descriptor_limit();
   const std::string shortage =
       process::descriptor_warning(limit, config.num_init_children, config.max_client_conn,

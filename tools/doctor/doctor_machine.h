@@ -1,11 +1,19 @@
-// The checks of "pgweir doctor" that need no server: directories, ports, limits and programs.
+// The checks of "pgweir doctor" that need no server: directories, ports, limits and the watchdog.
 #pragma once
+
+#include <sys/types.h>
+
+#include <string>
 
 #include "common/config/config.h"
 #include "tools/doctor/doctor_report.h"
 
 namespace weir::tools {
 
-void check_machine(const config::Config& config, DoctorReport& report);
+// `before_takeover`: the program that pgweir will replace has the ports.
+void check_machine(const config::Config& config, bool before_takeover, DoctorReport& report);
+
+// This user can run it, by its absolute path or in a service's PATH. If not, errno has the cause.
+bool has_program(const std::string& name);
 
 } // namespace weir::tools

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <string>
+#include <vector>
 
 #include "common/base/error.h"
 #include "common/base/findings.h"
@@ -30,14 +31,32 @@ public:
   static void warn(const std::string& text, const std::string& fix) {
     warn(fmt::format("{}\n         fix: {}", text, fix));
   }
+  // A query that pgweir also runs has failed. The checks that need its answer are left out.
+  void query_failed(int node, const char* what, const Error& error) {
+    problem(fmt::format("node {}: could not read {}: {}", node, what, error.message),
+            "run that query on the server as the same role. The server's log has its text");
+  }
   // A query that only doctor runs has failed.
   static void not_checked(int node, const char* what, const Error& error) {
     warn(fmt::format("node {}: could not check {}: {}", node, what, error.message));
   }
+  // What doctor cannot test without risk. Each of `commands` succeeds if it works.
+  void untested(const std::string& subject, const std::vector<std::string>& commands) {
+    fmt::print("untested {}\n", subject);
+    for (const std::string& command : commands) fmt::print("         test: {}\n", command);
+    ++untested_;
+  }
   int problems() const { return problems_; }
+  int untested() const { return untested_; }
+  // The last two lines. Returns the exit status.
+  static int conclude(const std::string& verdict, int problems) {
+    fmt::print("verdict: {}\nproblems: {}\n", verdict, problems);
+    return problems > 0 ? 1 : 0;
+  }
 
 private:
   int problems_ = 0;
+  int untested_ = 0;
 };
 
 } // namespace weir::tools
