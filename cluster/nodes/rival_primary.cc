@@ -21,6 +21,15 @@ int on_highest_timeline(const std::vector<int>& writable, const std::vector<Obse
   return unique && std::ranges::count(writable, 0U, timeline) == 0 ? best : -1;
 }
 
+// The real primary may answer later than a replaced one, or than a server that was promoted while
+// pgweir was stopped.
+bool may_have_rival(const shmem::NodeView& view, const std::vector<Observation>& seen, int only,
+                    const Incumbent& incumbent) {
+  if (incumbent.node < 0) return true;
+  return only != incumbent.node && seen_of(seen, only).timeline > 1 &&
+         !has_follower(view, seen, only);
+}
+
 } // namespace
 
 bool is_same_server(const Observation& a, const Observation& b) {
@@ -69,12 +78,9 @@ int choose_primary(const shmem::NodeView& view, const std::vector<int>& writable
                    const std::vector<Observation>& seen, const Incumbent& incumbent) {
   if (writable.empty()) return -1;
   if (writable.size() == 1) {
-    // A server that was promoted while pgweir was stopped may answer before the real primary does.
-    const int only = writable.front();
-    const bool may_be_rival = only != incumbent.node && seen_of(seen, only).timeline > 1 &&
-                              !has_follower(view, seen, only);
-    const bool may_be_replaced = incumbent.node < 0;
-    return incumbent.awaits_checks && (may_be_rival || may_be_replaced) ? -1 : only;
+    const bool must_wait =
+        incumbent.awaits_checks && may_have_rival(view, seen, writable.front(), incumbent);
+    return must_wait ? -1 : writable.front();
   }
   const bool contends = std::ranges::count(writable, incumbent.node) > 0;
   const bool never_left =

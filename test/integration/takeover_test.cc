@@ -114,7 +114,7 @@ TEST(DynamicSqlTest, the_log_names_the_function_that_ends_the_split_and_its_reme
             "$$ BEGIN EXECUTE 'SELECT count(*) FROM ' || t INTO n; END $$");
   cluster.wait_replayed();
   Pgweir weir(cluster, {{"pool_mode", "session"}, {"num_init_children", "4"}});
-  provoke("@drill");
+  provoke("@unknown_code");
   const auto node_after_call = [&] {
     Connection client(weir.conninfo());
     EXPECT_TRUE(weir.reaches_standby(client, "SELECT count(*) FROM plain"));

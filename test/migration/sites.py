@@ -185,8 +185,8 @@ class Site:
         first.pg_ctl("start")
         first.as_postgres("psql -Xq -v ON_ERROR_STOP=1", OBJECTS)
         for node, standby in enumerate(standbys, 1):
-            first.as_postgres(f"{DATA}/recovery_1st_stage {DATA} {standby.name}"
-                              f" {DATA} 5432 {node} 5432 db0")
+            first.as_postgres(f"{DATA}/recovery_1st_stage {DATA} db{node} "
+                              f"{DATA} 5432 {node} 5432 db0")
             standby.pg_ctl("start")
 
     def install_pgpool(self):
@@ -217,8 +217,8 @@ class Site:
         proxy.write("/etc/pgbouncer/pgbouncer.ini", PGBOUNCER)
         proxy.write("/etc/pgbouncer/userlist.txt", '"pgpool" "secret"\n')
         # Debian 12's exporter reads a column that PgBouncer renamed in 1.8.
-        proxy.must("sed -i s/total_requests/total_query_count/ /usr/lib/python3"
-                   "/dist-packages/prometheus_pgbouncer_exporter/collectors.py")
+        proxy.must("sed -i s/total_requests/total_query_count/ /usr/lib/"
+                   "python3/*/prometheus_pgbouncer_exporter/collectors.py")
         proxy.must("systemctl enable --now pgbouncer.socket; systemctl enable "
                    "prometheus-pgbouncer-exporter; systemctl start pgbouncer")
 

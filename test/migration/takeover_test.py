@@ -81,7 +81,8 @@ class TakeoverTest(unittest.TestCase):
             if proxy.runtime:
                 print(f"--- {proxy.name}\n" + proxy.run(
                     "journalctl -o short-precise -u pgpool2 -u pgbouncer "
-                    "| grep -Ev ' [+]+ |PCP|pcp worker|child process' | tail -n 150").stdout)
+                    "| grep -Ev ' [+]+ |PCP|pcp worker|child process' "
+                    "| tail -n 150").stdout)
 
     def start_load(self, address):
         self.load = Load(address)
@@ -124,7 +125,8 @@ class TakeoverTest(unittest.TestCase):
 
     def expect_program(self, unit, program):
         for proxy in self.site.proxies:
-            wait_for(program, lambda one=proxy: one.program_of(unit) == program)
+            wait_for(program,
+                     lambda one=proxy: one.program_of(unit) == program)
 
     def expect_all_rows(self, primary):
         self.load.stop()

@@ -23,6 +23,20 @@ bool names_a_database(const config::DatabaseRoute& route) {
   return route.dbname != "*";
 }
 
+std::string fix_for(const SetupConnection& failed, const security::ServiceLogin& login,
+                    DoctorConnector& connector) {
+  const std::string error = failed.error();
+  const auto mentions = [&error](const char* text) { return error.find(text) != error.npos; };
+  // A server that does not answer would make each further attempt wait.
+  if ((mentions("FATAL") || mentions("ERROR")) && connector.needs_tls(login)) return kTlsOnlyFix;
+  if (connector.token(login) != nullptr && mentions("authentication failed"))
+    return kRejectedTokenFix;
+  if (!login.md5_hash.empty() && PQconnectionNeedsPassword(failed.get()) != 0)
+    return "its password is stored as an md5 hash, but the server requests another method. Store "
+           "the password in clear text or AES-encrypted";
+  return login_fix(error, login.user);
+}
+
 } // namespace
 
 bool DoctorLogins::resolves(const std::string& label, const std::string& host) {
@@ -56,18 +70,7 @@ std::optional<SetupConnection> DoctorLogins::connect(const std::string& label,
   if (has_verifier && PQconnectionNeedsPassword(server.get()) != 0) {
     DoctorReport::warn(subject + " was not tested, because its password is stored as a hash");
   } else {
-    // A server that does not answer would make each further attempt wait.
-    const std::string error = server.error();
-    const bool was_refused =
-        error.find("FATAL") != std::string::npos || error.find("ERROR") != std::string::npos;
-    std::string fix = login_fix(error, login.user);
-    if (token != nullptr && error.find("authentication failed") != std::string::npos)
-      fix = kRejectedTokenFix;
-    if (!login.md5_hash.empty() && PQconnectionNeedsPassword(server.get()) != 0)
-      fix = "its password is stored as an md5 hash, but the server requests another method. Store "
-            "the password in clear text or AES-encrypted";
-    if (was_refused && connector_.needs_tls(login)) fix = kTlsOnlyFix;
-    report_.problem(subject + ": " + error, fix);
+    report_.problem(subject + ": " + server.error(), fix_for(server, login, connector_));
   }
   return std::nullopt;
 }
