@@ -112,9 +112,9 @@ std::optional<FailoverPlan> doubt_of_record(const shmem::NodeView& view,
                                             const std::vector<Observation>& observations,
                                             const FailoverFacts& facts) {
   if (!facts.stored || facts.stored->server != server_name(view.at(facts.lost)))
-    return nothing(fmt::format("node {} has never responded at its current address; check "
-                               "backend_hostnameN and backend_portN, or run PROMOTE NODE",
-                               facts.lost));
+    return nothing(fmt::format(
+        "node {} has never responded at its current address, or has refused the check user; check backend_hostnameN, backend_portN and that login, or run PROMOTE NODE",
+        facts.lost));
   for (int id = 0; id < view.count; ++id) {
     const Node& node = view.at(id);
     if (!node.fenced() &&
