@@ -65,6 +65,12 @@ void add_pgpool_hazards(const Config& config, DifferenceList& list) {
         "auto_promote", "off",
         "pgweir promotes a standby when the primary fails, also a standby with "
         "DISALLOW_TO_FAILOVER. Pgpool-II promotes nothing without a failover_command.");
+  const bool has_half_votes = config.enable_consensus_with_half_votes;
+  if (is_pair(config) && has_half_votes && config.wd_fence_command.empty())
+    list.add(
+        "A member that has lost the other one promotes no standby, and has the virtual IP only "
+        "while it reaches the primary. With enable_consensus_with_half_votes, Pgpool-II fails "
+        "over alone. Add a witness, or set wd_fence_command.");
   // With either list, Pgpool-II does not look at a function's volatility.
   const bool lists_functions =
       !config.write_function_list.empty() || !config.read_only_function_list.empty();
@@ -197,6 +203,8 @@ void add_pgbouncer(const Config& config, DifferenceList& list) {
   if (lends_connections(config))
     add_unknown_code(list, "the client keeps its server connection until another one needs it, and "
                            "it is then reset or closed. PgBouncer passes it on as it is.");
+  list.add("SHOW has the columns of PgBouncer 1.25. Those that an earlier release lacks stand "
+           "between the others, so a script must read columns by name.");
   if (config.client_idle_limit > 0)
     list.add("client_idle_timeout also disconnects an idle client that has a server connection, as "
              "in session pooling or in a transaction. PgBouncer spares it.",

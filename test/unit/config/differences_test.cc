@@ -96,6 +96,17 @@ TEST(Differences, volatility_matters_only_without_function_lists) {
   EXPECT_FALSE(names_volatile("white_function_list = 'count'"));
 }
 
+TEST(Differences, a_pair_with_half_votes_learns_that_one_member_does_not_fail_over) {
+  const std::string pair = kPgpool + "use_watchdog = on\nhostname0 = 'm'\nhostname1 = 'n'\n";
+  const std::string half = pair + "enable_consensus_with_half_votes = on\n";
+  const auto is_listed = [](const std::string& file) {
+    return differences_report(loaded(file)).find("half_votes") != std::string::npos;
+  };
+  EXPECT_TRUE(is_listed(half));
+  EXPECT_FALSE(is_listed(pair));
+  EXPECT_FALSE(is_listed(half + "wd_fence_command = 'x'"));
+}
+
 TEST(Differences, the_report_begins_with_the_most_dangerous) {
   const std::string pgpool = differences_report(loaded(kPgpool));
   EXPECT_TRUE(pgpool.starts_with("/c/main.conf: differences from Pgpool-II, the most dangerous "
