@@ -66,9 +66,9 @@ Status take_over(const Options& options) {
   const fs::path file = fs::path(kUnitDirectory) / (unit + ".d") / "zz-pgweir.conf";
   WEIR_TRY(options.undo ? remove_drop_in(file) : add_drop_in(unit, file));
   WEIR_TRY(reload_units());
-  rejoin::say("This takes effect with: sudo systemctl restart {}\n"
-              "With a watchdog, stop the unit on all members before you start it on the first.",
-              options.target);
+  rejoin::say("This takes effect with: sudo systemctl restart {}", options.target);
+  if (unit.find("pgbouncer") == std::string::npos)
+    rejoin::say("With a watchdog, stop the unit on all members before you start it on the first.");
   return {};
 }
 

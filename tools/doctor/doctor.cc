@@ -58,7 +58,9 @@ public:
       detached_ = check_takeover(config_, *predecessor_, check_user, report_);
     }
     const std::string unusable = cli::check_password_warning(config_, *credentials_.settings);
-    if (!unusable.empty()) warn(unusable);
+    if (!unusable.empty())
+      DoctorReport::warn(unusable, "if the service has -k or PGPOOLKEYFILE, give it to doctor too. "
+                                   "Otherwise store a usable password");
     check_machine(config_, predecessor_.has_value(), report_);
     check_scripts(config_, predecessor_.has_value(), report_);
     for (const std::string& text : credentials_.settings->warnings) warn(text);
@@ -84,8 +86,9 @@ public:
     if (predecessor_ && lacks_check_role_ && config::has_failover_command(config_))
       report_.problem("pgweir runs no failover command without a check user",
                       "set sr_check_user to a role that can log in");
+    const bool needs_both = config::is_pair(config_) && config_.wd_fence_command.empty();
     return DoctorReport::conclude(
-        verdict({report_.problems(), report_.untested(), outlook()}, predecessor_),
+        verdict({report_.problems(), report_.untested(), outlook(), needs_both}, predecessor_),
         report_.problems());
   }
 

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "common/base/io/inet_address.h"
+#include "common/base/user_name.h"
 #include "common/config/foreign_files.h"
 #include "common/config/topology.h"
 #include "common/process/descriptors.h"
@@ -26,10 +27,10 @@ void check_directory(DoctorReport& report, const char* purpose, const std::files
   std::filesystem::path tested = path;
   while (created && ::access(tested.c_str(), F_OK) != 0 && tested != tested.root_path())
     tested = tested.parent_path();
-  report.check(
-      ::access((tested / ".").c_str(), W_OK) == 0,
-      fmt::format("write access to {} ({})", path.string(), purpose),
-      fmt::format("install -d -o pgweir {}, with the user that runs pgweir", path.string()));
+  report.check(::access((tested / ".").c_str(), W_OK) == 0,
+               fmt::format("write access to {} ({})", path.string(), purpose),
+               fmt::format("install -d -o {} {}, with the user that runs pgweir",
+                           ::geteuid() != 0 ? user_name(::geteuid()) : "pgweir", path.string()));
 }
 
 void check_ports(const config::Config& config, DoctorReport& report) {
@@ -72,13 +73,18 @@ void check_watchdog(const config::Config& config, DoctorReport& report) {
                  "an interface in the network of " + config.delegate_ip,
                  "choose delegate_ip in one of this machine's networks, or set if_up_cmd");
   }
-  if (config::is_foreign_file(config)) return check_vip_privileges(config, report);
+  if (config::is_foreign_file(config) && !is_for_own_unit(config))
+    return check_vip_privileges(config, report);
   if (!may_set_addresses() && !config.sources.contains("if_up_cmd"))
     DoctorReport::warn(
         "this process lacks CAP_NET_ADMIN, which the virtual IP needs; pgweir.service grants it");
 }
 
 } // namespace
+
+bool is_for_own_unit(const config::Config& config) {
+  return config.file == "/etc/pgweir/pgweir.conf";
+}
 
 bool has_program(const std::string& name) {
   if (name.starts_with('/')) return ::access(name.c_str(), X_OK) == 0;

@@ -76,6 +76,11 @@ private:
   }
 
   bool check_program(const std::string& program, bool is_certain) {
+    const bool is_restricted = program == "sudo" || program.ends_with("/sudo") ||
+                               program.starts_with("/home/") || program.starts_with("/root/");
+    if (is_restricted && is_for_own_unit(config_))
+      fault(false, fmt::format("pgweir.service does not allow {}", program),
+            "keep scripts outside /home and do without sudo, or relax the unit with a drop-in");
     if (has_program(program)) return true;
     fault(is_certain, fmt::format("{} cannot run {}: {}", user_, program, std::strerror(errno)),
           "install it, correct its path, or make it executable for that user");

@@ -34,19 +34,22 @@ std::vector<std::string> arguments_of(const fs::path& process) {
   return arguments;
 }
 
-// Under systemd, PgBouncer needs no pid file. Empty if there is no such process.
+pid_t pid_in_file(const config::Config& config) {
+  if (config.pid_file_name.empty()) return 0;
+  return parent::running_pid(config.resolve_path(config.pid_file_name), false);
+}
+
+// Empty if there is none. Under systemd PgBouncer needs no pid file, and a build of Pgpool-II may
+// have another default for it.
 fs::path process_of(const config::Config& config) {
   const fs::path all = "/proc";
-  if (!config.pid_file_name.empty()) {
-    const pid_t pid = parent::running_pid(config.resolve_path(config.pid_file_name), false);
-    return pid != 0 ? all / std::to_string(pid) : fs::path();
-  }
+  if (const pid_t pid = pid_in_file(config); pid != 0) return all / std::to_string(pid);
   std::error_code unreadable;
   for (const fs::directory_entry& entry : fs::directory_iterator(all, unreadable)) {
-    const fs::path& process = entry.path();
-    if (read_text(process / "comm") == "pgbouncer\n" &&
-        std::ranges::count(arguments_of(process), config.file) > 0)
-      return process;
+    const std::string name = read_text(entry.path() / "comm");
+    if ((name == "pgbouncer\n" || name == "pgpool\n") &&
+        std::ranges::count(arguments_of(entry.path()), config.file) > 0)
+      return entry.path();
   }
   return {};
 }
@@ -183,6 +186,11 @@ std::vector<int> check_takeover(const config::Config& config, const Predecessor&
         fmt::format("sudo -u {} pgweir -f {} doctor", shell_word(user), shell_word(config.file)));
   }
   if (!config::is_pgpool_file(config)) return {};
+  if (pid_in_file(config) == 0)
+    report.problem(
+        "this build of Pgpool-II has other default paths than pgweir assumes",
+        "set them in the file. Debian's are pid_file_name = '/var/run/postgresql/pgpool.pid', "
+        "socket_dir and pcp_socket_dir = '/var/run/postgresql', and logdir = '/var/log/postgresql'");
   std::vector<int> down = down_nodes(config, check_user);
   check_status_file(config, running, down, report);
   const fs::path etcd = fs::path(config.resolve_path(config.work_dir)) / config.wd_etcd_directory;

@@ -30,6 +30,9 @@ std::string verdict(const Findings& found, const std::optional<Predecessor>& run
       fmt::format("ready{}{}.{}", running ? " to replace " + running->name : "",
                   found.untested > 0 ? ", if each \"test:\" command above succeeds" : "",
                   outlook_text(found.failover));
+  const bool fails_over =
+      found.failover == FailoverOutlook::Promotion || found.failover == FailoverOutlook::Command;
+  if (fails_over && found.needs_both_members) text += " That needs both members of this pair.";
   if (running && !running->unit.empty()) text += " Next: sudo pgweir take-over " + running->unit;
   return text;
 }

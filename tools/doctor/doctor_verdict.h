@@ -24,6 +24,7 @@ struct Findings {
   int problems = 0;
   int untested = 0;
   FailoverOutlook failover = FailoverOutlook::NotApplicable;
+  bool needs_both_members = false; // of a pair, for a failover
 };
 
 std::string verdict(const Findings& found, const std::optional<Predecessor>& running);

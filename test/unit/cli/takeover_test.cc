@@ -49,6 +49,8 @@ ssh %H)",
 TEST(Verdict, says_whether_to_go_on_and_what_a_failover_does) {
   const Predecessor pgpool{"Pgpool-II", 0, {}, "pgpool2"};
   EXPECT_EQ(verdict({}, std::nullopt), "ready.");
+  EXPECT_TRUE(
+      verdict({0, 0, FailoverOutlook::Command, true}, std::nullopt).ends_with("this pair."));
   EXPECT_EQ(verdict({1, 0, FailoverOutlook::Promotion}, pgpool),
             "not ready. Fix each PROBLEM before you replace Pgpool-II, and run doctor again.");
   EXPECT_EQ(verdict({0, 1, FailoverOutlook::Off}, pgpool),
