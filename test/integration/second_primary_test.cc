@@ -19,7 +19,10 @@ protected:
     EXPECT_EQ(shown(*weir_, 0, "role"), "primary");
   }
   void launch_without_status() {
-    const Settings settings{{"admin_users", "'app'"}, {"query_wait_timeout", "2"}};
+    const Settings settings{{"admin_users", "'app'"},
+                            {"query_wait_timeout", "2"},
+                            {"connect_timeout", "20000"},
+                            {"health_check_timeout", "20"}};
     weir_ = std::make_unique<Pgweir>(cluster_, settings, Pgweir::Unstarted{});
     relaunch();
   }

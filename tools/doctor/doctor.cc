@@ -205,10 +205,16 @@ private:
     check_health_queries(id, *server, standby);
     check_connections(id, *server, !standby);
     if (!standby) check_primary(id, login, *server);
-    const auto health = login_to(id, security::ServiceRole::Health);
-    if (health.user != login.user) logins_.connect(node_label(id), health);
+    check_health_user(id, login.user);
     const auto admin = login_to(id, security::ServiceRole::Admin);
     standby ? promotion_.check_standby(id, admin) : promotion_.check_primary(admin);
+  }
+
+  // Pgpool-II's samples turn the health check off, and name a role that does not exist.
+  void check_health_user(int id, const std::string& tested_user) {
+    const auto login = login_to(id, security::ServiceRole::Health);
+    const bool is_on = config_.backends[static_cast<std::size_t>(id)].health_check_period > 0;
+    if (is_on && login.user != tested_user) logins_.connect(node_label(id), login);
   }
 
   void check_primary(int id, const security::ServiceLogin& login, const SetupConnection& server) {

@@ -12,7 +12,7 @@ using Names = std::set<std::string>;
 TEST(ScriptNeeds, programs) {
   const std::pair<const char*, Names> cases[] = {
       {"HOME2=/opt/pg\n${HOME2}/bin/psql -c 'x; /bin/no' >/dev/null 2>&1", {"/opt/pg/bin/psql"}},
-      {"if ! \"$HOME/a b\"; then exec /bin/b; fi", {"/home/me/a b", "/bin/b"}},
+      {"if ! \"$HOME/a b\"; then exec /bin/b; fi", {"/users/me/a b", "/bin/b"}},
       {"V=`/bin/initdb -V | awk '{print $3}'`; W=$(/bin/c)", {"/bin/initdb", "/bin/c"}},
       {"# /bin/no\necho a#b; sudo x && pcp_attach_node; pg_ctl", {"sudo", "pcp_attach_node"}},
       {"D=$1; $D/psql; /bin/${1}; ${D//a/b}", {}},
@@ -22,7 +22,7 @@ TEST(ScriptNeeds, programs) {
       {"ssh h \"\n/bin/remote\n\"", {"ssh"}},
       {"A=x; A=$A$A$A$A; \"unfinished", {}}};
   for (const auto& [script, programs] : cases)
-    EXPECT_EQ(script_needs(script, "/home/me").programs, programs) << script;
+    EXPECT_EQ(script_needs(script, "/users/me").programs, programs) << script;
 }
 
 TEST(ScriptNeeds, ssh) {
@@ -35,10 +35,10 @@ ssh -T ${OPTIONS} -p $2 ${USER}@$1 "
 "
 /usr/bin/ssh db7 /bin/promote now
 ssh %H)",
-                                         "/home/me");
+                                         "/users/me");
   ASSERT_EQ(needs.ssh.size(), 3U);
   EXPECT_EQ(needs.ssh[0].options, (std::vector<std::string>{"-T", "-o", "A=no"}));
-  EXPECT_EQ(needs.ssh[0].key_file, "/home/me/.ssh/id");
+  EXPECT_EQ(needs.ssh[0].key_file, "/users/me/.ssh/id");
   EXPECT_EQ(needs.ssh[0].user + '@' + needs.ssh[0].host, "postgres@");
   EXPECT_EQ(needs.ssh[0].programs, Names{"/opt/bin/pg_ctl"});
   EXPECT_EQ(needs.ssh[1].user + '@' + needs.ssh[1].host, "@db7");
