@@ -267,9 +267,12 @@ void Probe::details_answered() {
     } else {
       queries_.failed(query, error_of(result.get()).text(), monotonic_now());
     }
-    if (query == CheckQuery::SettingsVersion)
-      std::ranges::copy(survey_.on_version(answer_.settings_version, monotonic_now()),
-                        std::back_inserter(pending_));
+    if (query != CheckQuery::SettingsVersion) continue;
+    std::vector<CheckQuery> late = survey_.on_version(answer_.settings_version, monotonic_now());
+    // LazyCommits needs a server time from after the settings were read.
+    if (!late.empty() && std::ranges::count(pending_, CheckQuery::Sessions) > 0)
+      late.push_back(CheckQuery::Sessions);
+    std::ranges::copy(late, std::back_inserter(pending_));
   }
   ask_details();
 }
