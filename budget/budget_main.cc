@@ -206,14 +206,16 @@ private:
           ledger::own_connections(*config_, primary,
                                   seen.max_connections - seen.reserved_connections,
                                   context_.ledger->listeners());
+      const ServiceNeed need{service, static_cast<std::int32_t>(config_->max_service_connections)};
       if (!monitor.address.empty())
-        shared_->presence(node).look(monitor, context_.ledger->leased_on(node), service,
+        shared_->presence(node).look(monitor, context_.ledger->leased_on(node), need,
                                      config::budget_cap(*config_).value_or(kNoLimit));
     }
   }
 
   void publish(std::span<const ledger::PoolUse> pools, std::span<const ledger::PoolPlan> plans) {
     std::vector<shmem::NodeBudget> nodes;
+    std::string shortage;
     for (const int node : nodes_) {
       const std::int32_t budget = own_budget(node) == kNoLimit ? -1 : own_budget(node);
       nodes.push_back(shared_ ? shared_->status(node)
@@ -221,8 +223,10 @@ private:
                                                   budget, budget});
       check_guarantees(nodes.back());
       if (shared_) nodes.back().starved = check_starvation(nodes.back(), pools);
+      if (nodes.back().starved && shortage.empty()) shortage = shared_->presence(node).shortage();
     }
     const auto board = make_board(*config_, nodes, pools, plans);
+    board->shortage.assign(shortage);
     const char* role = shared_ && shared_->leads() ? "leader" : "follower";
     if (shared_ && !shared_->has_leader()) role = "disconnected";
     board->coordination.assign(shared_ ? role : "none");
@@ -240,8 +244,8 @@ private:
     starvation.observe(node.granted, clients_wait, monotonic_milliseconds(ticked_at_));
     if (starvation.starved() && !was_starved)
       log::warning("budget: clients are waiting for node {}, but this proxy has "
-                   "no share of its connection budget; see SHOW BUDGET",
-                   node.node);
+                   "no share of its connection budget: {}; see SHOW BUDGET",
+                   node.node, shared_->presence(node.node).shortage());
     return starvation.starved();
   }
 

@@ -20,7 +20,8 @@ constexpr const char* kLookQuery =
     "count(*) FILTER (WHERE NOT claims AND application_name IS DISTINCT FROM 'pgweir service'), "
     "string_agg(host || ' ' || application_name, E'\\n') FILTER (WHERE claims), "
     "string_agg(concat_ws(' ', host, (1000 * extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start)))::bigint, "
-    "coalesce((1000 * extract(epoch FROM clock_timestamp() - xact_start))::bigint, -1)), E'\\n') FILTER (WHERE {} AND backend_start IS NOT NULL) "
+    "coalesce((1000 * extract(epoch FROM clock_timestamp() - xact_start))::bigint, -1)), E'\\n') FILTER (WHERE {} AND backend_start IS NOT NULL), "
+    "count(*) "
     "FROM (SELECT application_name, coalesce(host(client_addr), 'local') AS host, backend_start, query_start, "
     "CASE WHEN application_name <> 'pgweir service' THEN xact_start END AS xact_start, "
     "usename = current_user AND application_name LIKE 'pgweir budget %' AS claims FROM pg_stat_activity "
@@ -31,6 +32,7 @@ ServerSight read_sight(const SqlRow& row) {
     return static_cast<std::int32_t>(std::strtol(cell.value_or("0").c_str(), nullptr, 10));
   };
   ServerSight sight{number(row[0]), number(row[1]), {}};
+  sight.service = number(row[4]) - sight.clients;
   std::istringstream names(row[2].value_or(""));
   for (std::string address, name; names >> address >> std::ws && std::getline(names, name);) {
     auto presence = parse_presence(name);
@@ -47,7 +49,7 @@ ServerSight read_sight(const SqlRow& row) {
 
 } // namespace
 
-void ServerPresence::look(const ServerLogin& login, std::int32_t held, std::int32_t service,
+void ServerPresence::look(const ServerLogin& login, std::int32_t held, ServiceNeed need,
                           std::int32_t cap) {
   constexpr std::int64_t kRareMs = 300;
   constexpr std::int64_t kOftenMs = 40;
@@ -55,31 +57,40 @@ void ServerPresence::look(const ServerLogin& login, std::int32_t held, std::int3
   const std::string address = fmt::format("{}:{}", login.address, login.port);
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   const bool moved = std::exchange(address_, address) != address;
-  if (!moved && (query_->busy() ||
-                 now - sent_ms_ < (failing_ || claim_.is_settled(held) ? kRareMs : kOftenMs)))
+  if (!moved &&
+      (query_->busy() ||
+       now - sent_ms_ < (!failure_.empty() || claim_.is_settled(held) ? kRareMs : kOftenMs)))
     return;
   if (moved || query_->server_version() == 0) {
     claim_.lost();
     query_ = std::make_unique<ServerQuery>(loop_, login);
   }
   sent_ms_ = now;
-  query_->ask(fmt::format(fmt::runtime(kLookQuery),
-                          application_name(claim_.announce(held, service)),
+  query_->ask(fmt::format(fmt::runtime(kLookQuery), application_name(claim_.announce(held, need)),
                           claim_.needs_sessions()),
               kLimit, [this, cap](const Result<SqlRows>& rows) { on_answer(rows, cap); });
 }
 
 void ServerPresence::on_answer(const Result<SqlRows>& rows, std::int32_t cap) {
-  if (rows && rows->size() == 1 && rows->front().size() == 4) {
-    failing_ = false;
+  if (rows && rows->size() == 1 && rows->front().size() == 5) {
+    failure_.clear();
     claim_.saw(read_sight(rows->front()), sent_ms_, monotonic_milliseconds(monotonic_now()), cap);
     return on_look_();
   }
   // An error also rolls the announcement back.
   query_->close();
-  if (!std::exchange(failing_, true))
+  const bool is_first = failure_.empty();
+  failure_ = rows ? "the query returned no valid row" : rows.error().one_line();
+  if (is_first)
     log::warning("budget: no new connections to node {} until its claim is renewed: {}", node_,
-                 rows ? "the query returned no valid row" : rows.error().one_line());
+                 failure_);
+}
+
+std::string ServerPresence::shortage() const {
+  if (!failure_.empty()) return "it cannot announce its claim on the server: " + failure_;
+  return claim_.state(node_, monotonic_milliseconds(monotonic_now()))
+             ? claim_.shortage()
+             : "the server has not answered its claim yet";
 }
 
 } // namespace weir::budget

@@ -17,7 +17,9 @@ public:
 
   SlotClaim& claim() { return claim_; }
   // Starts a look if one is due. A login with another address replaces the session.
-  void look(const ServerLogin& login, std::int32_t held, std::int32_t service, std::int32_t cap);
+  void look(const ServerLogin& login, std::int32_t held, ServiceNeed need, std::int32_t cap);
+  // Why this proxy has no slot, if it has none.
+  std::string shortage() const;
 
 private:
   void on_answer(const Result<SqlRows>& rows, std::int32_t cap);
@@ -29,7 +31,7 @@ private:
   std::unique_ptr<ServerQuery> query_;
   std::string address_;
   std::int64_t sent_ms_ = 0;
-  bool failing_ = false;
+  std::string failure_; // of the last look; empty if it has succeeded
 };
 
 } // namespace weir::budget

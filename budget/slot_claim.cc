@@ -30,8 +30,8 @@ std::int32_t left_behind(const std::string& address, std::int64_t gone_ms,
 } // namespace
 
 std::string application_name(const Presence& presence) {
-  return fmt::format("pgweir budget {} {} {} {}", presence.proxy, presence.slots, presence.open,
-                     presence.service);
+  return fmt::format("pgweir budget {} {} {} {} {}", presence.proxy, presence.slots, presence.open,
+                     presence.service, presence.spare);
 }
 
 std::optional<Presence> parse_presence(std::string_view name) {
@@ -39,10 +39,24 @@ std::optional<Presence> parse_presence(std::string_view name) {
   if (!name.starts_with(kPrefix)) return std::nullopt;
   Presence one;
   std::istringstream fields{std::string(name.substr(kPrefix.size()))};
-  const bool valid = fields >> one.proxy >> one.slots >> one.open >> one.service &&
-                     std::min({one.slots, one.open, one.service}) >= 0 &&
-                     std::max({one.slots, one.open, one.service}) <= kMaxSlots;
-  return valid ? std::optional(one) : std::nullopt;
+  if (!(fields >> one.proxy >> one.slots >> one.open >> one.service)) return std::nullopt;
+  if (!(fields >> one.spare)) one.spare = 0;
+  const auto [least, most] = std::minmax({one.slots, one.open, one.service, one.spare});
+  return least >= 0 && most <= kMaxSlots ? std::optional(one) : std::nullopt;
+}
+
+std::int32_t service_slots(std::span<const Presence> proxies, std::int32_t open) {
+  Slots most;
+  std::int32_t spare = 0;
+  bool has_earlier_release = false;
+  for (const Presence& one : proxies) {
+    if (one.service == 0) continue; // it has left
+    most.push_back(one.service);
+    spare = std::max(spare, one.spare);
+    has_earlier_release |= one.spare == 0;
+  }
+  if (most.empty() || has_earlier_release) return total(most);
+  return std::clamp(open + spare, std::ranges::max(most), total(most));
 }
 
 void SlotClaim::set_target(std::int32_t slots) {
@@ -50,10 +64,11 @@ void SlotClaim::set_target(std::int32_t slots) {
   honored_ = std::min(honored_, slots);
 }
 
-const Presence& SlotClaim::announce(std::int32_t held, std::int32_t service) {
+const Presence& SlotClaim::announce(std::int32_t held, ServiceNeed need) {
   own_.slots = std::max({held, honored_, std::min(target_, room_)});
   own_.open = held;
-  own_.service = service;
+  own_.service = need.most;
+  own_.spare = need.spare;
   return own_;
 }
 
@@ -97,21 +112,38 @@ void SlotClaim::saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t
   note_proxies(sight, now_ms);
   update_departed(sight, sent_ms, now_ms);
   Slots open;
-  Slots service;
+  std::vector<Presence> proxies;
   Slots claimed;
   for (const auto& [id, seen] : proxies_) {
     open.push_back(seen.presence.open);
-    service.push_back(seen.presence.service);
+    proxies.push_back(seen.presence);
     claimed.push_back(id != own_.proxy ? seen.presence.slots : 0);
   }
   others_.saw(sight.clients - total(open), now_ms);
-  budget_ = std::min(std::max(sight.slots - total(service) - others_.peak(), 1), cap);
+  service_.saw(sight.service, now_ms);
+  server_slots_ = sight.slots;
+  // The first looks have no lasting count yet.
+  service_slots_ = service_slots(proxies, service_.is_known() ? service_.lasting() : sight.service);
+  budget_ = std::min(std::max(server_slots_ - service_slots_ - others_.peak(), 1), cap);
   room_ = std::max(budget_ - total(claimed), 0);
   const bool knows_all = now_ms - watched_since_ms_ > kClaimLeaseMs;
   honored_ =
       std::min({target_, own_.slots, std::max(knows_all ? room_ : 0, continuous_ ? honored_ : 0)});
   continuous_ = true;
   valid_until_ms_ = sent_ms + kClaimLeaseMs;
+}
+
+std::string SlotClaim::shortage() const {
+  const std::int32_t proxies = static_cast<std::int32_t>(proxies_.size());
+  if (budget_ >= proxies)
+    return fmt::format("the other proxies have {} of its {} connections, and their sessions or "
+                       "transactions have not released any",
+                       budget_ - room_, budget_);
+  if (server_slots_ - service_slots_ - others_.peak() >= proxies)
+    return fmt::format("connection_budget is {} for {} proxies", budget_, proxies);
+  return fmt::format("the budget is {} for {} proxies, because their service connections take {} "
+                     "of the server's {} slots, and other clients take {}",
+                     budget_, proxies, service_slots_, server_slots_, others_.peak());
 }
 
 bool SlotClaim::is_settled(std::int32_t held) const {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,12 +28,19 @@ struct Presence {
   std::string proxy;
   std::int32_t slots = 0;   // claimed
   std::int32_t open = 0;    // of those, in use
-  std::int32_t service = 0; // kept for its own connections
+  std::int32_t service = 0; // the most service connections that it can open
   std::string address{};    // as the server sees it; not announced
+  // Slots that it wants free beside all open service connections. 0 from releases before 1.0.
+  std::int32_t spare = 0;
   bool operator==(const Presence&) const = default;
 };
 std::string application_name(const Presence& presence);
 std::optional<Presence> parse_presence(std::string_view name);
+
+// The slots that the pools leave to the service connections of `proxies`, of which `open` exist.
+// One spare serves all of them, and lets a new proxy log in. While a proxy of an earlier release
+// takes part, all count as it does: a proxy that computed a smaller budget would find no room.
+std::int32_t service_slots(std::span<const Presence> proxies, std::int32_t open);
 
 // A row of pg_stat_activity.
 struct ServerSession {
@@ -46,6 +54,13 @@ struct ServerSight {
   std::int32_t clients = 0; // all connections but pgweir's service connections
   std::vector<Presence> proxies;
   std::vector<ServerSession> sessions{}; // only while SlotClaim::needs_sessions()
+  std::int32_t service = 0;              // the connections that `clients` leaves out
+};
+
+// See Presence.
+struct ServiceNeed {
+  std::int32_t most = 0;
+  std::int32_t spare = 0;
 };
 
 class SlotClaim {
@@ -56,7 +71,7 @@ public:
   void set_target(std::int32_t slots);
   ledger::NodeGrant grant() const { return {honored_, valid_until_ms_}; }
   // For the next look. Read `held` from the ledger after it has got grant().
-  const Presence& announce(std::int32_t held, std::int32_t service);
+  const Presence& announce(std::int32_t held, ServiceNeed need);
   bool needs_sessions() const;
   // The result of that look. `cap` is connection_budget.
   void saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms, std::int32_t cap);
@@ -68,6 +83,8 @@ public:
   // For the leader. Nothing unless the server has been watched for long enough to know all claims.
   std::optional<NodeState> state(int node, std::int64_t now_ms) const;
   std::int32_t other_clients() const { return others_.peak(); }
+  // For the operator of a proxy that gets no slot: what has them, by the last look.
+  std::string shortage() const;
 
 private:
   struct Seen {
@@ -82,11 +99,14 @@ private:
   std::int32_t honored_ = 0;
   std::int32_t room_ = 0; // the budget, less the others' claims
   std::int32_t budget_ = 0;
+  std::int32_t server_slots_ = 0;
+  std::int32_t service_slots_ = 0;
   std::int64_t valid_until_ms_ = 0;
   std::int64_t watched_since_ms_ = 0;
   bool continuous_ = false; // the others have seen `honored_` all the time
   std::map<std::string, Seen> proxies_;
   ledger::OtherClients others_;
+  ledger::OtherClients service_; // filters out the logins of health checks
 };
 
 } // namespace weir::budget

@@ -44,7 +44,9 @@ std::string why_not_ready(const Snapshot& now) {
   const auto serves = [](const NodeState& node) { return node.up() || node.drain.active(); };
   if (now.needs_nodes && std::ranges::none_of(now.nodes, serves)) return "no node is up";
   if (std::string text = now.needs_nodes ? missing_login(now) : ""; !text.empty()) return text;
-  if (lacks_budget(now)) return "this proxy has no part of the connection budget";
+  if (lacks_budget(now))
+    return fmt::format("this proxy has no part of the connection budget{}{}",
+                       now.budget_shortage.empty() ? "" : ": ", now.budget_shortage);
   if (!now.login_problem.empty()) return "clients cannot log in: " + now.login_problem;
   if (now.at_client_limit) return "clients cannot log in: max_client_conn is reached";
   if (now.full_children == now.children)

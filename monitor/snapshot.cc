@@ -298,6 +298,7 @@ void SnapshotReader::add_budget(Snapshot& snapshot) {
   const auto board = std::make_unique<shmem::BudgetBoard>();
   mapping_.budget().read(*board);
   snapshot.coordination = board->coordination.view();
+  snapshot.budget_shortage = board->shortage.view();
   snapshot.budgets.assign(board->node_rows().begin(), board->node_rows().end());
   for (const shmem::TenantStatus& row : board->tenant_rows()) {
     TenantState& tenant = snapshot.tenants[{tenant_names_.admit(row.name.view()).first, row.node}];

@@ -122,7 +122,8 @@ struct Snapshot {
   std::vector<shmem::NodeBudget> budgets;
   std::map<std::pair<std::string, int>, TenantState> tenants; // by name and node
   std::string coordination;
-  bool has_budget = false; // other than the default
+  std::string budget_shortage; // see BudgetBoard
+  bool has_budget = false;     // other than the default
   bool has_tenants = false;
   bool primary_is_read_only = false; // outside a switchover
   std::string unwritable_work_dir;   // usually empty

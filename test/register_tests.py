@@ -52,7 +52,7 @@ BUSY_FILES = {
     "pgbench_test": 2, "runtime_limits_test": 2, "session_state_test": 2,
     "client_limits_test": 2, "budget_test": 2, "frameworks_test": 2,
     "read_pipelining_stress_test": 3, "production_faults_test": 2,
-    "streams_test": 2, "many_schemas_test": 2,
+    "streams_test": 2, "many_schemas_test": 2, "many_proxies_test": 3,
 }
 
 # These start machines in network namespaces, and wait for their elections.

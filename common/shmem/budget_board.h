@@ -32,7 +32,8 @@ struct TenantStatus {
 };
 
 struct BudgetBoard {
-  FixedText<16> coordination; // none, leader, follower or disconnected
+  FixedText<16> coordination; // none, leader, follower, disconnected or idle
+  FixedText<256> shortage;    // why the first starved node has no slot for this proxy
   std::size_t node_count = 0;
   std::size_t tenant_count = 0;
   std::array<NodeBudget, kMaxNodes> nodes{};

@@ -112,8 +112,8 @@ TEST_F(BudgetStarvationTest, a_proxy_is_not_ready_while_another_holds_the_whole_
   const Member second(cluster, etcd);
   second.expect_metric("budget_disconnected 0");
   EXPECT_FALSE(Connection(second.conninfo() + " connect_timeout=4").ok());
-  second.http.expect_not_ready("no part of the connection budget");
-  EXPECT_TRUE(second.logged("this proxy has no share of its connection budget"));
+  second.http.expect_not_ready("no part of the connection budget: the other proxies have 4 of");
+  EXPECT_TRUE(second.logged("this proxy has no share of its connection budget: the other"));
   EXPECT_TRUE(first.http.ready());
   holders.clear();
   second.http.expect_ready();

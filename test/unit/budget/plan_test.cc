@@ -54,7 +54,7 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
       a.set_target(8);
       b.set_target(8);
     }
-    const ServerSight sight{100, 0, {a.announce(0, 0), b.announce(0, 0)}};
+    const ServerSight sight{100, 0, {a.announce(0, {}), b.announce(0, {})}};
     a.saw(sight, now, now, 10);
     b.saw(sight, now, now, 10);
     ASSERT_LE(a.grant().slots + b.grant().slots, 10) << now;
@@ -63,10 +63,50 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
   EXPECT_EQ(parse_presence(application_name({"a", 1, 2, 3})), (Presence{"a", 1, 2, 3}));
 }
 
+TEST(SlotClaim, OnlyOpenServiceConnectionsAndOneSpareAreReserved) {
+  const Presence current{.proxy = "a", .service = 10, .spare = 6};
+  const Presence earlier = parse_presence("pgweir budget b 0 0 10").value();
+  const Presence departed{.proxy = "c", .slots = 3};
+  EXPECT_EQ(parse_presence(application_name(current)), current);
+  struct Case {
+    std::size_t count;
+    std::vector<Presence> others;
+    std::int32_t open;
+    std::int32_t reserved;
+  };
+  for (const Case& one : std::vector<Case>{{1, {}, 2, 10},
+                                           {1, {}, 9, 10},
+                                           {2, {}, 6, 12},
+                                           {10, {}, 30, 36},
+                                           {10, {departed}, 30, 36},
+                                           {10, {}, 150, 100}, // others use the same name
+                                           {9, {earlier}, 30, 100}}) {
+    std::vector<Presence> proxies = one.others;
+    proxies.insert(proxies.end(), one.count, current);
+    EXPECT_EQ(service_slots(proxies, one.open), one.reserved) << one.count << ", " << one.open;
+  }
+}
+
+TEST(SlotClaim, AShortageNamesItsCause) {
+  const auto shortage = [](std::int32_t slots, std::int32_t cap, std::int32_t claimed) {
+    SlotClaim claim("a");
+    for (std::int64_t now = 1000; now < 4000; now += 100) {
+      const Presence other{"b", claimed, claimed, 10, "", 6};
+      claim.saw({slots, claimed + 5, {claim.announce(0, {10, 6}), other}, {}, 6}, now, now, cap);
+    }
+    return claim.shortage();
+  };
+  EXPECT_TRUE(shortage(100, 4, 4).starts_with("the other proxies have 4 of its 4 connections"));
+  EXPECT_EQ(shortage(100, 1, 1), "connection_budget is 1 for 2 proxies");
+  EXPECT_EQ(shortage(18, kNoLimit, 1),
+            "the budget is 1 for 2 proxies, because their service connections take 12 of the "
+            "server's 18 slots, and other clients take 5");
+}
+
 TEST(SlotClaim, AProxyMayHaveRaisedItsClaimJustBeforeItDied) {
   SlotClaim claim("a");
   for (std::int64_t now = 1000; now < 9000; now += 100) {
-    ServerSight sight{100, 0, {claim.announce(0, 0)}};
+    ServerSight sight{100, 0, {claim.announce(0, {})}};
     if (now < 5000) sight.proxies.push_back({"b", 0, 0, 0});
     if (now == 5000) claim.set_target(10);
     claim.saw(sight, now, now, 10);
@@ -87,7 +127,7 @@ protected:
                      std::vector<Presence> proxies = {}) {
     proxies.emplace_back();
     for (const std::int64_t end = now + 5000; now < end; now += 100) {
-      proxies.back() = claim.announce(0, 0);
+      proxies.back() = claim.announce(0, {});
       ServerSight sight{100, 9, proxies};
       for (const auto& [address, statement, transaction] : sessions) {
         if (claim.needs_sessions() && statement <= now)

@@ -13,6 +13,8 @@ namespace {
 constexpr int kProxies = 200;
 constexpr int kTenants = 30'000;
 constexpr std::int32_t kBudget = 3000;
+constexpr std::int32_t kOpenService = 3; // of each proxy
+constexpr ServiceNeed kNeed{10, 6};
 constexpr std::int32_t kLimit = 40; // of tenant 0, which all proxies use
 constexpr std::int64_t kStepMs = 500;
 
@@ -28,7 +30,7 @@ struct Proxy {
 
 class Simulation {
 public:
-  Simulation() {
+  Simulation(std::int32_t server_slots, std::int32_t cap) : server_slots_(server_slots), cap_(cap) {
     config_.settings.tenants["t0"].limit = kLimit;
     config_.settings.tenants["t0"].guarantee = kLimit;
     for (int i = 0; i < kProxies; ++i) proxies_.emplace_back(std::to_string(i));
@@ -71,10 +73,10 @@ private:
       sessions_.erase(proxy.id);
       return proxy.claim.lost();
     }
-    sessions_[proxy.id] = proxy.claim.announce(proxy.open, 0);
-    ServerSight sight{kMaxSlots, sum(&Proxy::open), {}};
+    sessions_[proxy.id] = proxy.claim.announce(proxy.open, kNeed);
+    ServerSight sight{server_slots_, sum(&Proxy::open), {}, {}, kProxies * kOpenService};
     for (const auto& [id, presence] : sessions_) sight.proxies.push_back(presence);
-    proxy.claim.saw(sight, now_, now_, kBudget);
+    proxy.claim.saw(sight, now_, now_, cap_);
   }
 
   void exchange(Proxy& proxy, std::size_t index) {
@@ -101,6 +103,8 @@ private:
     });
   }
 
+  std::int32_t server_slots_;
+  std::int32_t cap_;
   config::Config config_ = config::default_config(config::Dialect::Native);
   std::mt19937 random_{2300}; // NOLINT(cert-msc32-c,cert-msc51-cpp)
   std::int64_t now_ = 10'000;
@@ -109,14 +113,21 @@ private:
   Proxies store_;
 };
 
-TEST(BudgetSimulation, NoFaultExceedsTheBudgetAndItIsUsedAgainAfterwards) {
-  Simulation simulation;
+void expect_budget_holds(Simulation simulation) {
   for (int step = 0; step < 48; ++step) {
     simulation.step(step >= 10 && step < 34);
     ASSERT_LE(simulation.sum(&Proxy::open), kBudget) << step;
     ASSERT_LE(simulation.sum(&Proxy::limited_cap), kLimit) << step;
   }
   EXPECT_GE(simulation.sum(&Proxy::open), kBudget * 95 / 100);
+}
+
+TEST(BudgetSimulation, NoFaultExceedsTheBudgetAndItIsUsedAgainAfterwards) {
+  expect_budget_holds({kMaxSlots, kBudget});
+}
+
+TEST(BudgetSimulation, TheAutomaticBudgetLeavesTheOpenServiceConnections) {
+  expect_budget_holds({kBudget + kProxies * kOpenService + kNeed.spare, kNoLimit});
 }
 
 } // namespace
