@@ -80,6 +80,16 @@ std::string state_text(const shmem::Node& node) {
   return reason.empty() ? state : fmt::format("{}: {}", state, reason);
 }
 
+// In a normal start, the primary may answer before the other nodes. It waits for their checks.
+void explain_first_checks(shmem::NodeView& view, const std::vector<shmem::Observation>& seen) {
+  for (int id = 0; id < view.count && view.primary < 0; ++id) {
+    shmem::Node& node = view.at(id);
+    const bool answers = seen[static_cast<std::size_t>(id)].belief == shmem::Belief::Up;
+    node.in_transition |= answers && node.role == shmem::NodeRole::Primary &&
+                          node.status == shmem::NodeStatus::Suspect;
+  }
+}
+
 } // namespace
 
 bool NodeTableWriter::update(const config::Config& config) {
@@ -111,6 +121,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   if (view_.held || view_.successor.node >= 0 || is_deposed)
     transition_until_ = monotonic_now() + kTransition;
   if (monotonic_now() < transition_until_) explain_transition(*next, seen);
+  if (incumbent_.awaits_checks) explain_first_checks(*next, seen);
   for (const auto& [id, note] : notes_) {
     if (next->has(id) && next->at(id).detached()) next->at(id).reason.assign(note);
   }
@@ -202,6 +213,7 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) {
     const shmem::Node& before = old.at(id);
     if (now.status == shmem::NodeStatus::Unused || now.status == shmem::NodeStatus::Unknown)
       continue;
+    if (now.in_transition && incumbent_.awaits_checks) continue;
     // A new reason is not logged while a node stays suspect or down.
     const bool has_new_warning =
         (now.usable() || before.in_transition) && before.reason.view() != now.reason.view();

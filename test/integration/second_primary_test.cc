@@ -74,6 +74,16 @@ TEST_F(SecondPrimaryTest, a_promotion_while_pgweir_is_stopped_replaces_nothing) 
   ASSERT_NO_FATAL_FAILURE(expect_refused(1));
 }
 
+TEST_F(SecondPrimaryTest, a_primary_that_answers_first_raises_no_alarm) {
+  configure(1, "pre_auth_delay", "1");
+  launch_without_status();
+  expect_soon("all are up",
+              [&] { return weir_->logged(std::to_string(cluster_.port(1)) + ") is up"); });
+  EXPECT_TRUE(insert());
+  EXPECT_FALSE(weir_->logged("is suspect"));
+  EXPECT_FALSE(weir_->logged("WARNING:  node 0"));
+}
+
 TEST_F(SecondPrimaryTest, without_a_status_file_conflicting_evidence_blocks_all_writes) {
   cluster_.promote(1);                 // node 2 still follows node 0
   configure(1, "pre_auth_delay", "1"); // and node 0 answers first
