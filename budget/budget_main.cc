@@ -206,7 +206,10 @@ private:
           ledger::own_connections(*config_, primary,
                                   seen.max_connections - seen.reserved_connections,
                                   context_.ledger->listeners());
-      const ServiceNeed need{service, static_cast<std::int32_t>(config_->max_service_connections)};
+      // The health check, the claim and the WAL samples.
+      const std::int32_t standing = nodes_.size() > 1 ? 3 : 2;
+      const ServiceNeed need{service, standing,
+                             static_cast<std::int32_t>(config_->max_service_connections)};
       if (!monitor.address.empty())
         shared_->presence(node).look(monitor, context_.ledger->leased_on(node), need,
                                      config::budget_cap(*config_).value_or(kNoLimit));

@@ -90,7 +90,7 @@ std::string ServerPresence::shortage() const {
   if (!failure_.empty()) return "it cannot announce its claim on the server: " + failure_;
   return claim_.state(node_, monotonic_milliseconds(monotonic_now()))
              ? claim_.shortage()
-             : "the server has not answered its claim yet";
+             : "it has not yet watched the claims on the server for long enough";
 }
 
 } // namespace weir::budget

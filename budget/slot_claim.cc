@@ -30,33 +30,39 @@ std::int32_t left_behind(const std::string& address, std::int64_t gone_ms,
 } // namespace
 
 std::string application_name(const Presence& presence) {
-  return fmt::format("pgweir budget {} {} {} {} {}", presence.proxy, presence.slots, presence.open,
-                     presence.service, presence.spare);
+  const auto& [most, standing, burst] = presence.service;
+  return fmt::format("pgweir budget {} {} {} {} {} {}", presence.proxy, presence.slots,
+                     presence.open, most, standing, burst);
 }
 
 std::optional<Presence> parse_presence(std::string_view name) {
   constexpr std::string_view kPrefix = "pgweir budget ";
   if (!name.starts_with(kPrefix)) return std::nullopt;
   Presence one;
+  auto& [most, standing, burst] = one.service;
   std::istringstream fields{std::string(name.substr(kPrefix.size()))};
-  if (!(fields >> one.proxy >> one.slots >> one.open >> one.service)) return std::nullopt;
-  if (!(fields >> one.spare)) one.spare = 0;
-  const auto [least, most] = std::minmax({one.slots, one.open, one.service, one.spare});
-  return least >= 0 && most <= kMaxSlots ? std::optional(one) : std::nullopt;
+  if (!(fields >> one.proxy >> one.slots >> one.open >> most)) return std::nullopt;
+  if (!(fields >> standing >> burst)) standing = burst = 0;
+  const auto [low, high] = std::minmax({one.slots, one.open, most, standing, burst});
+  return low >= 0 && high <= kMaxSlots ? std::optional(one) : std::nullopt;
 }
 
 std::int32_t service_slots(std::span<const Presence> proxies, std::int32_t open) {
+  constexpr std::int32_t kBursts = 2;
+  constexpr std::int32_t kForNewProxy = 3;
   Slots most;
-  std::int32_t spare = 0;
-  bool has_earlier_release = false;
+  Slots standing;
+  std::int32_t burst = 0;
   for (const Presence& one : proxies) {
-    if (one.service == 0) continue; // it has left
-    most.push_back(one.service);
-    spare = std::max(spare, one.spare);
-    has_earlier_release |= one.spare == 0;
+    if (one.service.most == 0) continue; // it has left
+    most.push_back(one.service.most);
+    standing.push_back(one.service.standing);
+    burst = std::max(burst, one.service.burst);
   }
+  const bool has_earlier_release = std::ranges::count(standing, 0) > 0;
   if (most.empty() || has_earlier_release) return total(most);
-  return std::clamp(open + spare, std::ranges::max(most), total(most));
+  const std::int32_t wanted = std::max(total(standing) + kBursts * burst, open + kForNewProxy);
+  return std::clamp(wanted, std::ranges::max(most), total(most));
 }
 
 void SlotClaim::set_target(std::int32_t slots) {
@@ -67,8 +73,7 @@ void SlotClaim::set_target(std::int32_t slots) {
 const Presence& SlotClaim::announce(std::int32_t held, ServiceNeed need) {
   own_.slots = std::max({held, honored_, std::min(target_, room_)});
   own_.open = held;
-  own_.service = need.most;
-  own_.spare = need.spare;
+  own_.service = need;
   return own_;
 }
 
@@ -99,7 +104,7 @@ void SlotClaim::update_departed(const ServerSight& sight, std::int64_t sent_ms,
     if (expired) {
       presence.open = presence.slots =
           std::min(presence.slots, left_behind(presence.address, gone_ms, sight.sessions, sent_ms));
-      presence.service = 0;
+      presence.service = {};
     }
     one = expired && presence.slots == 0 ? proxies_.erase(one) : std::next(one);
   }
@@ -120,10 +125,8 @@ void SlotClaim::saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t
     claimed.push_back(id != own_.proxy ? seen.presence.slots : 0);
   }
   others_.saw(sight.clients - total(open), now_ms);
-  service_.saw(sight.service, now_ms);
   server_slots_ = sight.slots;
-  // The first looks have no lasting count yet.
-  service_slots_ = service_slots(proxies, service_.is_known() ? service_.lasting() : sight.service);
+  service_slots_ = service_slots(proxies, sight.service);
   budget_ = std::min(std::max(server_slots_ - service_slots_ - others_.peak(), 1), cap);
   room_ = std::max(budget_ - total(claimed), 0);
   const bool knows_all = now_ms - watched_since_ms_ > kClaimLeaseMs;
@@ -135,6 +138,7 @@ void SlotClaim::saw(const ServerSight& sight, std::int64_t sent_ms, std::int64_t
 
 std::string SlotClaim::shortage() const {
   const std::int32_t proxies = static_cast<std::int32_t>(proxies_.size());
+  if (room_ > 0) return fmt::format("the leader has granted it none of {} free connections", room_);
   if (budget_ >= proxies)
     return fmt::format("the other proxies have {} of its {} connections, and their sessions or "
                        "transactions have not released any",

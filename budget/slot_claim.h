@@ -24,22 +24,30 @@ namespace weir::budget {
 
 inline constexpr std::int64_t kClaimLeaseMs = 1500;
 
+// The service connections of one proxy on one server.
+struct ServiceNeed {
+  std::int32_t most = 0;
+  // These two are 0 from releases before 1.0.
+  std::int32_t standing = 0; // open whenever the proxy is busy
+  std::int32_t burst = 0;    // max_service_connections
+  bool operator==(const ServiceNeed&) const = default;
+};
+
 struct Presence {
   std::string proxy;
-  std::int32_t slots = 0;   // claimed
-  std::int32_t open = 0;    // of those, in use
-  std::int32_t service = 0; // the most service connections that it can open
-  std::string address{};    // as the server sees it; not announced
-  // Slots that it wants free beside all open service connections. 0 from releases before 1.0.
-  std::int32_t spare = 0;
+  std::int32_t slots = 0; // claimed
+  std::int32_t open = 0;  // of those, in use
+  ServiceNeed service{};
+  std::string address{}; // as the server sees it; not announced
   bool operator==(const Presence&) const = default;
 };
 std::string application_name(const Presence& presence);
 std::optional<Presence> parse_presence(std::string_view name);
 
-// The slots that the pools leave to the service connections of `proxies`, of which `open` exist.
-// One spare serves all of them, and lets a new proxy log in. While a proxy of an earlier release
-// takes part, all count as it does: a proxy that computed a smaller budget would find no room.
+// The slots that the pools leave to the service connections of `proxies`, of which `open` exist:
+// the standing ones, and the bursts of two proxies. If those run short, the number grows, so that a
+// new proxy can still log in. While a proxy of an earlier release takes part, all reserve the most
+// as it does, because a proxy that computed a smaller budget would find no room.
 std::int32_t service_slots(std::span<const Presence> proxies, std::int32_t open);
 
 // A row of pg_stat_activity.
@@ -55,12 +63,6 @@ struct ServerSight {
   std::vector<Presence> proxies;
   std::vector<ServerSession> sessions{}; // only while SlotClaim::needs_sessions()
   std::int32_t service = 0;              // the connections that `clients` leaves out
-};
-
-// See Presence.
-struct ServiceNeed {
-  std::int32_t most = 0;
-  std::int32_t spare = 0;
 };
 
 class SlotClaim {
@@ -106,7 +108,6 @@ private:
   bool continuous_ = false; // the others have seen `honored_` all the time
   std::map<std::string, Seen> proxies_;
   ledger::OtherClients others_;
-  ledger::OtherClients service_; // filters out the logins of health checks
 };
 
 } // namespace weir::budget

@@ -22,12 +22,10 @@ public:
     peaks_.push_back({now_ms, lasting()});
     while (now_ms - peaks_.front().at > kPeakMs) peaks_.pop_front();
   }
-  bool is_known() const {
-    return recent_.size() >= kSamples && recent_.back().at - recent_.front().at >= kLastsMs;
-  }
   // The lowest of the recent samples; 0 until there are enough.
   std::int32_t lasting() const {
-    return is_known() ? std::ranges::min(recent_, {}, &Sample::count).count : 0;
+    if (recent_.size() < kSamples || recent_.back().at - recent_.front().at < kLastsMs) return 0;
+    return std::ranges::min(recent_, {}, &Sample::count).count;
   }
   // The highest lasting() within kPeakMs.
   std::int32_t peak() const { return peaks_.empty() ? 0 : peaks_.front().count; }

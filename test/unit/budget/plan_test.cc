@@ -60,11 +60,11 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
     ASSERT_LE(a.grant().slots + b.grant().slots, 10) << now;
   }
   EXPECT_GT(a.grant().slots + b.grant().slots, 0);
-  EXPECT_EQ(parse_presence(application_name({"a", 1, 2, 3})), (Presence{"a", 1, 2, 3}));
+  EXPECT_EQ(parse_presence(application_name({"a", 1, 2, {3}})), (Presence{"a", 1, 2, {3}}));
 }
 
-TEST(SlotClaim, OnlyOpenServiceConnectionsAndOneSpareAreReserved) {
-  const Presence current{.proxy = "a", .service = 10, .spare = 6};
+TEST(SlotClaim, OnlyTheUsualServiceConnectionsAndTwoBurstsAreReserved) {
+  const Presence current{.proxy = "a", .service = {10, 3, 6}};
   const Presence earlier = parse_presence("pgweir budget b 0 0 10").value();
   const Presence departed{.proxy = "c", .slots = 3};
   EXPECT_EQ(parse_presence(application_name(current)), current);
@@ -76,9 +76,11 @@ TEST(SlotClaim, OnlyOpenServiceConnectionsAndOneSpareAreReserved) {
   };
   for (const Case& one : std::vector<Case>{{1, {}, 2, 10},
                                            {1, {}, 9, 10},
-                                           {2, {}, 6, 12},
-                                           {10, {}, 30, 36},
-                                           {10, {departed}, 30, 36},
+                                           {2, {}, 6, 18},
+                                           {10, {}, 20, 42},
+                                           {10, {}, 39, 42},
+                                           {10, {}, 45, 48},
+                                           {10, {departed}, 30, 42},
                                            {10, {}, 150, 100}, // others use the same name
                                            {9, {earlier}, 30, 100}}) {
     std::vector<Presence> proxies = one.others;
@@ -89,25 +91,27 @@ TEST(SlotClaim, OnlyOpenServiceConnectionsAndOneSpareAreReserved) {
 
 TEST(SlotClaim, AShortageNamesItsCause) {
   const auto shortage = [](std::int32_t slots, std::int32_t cap, std::int32_t claimed) {
+    constexpr ServiceNeed kNeed{10, 3, 6};
     SlotClaim claim("a");
     for (std::int64_t now = 1000; now < 4000; now += 100) {
-      const Presence other{"b", claimed, claimed, 10, "", 6};
-      claim.saw({slots, claimed + 5, {claim.announce(0, {10, 6}), other}, {}, 6}, now, now, cap);
+      const Presence other{"b", claimed, claimed, kNeed};
+      claim.saw({slots, claimed + 5, {claim.announce(0, kNeed), other}, {}, 6}, now, now, cap);
     }
     return claim.shortage();
   };
+  EXPECT_EQ(shortage(100, 4, 1), "the leader has granted it none of 3 free connections");
   EXPECT_TRUE(shortage(100, 4, 4).starts_with("the other proxies have 4 of its 4 connections"));
   EXPECT_EQ(shortage(100, 1, 1), "connection_budget is 1 for 2 proxies");
-  EXPECT_EQ(shortage(18, kNoLimit, 1),
-            "the budget is 1 for 2 proxies, because their service connections take 12 of the "
-            "server's 18 slots, and other clients take 5");
+  EXPECT_EQ(shortage(24, kNoLimit, 1),
+            "the budget is 1 for 2 proxies, because their service connections take 18 of the "
+            "server's 24 slots, and other clients take 5");
 }
 
 TEST(SlotClaim, AProxyMayHaveRaisedItsClaimJustBeforeItDied) {
   SlotClaim claim("a");
   for (std::int64_t now = 1000; now < 9000; now += 100) {
     ServerSight sight{100, 0, {claim.announce(0, {})}};
-    if (now < 5000) sight.proxies.push_back({"b", 0, 0, 0});
+    if (now < 5000) sight.proxies.push_back({"b"});
     if (now == 5000) claim.set_target(10);
     claim.saw(sight, now, now, 10);
     ASSERT_TRUE(now > 5000 + kClaimLeaseMs || claim.grant().slots == 0) << now;
@@ -120,7 +124,7 @@ class DeadProxy : public testing::Test {
 protected:
   DeadProxy() {
     claim.set_target(10);
-    EXPECT_EQ(watch({}, {{"b", 7, 7, 0, "host"}}), 3);
+    EXPECT_EQ(watch({}, {{"b", 7, 7, {}, "host"}}), 3);
   }
   // The sessions have times in place of ages.
   std::int32_t watch(const std::vector<ServerSession>& sessions,

@@ -14,7 +14,7 @@ constexpr int kProxies = 200;
 constexpr int kTenants = 30'000;
 constexpr std::int32_t kBudget = 3000;
 constexpr std::int32_t kOpenService = 3; // of each proxy
-constexpr ServiceNeed kNeed{10, 6};
+constexpr ServiceNeed kNeed{10, kOpenService, 6};
 constexpr std::int32_t kLimit = 40; // of tenant 0, which all proxies use
 constexpr std::int64_t kStepMs = 500;
 
@@ -127,7 +127,7 @@ TEST(BudgetSimulation, NoFaultExceedsTheBudgetAndItIsUsedAgainAfterwards) {
 }
 
 TEST(BudgetSimulation, TheAutomaticBudgetLeavesTheOpenServiceConnections) {
-  expect_budget_holds({kBudget + kProxies * kOpenService + kNeed.spare, kNoLimit});
+  expect_budget_holds({kBudget + kProxies * kOpenService + 2 * kNeed.burst, kNoLimit});
 }
 
 } // namespace
