@@ -51,5 +51,22 @@ TEST_F(ManyProxiesTest, ten_busy_proxies_have_half_of_the_server_and_another_can
   EXPECT_EQ(load.errors(), "");
 }
 
+TEST_F(ManyProxiesTest, doctor_warns_of_independent_proxies_that_could_fill_the_server) {
+  Pgweir& first = add_proxy({{"default_pool_size", "30"}});
+  const auto doctor = [&] {
+    return run({.argv = {first.binary(), "-f", first.config_file(), "doctor"}}).out;
+  };
+  add_proxy({});
+  EXPECT_EQ(doctor().find("independent proxies"), std::string::npos);
+  add_proxy({});
+  const std::string report = doctor();
+  for (const char* text : {"node 0: 3 independent proxies are connected. With this file they could "
+                           "open 117 connections, and the server has 97 slots",
+                           "set connection_budget = 23 or less on each"})
+    EXPECT_NE(report.find(text), std::string::npos) << report;
+  first.set("connection_budget", "23");
+  EXPECT_EQ(doctor().find("independent proxies"), std::string::npos);
+}
+
 } // namespace
 } // namespace weir::test

@@ -23,6 +23,7 @@
 #include "tools/doctor/doctor_logins.h"
 #include "tools/doctor/doctor_machine.h"
 #include "tools/doctor/doctor_promotion.h"
+#include "tools/doctor/doctor_proxies.h"
 #include "tools/doctor/doctor_rejoin.h"
 #include "tools/doctor/doctor_scripts.h"
 #include "tools/doctor/doctor_verdict.h"
@@ -406,6 +407,7 @@ private:
     shmem::Observation seen;
     seen.max_connections = std::stoi(rows->at(0).at(0).value_or("0"));
     seen.reserved_connections = std::stoi(rows->at(0).at(1).value_or("0"));
+    check_proxies(config_, id, server, seen.max_connections - seen.reserved_connections, primary);
     shmem::Node node;
     node.hostname.assign(config_.backends[static_cast<std::size_t>(id)].hostname);
     node.port = static_cast<int>(config_.backends[static_cast<std::size_t>(id)].port);

@@ -3,6 +3,9 @@ image:
   tag: ""               # required; put it in quotes
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# Each replica has its own pools. For the most that can run at once, including those of a rollout, set
+#   parameters.connection_budget = (max_connections - reserved slots - other clients) / replicas - 9
+# The 9 slots are for a replica's own queries. "pgweir doctor" warns if the running replicas could fill a server.
 replicas: 2
 
 # The servers, as HOST or HOST:PORT; list each pod. If there are several, the current primary gets no reads;
