@@ -108,6 +108,10 @@ private:
       tick_soon(period / 2);
     if (shared_ && !std::exchange(resumed_, true)) resume(*pools);
     read_nodes();
+    const auto is_unused = [](const ledger::PoolUse& pool) {
+      return pool.held + pool.waiting == 0;
+    };
+    if (config_->connect_on_demand && std::ranges::all_of(*pools, is_unused)) idle_at_ = ticked_at_;
     const auto turn = static_cast<std::uint64_t>(monotonic_milliseconds(ticked_at_) / 1000);
     std::vector<TenantUse> use = tenant_use(*config_, *pools);
     shared_ ? exchange(std::move(use), turn) : decide_alone(std::move(use), turn);
@@ -117,6 +121,8 @@ private:
     apply(plans, planned);
     publish(*pools, plans);
   }
+
+  bool is_idle() const { return idle_at_ == ticked_at_; }
 
   // etcd may be down when this process is replaced.
   void resume(std::span<const ledger::PoolUse> pools) {
@@ -146,6 +152,10 @@ private:
   }
 
   void exchange(std::vector<TenantUse> use, std::uint64_t turn) {
+    if (is_idle()) {
+      shared_->withdraw();
+      return roles_.resign();
+    }
     shared_->keep_nodes(nodes_);
     add_unused_tenants(*config_, nodes_, use);
     shared_->exchange(config_, std::move(use), turn,
@@ -160,7 +170,7 @@ private:
       nodes.push_back({node, std::min(own_budget(node), kMaxSlots), {{"", 0}}});
     own_.report = Report{0, std::move(use), {}};
     own_.grant = plan_grants(*config_, {{"", own_}}, nodes, turn).at("");
-    enforce({{"", own_}});
+    is_idle() ? roles_.resign() : enforce({{"", own_}});
   }
 
   void enforce(const Proxies& proxies) {
@@ -192,7 +202,7 @@ private:
     if (planned && (changed || context_.ledger->has_recalls())) context_.wake_children();
     last_usable_ = std::move(usable);
     last_plans_ = std::move(plans);
-    if (shared_) announce();
+    if (shared_ && !is_idle()) announce();
   }
 
   // A lower claim is announced only once the ledger enforces it.
@@ -230,19 +240,29 @@ private:
     }
     const auto board = make_board(*config_, nodes, pools, plans);
     board->shortage.assign(shortage);
-    const char* role = shared_ && shared_->leads() ? "leader" : "follower";
-    if (shared_ && !shared_->has_leader()) role = "disconnected";
-    board->coordination.assign(shared_ ? role : "none");
+    board->coordination.assign(coordination());
     context_.mapping->budget().publish(*board);
+  }
+
+  const char* coordination() const {
+    if (!shared_) return "none";
+    if (is_idle()) return "idle";
+    if (shared_->leads()) return "leader";
+    // Among proxies that connect on demand, an election is routine.
+    const bool awaits_election = config_->connect_on_demand && !shared_->uses_fallback();
+    return shared_->has_leader() || awaits_election ? "follower" : "disconnected";
   }
 
   bool check_starvation(const shmem::NodeBudget& node, std::span<const ledger::PoolUse> pools) {
     const bool clients_wait = std::ranges::any_of(pools, [&node](const ledger::PoolUse& pool) {
       return pool.node == node.node && pool.waiting > 0;
     });
-    // Waits during an outage of the node say nothing about the budget.
+    // Waits during an outage of the node say nothing about the budget. Nor do those of a proxy that
+    // has started or was idle, and must first watch the others' claims.
     Starvation& starvation = starvation_[node.node];
-    if (!view_.nodes.at(static_cast<std::size_t>(node.node)).usable()) starvation = {};
+    const bool is_joining = ticked_at_ - idle_at_ <= Milliseconds(kClaimLeaseMs);
+    if (is_joining || !view_.nodes.at(static_cast<std::size_t>(node.node)).usable())
+      starvation = {};
     const bool was_starved = starvation.starved();
     starvation.observe(node.granted, clients_wait, monotonic_milliseconds(ticked_at_));
     if (starvation.starved() && !was_starved)
@@ -276,6 +296,8 @@ private:
   std::set<int> overcommitted_;
   std::map<int, Starvation> starvation_; // by node
   Monotonic ticked_at_{};
+  // The start, or the last tick without a use under connect_on_demand.
+  Monotonic idle_at_ = monotonic_now() - Milliseconds(1);
   Monotonic next_tick_{};
   Timer tick_;
   FdEvent on_wake_;

@@ -58,6 +58,13 @@ void SharedBudget::exchange(const std::shared_ptr<const config::Config>& config,
   if (leads()) round_.run({config, std::move(nodes), turn}, std::move(on_round));
 }
 
+void SharedBudget::withdraw() {
+  presences_.clear();
+  fallback_.reset();
+  had_leader_at_ = monotonic_now();
+  if (leads()) exchange_.update({applied_, {}, overrides_}, false, false);
+}
+
 ServerPresence& SharedBudget::presence(int node) {
   return presences_.try_emplace(node, loop_, node, proxy_, on_news_).first->second;
 }

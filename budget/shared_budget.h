@@ -27,6 +27,10 @@ public:
   const Grant& grant() const { return fallback_ ? *fallback_ : exchange_.grant(); }
   bool has_leader() const { return exchange_.has_leader(); }
   bool leads() const { return exchange_.leads(); }
+  bool uses_fallback() const { return fallback_.has_value(); }
+  // In place of exchange(), for a proxy that holds and needs no connection. It ends the sessions on
+  // the servers and resigns as the leader. Then it sends nothing, so its report expires.
+  void withdraw();
 
   // The part of grant() that is safe to use. Call applied() once the ledger has it for all nodes.
   ledger::NodeGrant usable(int node);

@@ -117,12 +117,23 @@ private:
       const bool exists = id < config_->backends.size() && config_->backends[id].port != 0;
       if (!exists && node.watch != nullptr) node.watch->stop();
       if (exists && node.watch == nullptr) node.watch = watch(static_cast<int>(id));
-      if (exists) node.watch->tick();
+      if (!exists) continue;
+      if (needs_checks(static_cast<int>(id))) {
+        node.watch->tick();
+      } else {
+        node.watch->rest();
+      }
     }
     sampler_.update();
     take_reports();
     look_after_orphans();
     warn_of_missing_positions();
+  }
+
+  bool needs_checks(int node) const {
+    // Clients that wait for a primary have no connection, and only a check can find one.
+    if (!config_->connect_on_demand || nodes_seen_.primary < 0) return true;
+    return context_.ledger->leased_on(node) > 0 || context_.ledger->listeners() > 0;
   }
 
   void take_reports() {

@@ -59,6 +59,7 @@ NodeWatch::NodeWatch(EventLoop& loop, const process::RoleContext& context, int n
 
 void NodeWatch::tick() {
   const ProbeTarget target = current_targets().kept;
+  if (is_resting_) return check_soon();
   if (kept_.idle()) {
     if (owner_.policy().is_primary) second_check_.arm(target.query_timeout / 10);
     return kept_.ask(target);
@@ -69,6 +70,17 @@ void NodeWatch::tick() {
   last_fresh_ = shmem::Answer::None;
   learn(Kept::Late, nullptr, kept_.unanswered_since());
   check();
+}
+
+void NodeWatch::rest() {
+  current_targets(); // a new address needs a check
+  if (is_resting_) return;
+  const bool is_healthy = health_.belief == shmem::Belief::Up && health_.finding == Finding::Good;
+  const bool is_checking = kept_.connecting() || kept_.unanswered_since() || fresh_.connecting();
+  if (!is_healthy || is_checking) return tick();
+  kept_.close();
+  for (Timer* timer : {&next_, &second_look_, &second_check_, &reconnect_}) timer->disarm();
+  is_resting_ = true;
 }
 
 NodeWatch::Targets NodeWatch::current_targets() {
@@ -164,6 +176,7 @@ void NodeWatch::begin_anew(const ProbeTarget& target, bool moved) {
 }
 
 void NodeWatch::look() {
+  if (is_resting_) return check_soon();
   if (!kept_.idle()) return;
   const ProbeTarget target = current_targets().kept; // may close kept_
   if (kept_.idle()) kept_.ask(target);
@@ -176,6 +189,7 @@ void NodeWatch::hint() {
 }
 
 void NodeWatch::check_soon() {
+  is_resting_ = false;
   if (seen_.port != 0) next_.arm(Milliseconds::zero());
 }
 

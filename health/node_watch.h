@@ -57,6 +57,9 @@ public:
 
   // Once a second; the first one begins.
   void tick();
+  // In place of tick() while nothing uses the node. Once it is found healthy, this closes the
+  // connection and starts no further check. tick(), look() and hint() end that pause.
+  void rest();
   // Until the next tick: there is no such node now.
   void stop();
   // Asks the open connection now, if there is one.
@@ -124,6 +127,7 @@ private:
   Monotonic fresh_at_{};
   // a new connection got 53300: what that means the open one is being asked
   std::optional<ProbeAnswer> full_;
+  bool is_resting_ = false;
   bool late_ = false; // the open connection owes an answer for longer than usual
 };
 

@@ -139,8 +139,30 @@ std::vector<Conflict> settle_budget(Config& config) {
   return conflicts;
 }
 
+std::vector<Conflict> settle_on_demand(Config& config) {
+  if (!config.connect_on_demand) return {};
+  if (!config.sources.contains("connection_life_time")) config.connection_life_time = 1;
+  // After a pause in the checks, a proxy could take a replaced primary for the current one.
+  const std::pair<bool, const char*> needs_checks[] = {
+      {configured_nodes(config) > 1, "more than one node"},
+      {config.backend_discovery != "off", "backend_discovery"},
+      {config.use_watchdog, "use_watchdog"},
+      {config.synchronous_mode != "off", "synchronous_mode"}};
+  std::vector<Conflict> conflicts;
+  for (const auto& [is_used, feature] : needs_checks) {
+    if (is_used)
+      conflicts.push_back(
+          {"connect_on_demand",
+           fmt::format("it cannot be used with {}, which needs constant health checks", feature)});
+  }
+  return conflicts;
+}
+
 std::vector<std::string> find_surprises(const Config& config) {
   std::vector<std::string> notices;
+  if (config.connect_on_demand && (config.connection_life_time == 0 || config.min_pool_size > 0))
+    notices.emplace_back("connect_on_demand is on, but idle server connections stay open because "
+                         "connection_life_time is 0 or min_pool_size is above 0");
   note_missing_redirect_nodes(config, notices);
   note_direct_entry(config, notices);
   const bool limits_delay = config.delay_threshold > 0 || config.delay_threshold_by_time > 0;

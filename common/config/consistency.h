@@ -19,6 +19,9 @@ std::vector<Conflict> find_conflicts(const Config& config);
 // Indexes the tenants and resolves budget_coordination = auto. Returns the budget's conflicts.
 std::vector<Conflict> settle_budget(Config& config);
 
+// Applies the default that connect_on_demand changes. Returns what needs constant health checks.
+std::vector<Conflict> settle_on_demand(Config& config);
+
 // Notices about valid settings that probably do not do what their author expects.
 std::vector<std::string> find_surprises(const Config& config);
 

@@ -349,6 +349,7 @@ private:
     reject(find_conflicts(config_));
     check_nodes();
     reject(settle_budget(config_));
+    reject(settle_on_demand(config_));
     if (config_.synchronous_mode != "off" && !knows_roles(config_))
       error_in("synchronous_mode",
                "it requires sr_check_user and backend_clustering_mode = streaming_replication");

@@ -92,6 +92,7 @@ REASONS = {
         pool_passwd port primary_weight route server_loss_action
         sr_check_database sr_check_password sr_check_user synchronous_mode
         unix_socket_directories work_dir""",
+    "It allows only one node.": "connect_on_demand",
     "It sets when pgweir notices or acts, and the events wait for that.": """
         address_check_period auto_failback_interval catalog_check_period
         causal_reads_timeout failover_on_backend_shutdown

@@ -66,5 +66,22 @@ TEST(Tenants, SetChangesOnlyTheKeysThatItNames) {
   EXPECT_EQ(load_tenants("a = user=u guarantee=3", {{"[tenants] a", "limit=2"}}).config, nullptr);
 }
 
+TEST(OnDemand, ItChangesOneDefaultAndRefusesWhatNeedsConstantChecks) {
+  const auto load = [](const std::string& lines) {
+    return load_with({"/c/a.conf", {}, {}, {}, {}, {}}, [&](const auto&) -> Result<std::string> {
+      return "connect_on_demand = on\nbackend_hostname0 = 'a'\nbackend_port0 = 5432\n" + lines;
+    });
+  };
+  EXPECT_EQ(load("").config->connection_life_time, 1);
+  EXPECT_EQ(load("server_idle_timeout = 9").config->connection_life_time, 9);
+  for (const char* lines : {"backend_hostname1 = 'b'\nbackend_port1 = 5432",
+                            "sr_check_user = 'u'\nbackend_discovery = replication",
+                            "sr_check_user = 'u'\nsynchronous_mode = on"}) {
+    const LoadOutcome outcome = load(lines);
+    ASSERT_EQ(outcome.config, nullptr) << lines;
+    EXPECT_EQ(outcome.errors.at(0).line, 1) << lines;
+  }
+}
+
 } // namespace
 } // namespace weir::config
