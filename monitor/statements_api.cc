@@ -73,6 +73,7 @@ json::array gain_objects(const std::vector<admin::UserGain>& users) {
                      {"standby_seconds", seconds(one.standby_time())},
                      {"standby_time_ratio", one.standby_ratio()},
                      {"movable_seconds", seconds(one.movable_time())},
+                     {"max_saving_ratio", one.max_saving_ratio()},
                      {"own_seconds", seconds(one.own_time())},
                      {"wait_seconds", seconds(one.totals[StatementSum::Wait])},
                      {"primary_reason",

@@ -109,8 +109,9 @@ std::vector<UserGain> sum_by_user(const std::vector<MergedStatement>& groups) {
     UserGain& user =
         by_name.try_emplace({named.database, named.user}, UserGain{named.database, named.user})
             .first->second;
-    user.totals.add(totals_of(group));
-    add_reason_times(group, user.primary_times);
+    ReasonTimes times;
+    add_reason_times(group, times);
+    user.add(named.text, totals_of(group), times);
   }
   std::vector<UserGain> users;
   for (auto& [name, user] : by_name) {

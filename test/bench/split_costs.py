@@ -4,6 +4,8 @@ trips    One client repeats a request, with every server 10 ms away. The
          figure is its mean time in round trips.
 relief   16 clients send 1,000 statements a second. The figure is the CPU time
          of the primary, as a ratio to that behind PgBouncer.
+gain     The same load. max_saving_pct of SHOW GAIN under route = primary,
+         beside the percentage of the primary's CPU time that the split saves.
 
 The primary has weight 0, and another client inserts 20 rows a second into an
 unrelated table.
@@ -31,6 +33,7 @@ ONE_WAY = 0.005  # seconds
 READ = "SELECT abalance FROM pgbench_accounts WHERE aid = :id;\n"
 WRITE = "UPDATE pgbench_accounts SET abalance = 1 WHERE aid = :id;\n"
 OTHER_WRITE = "INSERT INTO pgbench_history (aid) VALUES (:id);\n"
+TENANT = "SELECT set_config('app.tenant', :id::text, true);\n"
 REQUESTS = {
     "read": READ,
     "write-then-read": WRITE + READ,
@@ -38,6 +41,7 @@ REQUESTS = {
     "transaction-1-read": f"BEGIN;\n{READ}COMMIT;\n",
     "transaction-5-reads": f"BEGIN;\n{READ * 5}COMMIT;\n",
     "read-only-5-reads": f"BEGIN READ ONLY;\n{READ * 5}COMMIT;\n",
+    "tenant-transaction": f"BEGIN;\n{TENANT}{READ * 2}COMMIT;\n",
     "transaction-read-write": f"BEGIN;\n{READ}{WRITE}COMMIT;\n",
 }
 
@@ -141,8 +145,37 @@ class SplitCosts:
         finally:
             proxy.stop()
 
+    def bound_and_time(self, port, request):
+        console = partial(self.cluster.sql, port, database="pgweir")
+        console("RESET STATEMENTS")
+        cpu = self.primary_time(port, request)
+        rows = [row.split("|") for row in console("SHOW GAIN").splitlines()]
+        return next(float(row[-1]) for row in rows
+                    if row[0] == servers.DATABASE), cpu
+
+    def compare_gain(self):
+        def measure(route):
+            proxy = peers.PgweirTransaction(self.runner, self.cluster,
+                                            self.port + 12)
+            proxy.more_settings = (
+                f"primary_weight = 0\ncausal_reads = global\nroute = {route}\n"
+                f"admin_users = '{servers.ROLE}'\n")
+            return self.measure(proxy, self.bound_and_time)
+
+        rounds = [(measure("primary"), measure("split"))
+                  for _ in range(self.options.rounds)]
+        print("| request | max_saving_pct | saved, % |\n|---|---:|---:|")
+        for request in rounds[0][0]:
+            bound = statistics.median(old[request][0] for old, _ in rounds)
+            saved = statistics.median(
+                100 - 100 * new[request][1] / old[request][1]
+                for old, new in rounds)
+            print(f"| {request} | {bound:.0f} | {saved:.0f} |")
+
     def run(self):
         self.cluster.start()
+        if self.options.kind == "gain":
+            return self.compare_gain()
         cluster, figure, round_trip = self.cluster, self.primary_time, None
         if self.options.kind == "trips":
             cluster, figure = move_away(cluster, self.port + 5), self.latency
@@ -171,7 +204,7 @@ def parse_options():
     parser = argparse.ArgumentParser(
         prog="bench --costs", description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("kind", choices=["trips", "relief"])
+    parser.add_argument("kind", choices=["trips", "relief", "gain"])
     parser.add_argument("requests", nargs="*", help=" ".join(REQUESTS))
     parser.add_argument("--rounds", type=bench.positive, default=3)
     parser.add_argument("--seconds", type=bench.positive, default=2)

@@ -16,7 +16,8 @@ std::map<std::string, std::string> gain_of_app(const Pgweir& weir) {
                          "calls",           "primary_time_ms",
                          "standby_time_ms", "standby_time_pct",
                          "movable_time_ms", "own_time_ms",
-                         "wait_time_ms",    "primary_reason"};
+                         "wait_time_ms",    "primary_reason",
+                         "max_saving_pct"};
   std::map<std::string, std::string> columns;
   for (const Row& row : result.rows) {
     if (row.at(1) != "app") continue;
@@ -42,6 +43,12 @@ TEST(GainTest, the_primary_route_shows_what_a_transaction_would_gain) {
   EXPECT_EQ(gain["primary_reason"], "PrimaryRoute");
   EXPECT_GT(std::stod(gain["movable_time_ms"]), 0);
   EXPECT_LT(std::stod(gain["movable_time_ms"]), std::stod(gain["primary_time_ms"]));
+  EXPECT_GT(std::stod(gain["max_saving_pct"]), 0);
+  EXPECT_LT(std::stod(gain["max_saving_pct"]), 100);
+
+  Connection(weir.conninfo("postgres", "pgweir")).must("RESET STATEMENTS");
+  for (const char* sql : {"BEGIN READ ONLY", kRead, "COMMIT"}) client.must(sql);
+  EXPECT_EQ(gain_of_app(weir)["max_saving_pct"], "100.0");
 }
 
 TEST(GainTest, unrelated_ddl_does_not_move_a_table_with_many_partitions) {
