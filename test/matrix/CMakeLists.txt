@@ -16,3 +16,6 @@ foreach(control direct primary)
   matrix_test(control.${control} --control ${control})
 endforeach()
 matrix_test(control.transactions_on_primary --set transaction_routing=primary)
+
+add_test(NAME matrix.own_statements COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_statements.py --check)
+set_tests_properties(matrix.own_statements PROPERTIES TIMEOUT 300 LABELS matrix)
