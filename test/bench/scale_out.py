@@ -2,9 +2,12 @@
 
 A CPU quota on each server's client backends imitates separate machines. WAL
 senders and replay are outside the quota. It needs root and the cpu cgroup.
+For throughput, the proxies take short turns: see turns.py.
 """
 import argparse
+import contextlib
 import os
+import re
 import shutil
 import signal
 import statistics
@@ -17,7 +20,9 @@ from pathlib import Path
 import bench
 import peers
 import servers
+import turns
 
+CORES = 0.75  # of all servers together
 WARM_UP = 3  # seconds of each run that are not counted
 READ = ("\\set a random(1, 95000)\nSELECT sum(abalance) FROM pgbench_accounts"
         " WHERE aid BETWEEN :a AND :a + 2000;\n")
@@ -64,12 +69,18 @@ class Quota:
     def set_speed(self, speed):
         share = self.cores * speed
         quota = max(round(8000 * share), 1000)  # the kernel's minimum, in us
-        period = round(quota / share)
+        self.period = period = round(quota / share)
         if (self.folder / "cpu.max").exists():
             (self.folder / "cpu.max").write_text(f"{quota} {period}")
         else:
             (self.folder / "cpu.cfs_period_us").write_text(str(period))
             (self.folder / "cpu.cfs_quota_us").write_text(str(quota))
+
+    def throttled_seconds(self):
+        """The length of all periods in which it has used up its quota."""
+        text = (self.folder / "cpu.stat").read_text()
+        periods = re.search(r"nr_throttled (\d+)", text)[1]
+        return int(periods) * self.period / 1e6
 
     def remove(self):
         processes = self.folder / "cgroup.procs"
@@ -80,9 +91,10 @@ class Quota:
 class ScaleOut:
     def __init__(self, options, folder):
         self.options, self.quotas = options, []
+        self.proxy_count = 0
         self.runner = servers.Runner(folder)
         self.port = int(os.environ.get("PGWEIR_BENCH_PORT", "25432"))
-        bench.refuse_used_ports(range(self.port, self.port + 26))
+        bench.refuse_used_ports(range(self.port, self.port + 60))
         self.cluster = servers.Cluster(self.runner, self.port, 1,
                                        options.standbys)
         self.cluster.more_settings = (
@@ -101,7 +113,7 @@ class ScaleOut:
             pid = Path(cluster.node(node), "postmaster.pid").read_text()
             self.quotas.append(Quota(f"pgweir-bench.{os.getpid()}.{node}",
                                      pid.split()[0],
-                                     0.75 / len(cluster.ports)))
+                                     CORES / len(cluster.ports)))
             self.quotas[-1].set_speed(1)
 
     def stop(self):
@@ -110,8 +122,9 @@ class ScaleOut:
             quota.remove()
 
     def proxies(self, kind, count=1, settings=""):
+        first, self.proxy_count = self.proxy_count, self.proxy_count + count
         made = [kind(self.runner, self.cluster, self.port + 10 + 2 * number)
-                for number in range(count)]
+                for number in range(first, self.proxy_count)]
         for proxy in made:
             proxy.folder += str(proxy.port)
             proxy.more_settings = settings
@@ -121,12 +134,69 @@ class ScaleOut:
         return [self.cluster.sql(port, *statements)
                 for port in self.cluster.ports]
 
-    def pgbench(self, proxy, clients, case, *arguments):
-        self.runner.run([
+    def command(self, proxy, clients, case, *arguments):
+        return [
             f"{self.cluster.bin}/pgbench", "-n", f"-c{clients}", "-h127.0.0.1",
             f"-p{proxy.port}", f"-U{servers.ROLE}", *arguments,
-            *(f"-f{script}" for script in case.mix.split()), servers.DATABASE],
-            timeout=self.options.seconds + 300)
+            *(f"-f{script}" for script in case.mix.split()), servers.DATABASE]
+
+    def pgbench(self, *arguments):
+        self.runner.run(self.command(*arguments),
+                        timeout=self.options.seconds + 300)
+
+    def start_load(self, stack, proxies, case):
+        clients = self.options.clients // len(proxies)
+        rival = turns.Rival([], Path(self.runner.folder,
+                                     f"turns{proxies[0].port}"))
+        for proxy in proxies:
+            load = self.runner.start(
+                self.command(proxy, clients, case, "-T3600", "-l",
+                             f"--log-prefix={rival.log_prefix}"),
+                f"{self.runner.folder}/pgbench.log")
+            stack.callback(load.wait)
+            stack.callback(load.kill)
+            rival.loads.append(load)
+        return rival
+
+    def idle_share(self, seconds=3):
+        """The part of the quotas that the running proxies' checks take."""
+        before = self.cluster.cpu_ns()
+        time.sleep(seconds)
+        return (self.cluster.cpu_ns() - before) / 1e9 / seconds / CORES
+
+    def compare_throughput(self, rivals, name):
+        options, case = self.options, CASES[name]
+        per_round = round(options.seconds / turns.COUNTED)
+        with contextlib.ExitStack() as stack:
+            for proxies in rivals.values():
+                for proxy in proxies:
+                    proxy.start(options.clients // len(proxies))
+                    stack.callback(proxy.stop)
+            # Each rival must pay only for its own checks. Pgpool-II is first.
+            checks = self.idle_share() / (len(rivals) - 1)
+            running = [self.start_load(stack, proxies, case)
+                       for proxies in rivals.values()]
+            time.sleep(WARM_UP)
+            turns.alternate(running, self.quotas, options.rounds * per_round)
+            if any(load.poll() is not None
+                   for rival in running for load in rival.loads):
+                raise servers.Failure(f"the clients of {name} have failed")
+        rates = []
+        for place, rival in enumerate(running):
+            others = len(running) - 1 - (place > 0)
+            counts = rival.counts()
+            rates.append([
+                statistics.mean(counts[first:first + per_round])
+                / turns.COUNTED / (1 - others * checks)
+                for first in range(0, len(counts), per_round)])
+        for label, rival, own in zip(rivals, running, rates):
+            ratios = [rate / base for rate, base in zip(own, rates[0])]
+            print(f"| {name} | {label} | {sum(own) / sum(rates[0]):.2f} | "
+                  f"{min(ratios):.2f} to {max(ratios):.2f} | "
+                  f"{statistics.mean(own):.0f} |",
+                  "/".join(f"{n:.0f}" for n in rival.busy_percent()),
+                  f"| {100 * checks * (label != 'Pgpool-II'):.1f} |",
+                  flush=True)
 
     def apply_load(self, proxies, case, offered):
         """Returns the time at which the warm-up ended."""
@@ -178,26 +248,39 @@ class ScaleOut:
                 rivals[f"{label} {settings}".strip()] = self.proxies(
                     kind, options.proxies,
                     "causal_reads = global\n" + settings.replace(";", "\n"))
+        names = options.cases or CASES
+        if unlimited := [name for name in names if not CASES[name].load]:
+            print("| case | proxy | ratio | range of the rounds | a second "
+                  "| busy by node, % | checks, % of the quotas |\n"
+                  + "|---" * 7 + "|")
+        for name in unlimited:
+            self.set_lag(CASES[name])
+            self.compare_throughput(rivals, name)
+        if limited := [name for name in names if CASES[name].load]:
+            self.compare_latency(rivals, limited)
+
+    def set_lag(self, case):
+        self.everywhere(
+            f"ALTER SYSTEM SET recovery_min_apply_delay = {case.lag_ms}",
+            "SELECT pg_reload_conf()")
+
+    def compare_latency(self, rivals, names):
         one_server = self.measure(self.proxies(peers.PgBouncerTransaction),
                                   CASES["reads"])[0]
-        print(f"One server answers {one_server:.0f} reads a second.\n\n"
-              "| case | proxy | ratio | a second | p50, ms | p99, ms "
+        print(f"\nOne server answers {one_server:.0f} reads a second.\n\n"
+              "| case | proxy | served | a second | p50, ms | p99, ms "
               "| reads by node, % |\n" + "|---" * 7 + "|")
-        for name in options.cases or CASES:
+        for name in names:
             case, offered = CASES[name], CASES[name].load * one_server
-            self.everywhere(
-                f"ALTER SYSTEM SET recovery_min_apply_delay = {case.lag_ms}",
-                "SELECT pg_reload_conf()")
+            self.set_lag(case)
             rounds = [[self.measure(proxies, case, offered)
                        for proxies in rivals.values()]
-                      for _ in range(options.rounds)]
+                      for _ in range(self.options.rounds)]
             for place, rival in enumerate(rivals):
-                ratio = statistics.median(
-                    one[place][0] / (offered or one[0][0]) for one in rounds)
                 rate, p50, p99, *shares = map(
                     statistics.median, zip(*(one[place] for one in rounds)))
-                print(f"| {name} | {rival} | {ratio:.2f} | {rate:.0f} | "
-                      f"{p50:.1f} | {p99:.1f} |",
+                print(f"| {name} | {rival} | {rate / offered:.2f} | "
+                      f"{rate:.0f} | {p50:.1f} | {p99:.1f} |",
                       "/".join(f"{n:.0f}" for n in shares), "|", flush=True)
 
 
