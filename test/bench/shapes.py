@@ -131,8 +131,8 @@ SHAPES: dict[str, Script | Load] = {
         "SELECT 1 / abalance FROM pgbench_accounts WHERE aid = {}"),
     "missing-table": failing("SELECT * FROM missing WHERE id = {}"),
     "syntax-error": failing("SELECT FROM pgbench_accounts WHERE aid = = {}"),
-    "databases-2000": tenants(reconnects=False),
-    "databases-2000-connect": tenants(reconnects=True),
+    "pools-2000": tenants(reconnects=False),
+    "pools-2000-connect": tenants(reconnects=True),
 }
 
 
