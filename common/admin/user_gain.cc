@@ -34,25 +34,48 @@ std::uint64_t movable_part(const ReasonTimes& times) {
   return sum;
 }
 
+std::uint64_t setting_part(const ReasonTimes& times) {
+  const auto found = std::ranges::find_if(
+      times, [](const auto& one) { return kRouteReasons[one.first].name == "SessionChange"; });
+  return found != times.end() ? found->second : 0;
+}
+
 } // namespace
+
+double PrimaryWork::max_saving_ratio() const {
+  // COMMIT mostly waits, so it counts as at most the work of BEGIN.
+  const double end_work = std::min(ends, begins);
+  const double work = all - ends + end_work;
+  if (reads == 0 || work <= 0) return 0;
+  const double read_only_ends = begins > 0 ? end_work * read_only_begins / begins : 0;
+  return std::min((reads + settings + read_only_begins + read_only_ends) / work, 1.0);
+}
 
 void UserGain::add(std::string_view text, const shmem::StatementTotals& more,
                    const ReasonTimes& times) {
   totals.add(more);
   for (const auto& [reason, time] : times) primary_times[reason] += time;
+
+  const auto time = static_cast<double>(more[StatementSum::PrimaryTime]);
+  by_time.all += static_cast<double>(more[StatementSum::OwnPrimaryTime]);
+  if (time == 0) return;
   const Control control = control_of(text);
-  if (control == Control::None) return;
-  if (control == Control::End) {
-    transactions.end_time += more[StatementSum::PrimaryTime];
-    return;
-  }
-  transactions.calls += more[StatementSum::PrimaryCalls];
-  transactions.begin_time += more[StatementSum::PrimaryTime];
-  if (control == Control::Begin) {
-    transactions.anchor_time += movable_part(times);
-  } else if (movable_part(times) > 0) {
-    transactions.read_only_calls += more[StatementSum::PrimaryCalls];
-  }
+  const double movable = static_cast<double>(movable_part(times)) / time;
+  const double setting = static_cast<double>(setting_part(times)) / time;
+  const auto count = [&](PrimaryWork& work, double amount) {
+    work.all += amount;
+    switch (control) {
+    case Control::None:
+      work.reads += movable * amount;
+      work.settings += setting * amount;
+      break;
+    case Control::BeginReadOnly: work.read_only_begins += movable * amount; [[fallthrough]];
+    case Control::Begin: work.begins += amount; break;
+    case Control::End: work.ends += amount; break;
+    }
+  };
+  count(by_time, time);
+  count(by_calls, static_cast<double>(more[StatementSum::PrimaryCalls]));
 }
 
 std::uint64_t UserGain::primary_time() const {
@@ -80,13 +103,7 @@ std::uint64_t UserGain::movable_time() const {
 }
 
 double UserGain::max_saving_ratio() const {
-  const auto real = [](std::uint64_t number) { return static_cast<double>(number); };
-  const Transactions& all = transactions;
-  const double end_work = real(std::min(all.end_time, all.begin_time));
-  const double work = real(primary_time()) - real(all.end_time) + end_work;
-  const double read_only_part = all.calls > 0 ? real(all.read_only_calls) / real(all.calls) : 0;
-  const double saved = real(movable_time()) - real(all.anchor_time) + read_only_part * end_work;
-  return work > 0 ? std::clamp(saved / work, 0.0, 1.0) : 0;
+  return std::max(by_time.max_saving_ratio(), by_calls.max_saving_ratio());
 }
 
 std::string_view UserGain::main_reason() const {

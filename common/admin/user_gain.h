@@ -14,21 +14,28 @@ namespace weir::admin {
 
 using ReasonTimes = std::map<std::uint8_t, std::uint64_t>; // on the primary, by routing reason
 
+// A user's statements on the primary, in one unit: their time or their number.
+struct PrimaryWork {
+  double all = 0;
+  double reads = 0;    // that a parameter may move
+  double settings = 0; // SET and set_config(), which move with their reads
+  double begins = 0;
+  double read_only_begins = 0; // of those, the ones that a parameter may move
+  double ends = 0;             // COMMIT and ROLLBACK
+
+  // The part that the primary saves if all of `reads` move. A transaction that may write keeps its
+  // BEGIN and COMMIT there.
+  double max_saving_ratio() const;
+};
+
 // The sums of one user's statements. Times are in microseconds.
 struct UserGain {
   std::string database; // both are empty for the statements that were evicted
   std::string user;
   shmem::StatementTotals totals{};
   ReasonTimes primary_times{};
-  // Its BEGIN, COMMIT and ROLLBACK statements on the primary.
-  struct Transactions {
-    std::uint64_t calls = 0; // of BEGIN
-    std::uint64_t read_only_calls = 0;
-    std::uint64_t begin_time = 0;
-    std::uint64_t anchor_time = 0; // the part of movable_time() that is a BEGIN which may write
-    std::uint64_t end_time = 0;
-  };
-  Transactions transactions{};
+  PrimaryWork by_time{};
+  PrimaryWork by_calls{};
 
   // Adds one statement, by its normalized text.
   void add(std::string_view text, const shmem::StatementTotals& more, const ReasonTimes& times);
@@ -40,9 +47,8 @@ struct UserGain {
   double standby_ratio() const;
   // The time on the primary that a parameter of pgweir may move to the standbys.
   std::uint64_t movable_time() const;
-  // The part of the primary's work that it saves if all movable reads move. A transaction that may
-  // write keeps its BEGIN and COMMIT there. COMMIT counts as at most the time of BEGIN, because it
-  // mostly waits. This is an upper bound: reads after a write and WAL samples reduce the saving.
+  // An upper bound for the primary's saving: reads after a write and WAL samples reduce it. It is
+  // the larger of the estimates by time and by calls, because a write's time may be mostly waiting.
   double max_saving_ratio() const;
   // Among the reasons that are not inherent in a statement, as a write is. Empty if there is none.
   std::string_view main_reason() const;

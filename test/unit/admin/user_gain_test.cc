@@ -39,6 +39,11 @@ TEST(UserGain, TheBoundKeepsTheAnchorOnThePrimary) {
   EXPECT_DOUBLE_EQ(max_saving({read_only, read, commit}), 1);
   EXPECT_DOUBLE_EQ(max_saving({begin, read, write, slow_commit}), 0.25);
   EXPECT_DOUBLE_EQ(max_saving({{"BEGIN; SELECT $1; COMMIT", PrimaryRoute, 300}}), 1);
+  const Statement tenant{"SELECT set_config($1, $2, $3)", SessionChange, 100};
+  EXPECT_DOUBLE_EQ(max_saving({tenant}), 0);
+  EXPECT_DOUBLE_EQ(max_saving({begin, tenant, read, commit}), 0.6);
+  const Statement waiting_write{"UPDATE t SET a = $1", Write, 9000};
+  EXPECT_DOUBLE_EQ(max_saving({read, read, read, waiting_write}), 0.75);
 }
 
 } // namespace
