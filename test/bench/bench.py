@@ -37,6 +37,7 @@ def parse_options(arguments):
     parser.add_argument("--seconds", type=positive)
     parser.add_argument("--peers", default="pgweir-transaction")
     parser.add_argument("--workloads")
+    parser.add_argument("--one-server", action="store_true")
     parser.add_argument("--output", default=ROOT)
     options = parser.parse_args(arguments)
     options.rounds = options.rounds or (1 if options.quick else 5)
@@ -70,6 +71,8 @@ class Bench:
         refuse_used_ports(used)
         for i, peer in enumerate(options.peers):
             candidate = peer(self.runner, self.cluster, port + 10 + 2 * i)
+            if options.one_server and isinstance(candidate, peers.Pgweir):
+                candidate.node_count = 1
             if candidate.program() and os.access(candidate.program(), os.X_OK):
                 self.peers.append(candidate)
             else:
