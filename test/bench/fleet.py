@@ -44,7 +44,8 @@ class Fleet(contextlib.ExitStack):
 
     def start_etcd(self):
         """Returns the settings that share the budget through it."""
-        clients, members = (f"http://127.0.0.1:{self.port + n}" for n in (5, 6))
+        clients = f"http://127.0.0.1:{self.port + 5}"
+        members = f"http://127.0.0.1:{self.port + 6}"
         etcd = self.runner.start(
             ["etcd", "--data-dir", "etcd", "--listen-client-urls", clients,
              "--advertise-client-urls", clients, "--listen-peer-urls",
@@ -56,7 +57,8 @@ class Fleet(contextlib.ExitStack):
     def start_proxies(self, stack, count, settings, kind, children=1):
         proxies = []
         for number in range(count):
-            proxy = kind(self.runner, self.cluster, self.port + 10 + 2 * number)
+            port = self.port + 10 + 2 * number
+            proxy = kind(self.runner, self.cluster, port)
             proxy.folder += str(number)
             proxy.children, proxy.more_settings = children, settings
             self.runner.run(["mkdir", "-p", proxy.folder])
@@ -106,7 +108,8 @@ class Fleet(contextlib.ExitStack):
         self.start_cluster(2, 100)
         settings = self.start_etcd()
         for label, kind in peers.builds().items():
-            with contextlib.ExitStack() as stack, ThreadPoolExecutor(100) as pool:
+            with contextlib.ExitStack() as stack:
+                pool = stack.enter_context(ThreadPoolExecutor(100))
                 proxies = self.start_proxies(stack, 10, settings, kind)
                 runs = [pool.submit(self.work, proxy, 12)
                         for proxy in proxies for _ in range(10)]
@@ -116,8 +119,8 @@ class Fleet(contextlib.ExitStack):
                 for run in runs:
                     run.result()
             every, pooled = zip(*samples)
-            print(f"{label}: {min(pooled)} to {max(pooled)} pooled "
-                  f"connections on the primary, and at most {max(every)} in all")
+            print(f"{label}: {min(pooled)} to {max(pooled)} pooled connections"
+                  f" on the primary, and at most {max(every)} in all")
 
     def sidecars(self):
         self.start_cluster(0, 100)
@@ -167,7 +170,7 @@ class Fleet(contextlib.ExitStack):
                          for name in names), timeout=600)
         self.cluster.settle()
         print("| databases | first read: median, longest, ms | all split "
-              "after, s | memory, MB | idle primary, ms/s | the same in use |\n"
+              "after, s | memory, MB | idle primary, ms/s | in use, ms/s |\n"
               + "|---" * 6 + "|")
         for count in (10, 50, 200):
             with contextlib.ExitStack() as stack:

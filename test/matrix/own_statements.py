@@ -81,8 +81,8 @@ def measure(machine, options):
     cluster.start()
     cluster.primary.sql(
         f"CREATE ROLE app LOGIN PASSWORD '{PASSWORD}';"
-        "CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1);"
-        "GRANT ALL ON items TO app", DATABASE)
+        "CREATE TABLE items (id int PRIMARY KEY);"
+        "INSERT INTO items VALUES (1); GRANT ALL ON items TO app", DATABASE)
     settings = dict(one.split("=", 1) for one in options.set)
     if options.check:
         settings |= dict(num_init_children=1, min_pool_size=2 * len(DRIVERS))
