@@ -74,6 +74,7 @@ void LookupMonitor::start_round() {
   must_list_ = false;
   if (!is_responsible() || !auth_type_uses_lookup(services_.runtime.modes().auth_type))
     return end_round({});
+  if (config.connect_on_demand && last_working_ && failed_rounds_ == 0) return end_round({});
   for (const auto& [name, entry] : config.settings.databases) {
     if (name != kOtherDatabases) untried_.push_back(name);
   }

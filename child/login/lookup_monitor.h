@@ -2,7 +2,7 @@
 // depend on clients, so it also notices a repair after a load balancer has sent them all away.
 //
 // A round tries the lookup of each database until one works. Only the first running child does so,
-// and only if http_port is set.
+// and only if http_port is set. With connect_on_demand, the rounds end once a lookup has worked.
 #pragma once
 
 #include <deque>

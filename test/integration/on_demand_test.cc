@@ -61,6 +61,23 @@ TEST_F(OnDemandTest, an_idle_client_costs_no_connection_and_no_login) {
   expect_no_connection();
 }
 
+TEST_F(OnDemandTest, auth_query_is_not_tested_while_idle) {
+  const HttpPort http;
+  const Pgweir weir(cluster_, sidecar({{"http_port", http.number()},
+                                       {"auth_type", "scram-sha-256"},
+                                       {"auth_user", "'postgres'"},
+                                       {"auth_dbname", "'postgres'"}}));
+  Connection own(cluster_.conninfo(0, "postgres", "postgres"));
+  const auto runs_lookup = [&] {
+    return own.value("SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() "
+                     "AND usename = 'postgres' AND query ~ 'pg_authid|pg_shadow'") != "0";
+  };
+  expect_soon("the test at the start", runs_lookup);
+  expect_soon("its connection closes", [&] { return !runs_lookup(); });
+  EXPECT_FALSE(wait_until(runs_lookup, std::chrono::seconds(5)));
+  EXPECT_TRUE(http.ready());
+}
+
 TEST_F(OnDemandTest, a_client_waits_for_a_server_that_stopped_during_the_pause) {
   const Pgweir weir(cluster_, sidecar({}));
   Connection client(weir.conninfo());
