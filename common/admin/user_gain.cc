@@ -34,9 +34,9 @@ std::uint64_t movable_part(const ReasonTimes& times) {
   return sum;
 }
 
-std::uint64_t setting_part(const ReasonTimes& times) {
+std::uint64_t time_of(std::string_view reason, const ReasonTimes& times) {
   const auto found = std::ranges::find_if(
-      times, [](const auto& one) { return kRouteReasons[one.first].name == "SessionChange"; });
+      times, [reason](const auto& one) { return kRouteReasons[one.first].name == reason; });
   return found != times.end() ? found->second : 0;
 }
 
@@ -60,8 +60,10 @@ void UserGain::add(std::string_view text, const shmem::StatementTotals& more,
   by_time.all += static_cast<double>(more[StatementSum::OwnPrimaryTime]);
   if (time == 0) return;
   const Control control = control_of(text);
-  const double movable = static_cast<double>(movable_part(times)) / time;
-  const double setting = static_cast<double>(setting_part(times)) / time;
+  // A read that ran before its lookup may move later.
+  const double movable =
+      static_cast<double>(movable_part(times) + time_of("CatalogPending", times)) / time;
+  const double setting = static_cast<double>(time_of("SessionChange", times)) / time;
   const auto count = [&](PrimaryWork& work, double amount) {
     work.all += amount;
     switch (control) {

@@ -34,6 +34,7 @@ TEST(UserGain, TheBoundKeepsTheAnchorOnThePrimary) {
   const Statement slow_commit{"COMMIT", TransactionControl, 9000};
   EXPECT_DOUBLE_EQ(max_saving({}), 0);
   EXPECT_DOUBLE_EQ(max_saving({read}), 1);
+  EXPECT_DOUBLE_EQ(max_saving({read, {"SELECT $1", CatalogPending, 900}}), 1);
   EXPECT_DOUBLE_EQ(max_saving({write}), 0);
   EXPECT_DOUBLE_EQ(max_saving({begin, read, commit}), 0.5);
   EXPECT_DOUBLE_EQ(max_saving({read_only, read, commit}), 1);
