@@ -1,5 +1,5 @@
 // How much of a pool one statement may hold while others use it, and when its excess is refused.
-// Pure functions. doc/overload.md states the same rules for operators.
+// Pure functions. doc/reference/pooling.md states the same rules for operators.
 #pragma once
 
 #include <algorithm>
