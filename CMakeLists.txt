@@ -17,7 +17,7 @@ include(Precompiled)
 include(WeirLibrary)
 enable_testing()
 
-# The order is the layering: a folder may only use what stands above it (test/layering_test.cc holds the table).
+# The order is the layering: a folder may only use what stands above it (see test/unit/tree/layering_test.cc).
 foreach(folder common/base common/wire common/config common/shmem common/ledger common/process common/command common/auth common/security
         common/pgclient common/etcd common/admin parser analysis lb child/admin child health pcp monitor watchdog budget cluster parent tools tools/describe tools/password cli)
   add_subdirectory(${folder})

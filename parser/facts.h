@@ -226,8 +226,8 @@ struct StatementRun {
   std::uint32_t count = 0;
 };
 
-// Hints of /*NO LOAD BALANCE*/ and /*pgweir: ...*/ at the start of the text (contract, "Hints in
-// SQL").
+// Hints of /*NO LOAD BALANCE*/ and /*pgweir: ...*/ at the start of the text. parser/hints.h says
+// how they are matched.
 struct Hint {
   enum class Kind : std::uint8_t { None, NoLoadBalance, Primary, Standby, Node } kind = Kind::None;
   int node = -1;

@@ -1,4 +1,4 @@
-// Leading comments that route (contract, "Hints in SQL"), and where the statement itself begins.
+// Reads the routing hint in a statement's leading comments, and finds where the statement begins.
 #pragma once
 
 #include <cstddef>
