@@ -1,4 +1,4 @@
-# The pgweir image; see doc/containers.md.
+# The pgweir image; see doc/cloud.md.
 #   podman build -t pgweir .
 #   docker build -t pgweir -f Containerfile .
 ARG BASE=debian:trixie-slim
@@ -30,6 +30,7 @@ COPY --from=build /out/usr/bin/ /usr/bin/
 COPY --from=build /out/usr/lib/pgweir/bin/ /usr/local/bin/
 COPY --from=build /out/usr/share/pgweir/ /usr/share/pgweir/
 COPY --from=build /out/usr/share/doc/pgweir/copyright /usr/share/doc/pgweir/
+COPY --from=build /out/usr/share/doc/pgweir/licenses/ /usr/share/doc/pgweir/licenses/
 COPY packaging/container/start-pgweir /usr/local/bin/
 USER 998:996
 EXPOSE 9999 9797

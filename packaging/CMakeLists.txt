@@ -37,7 +37,7 @@ install_compressed(${CMAKE_CURRENT_BINARY_DIR}/changelog changelog share/doc/pgw
 
 install(DIRECTORY ../etc/ DESTINATION share/pgweir USE_SOURCE_PERMISSIONS)
 install(DIRECTORY ../doc/ DESTINATION share/doc/pgweir/doc PATTERN man EXCLUDE)
-install(FILES ../README.md ../NEWS.md ../CONTRIBUTING.md DESTINATION share/doc/pgweir)
+install(FILES ../README.md ../NEWS.md ../SECURITY.md ../CONTRIBUTING.md DESTINATION share/doc/pgweir)
 # The manual links to these files by their paths in the source tree.
 install(FILES ../etc/alerts.yml ../etc/auth_query.sql ../etc/grafana-dashboard.json ../etc/pool_hba.conf.sample
   DESTINATION share/doc/pgweir/etc)
@@ -63,6 +63,11 @@ if(WEIR_PORTABLE)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/licenses.md DESTINATION ${licenses} RENAME README.md)
   foreach(license Apache-2.0 GPL-3 LGPL-3) # Debian's copyright files only name them
     install(FILES ${CMAKE_SYSROOT}/usr/share/common-licenses/${license} DESTINATION ${licenses})
+  endforeach()
+else()
+  # These are compiled in from their headers. A shared library's own package has its notice.
+  foreach(library libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR} libcli11 libexpected libfmt libprotozero)
+    install(FILES /usr/share/doc/${library}-dev/copyright DESTINATION ${licenses} RENAME ${library} OPTIONAL)
   endforeach()
 endif()
 install(FILES pgweir.service pgweir-rejoin@.service pgweir-rejoin@.timer DESTINATION lib/systemd/system)
