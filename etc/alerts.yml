@@ -1,4 +1,5 @@
 # Prometheus alert rules for pgweir. List this file under rule_files.
+# SHOW WARNINGS names the cause of an alert, and doc/reference/problems.md says what to do.
 groups:
   - name: pgweir
     rules:

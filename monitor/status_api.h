@@ -1,5 +1,5 @@
 // The reply of /api/v1/status, which the status page shows. Pure.
-// doc/monitoring.md lists the fields. They may be added to, but not renamed, removed or retyped.
+// doc/reference/metrics.md lists the fields. None may be renamed, removed or retyped.
 #pragma once
 
 #include <boost/json/object.hpp>

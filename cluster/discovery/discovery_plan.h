@@ -1,4 +1,5 @@
-// Decides which servers become nodes, and which discovered nodes are removed. See doc/discovery.md.
+// Decides which servers become nodes, and which discovered nodes are removed.
+// See doc/reference/discovery.md.
 // Pure.
 #pragma once
 

@@ -1,6 +1,6 @@
 // One immutable configuration, expanded from parameters.def. Handed on as shared_ptr<const Config>;
 // a reload makes a new one beside it. Times and sizes are in the parameter's own unit
-// (doc/parameters.md).
+// (doc/reference/parameters.md).
 #pragma once
 
 #include <cstdint>

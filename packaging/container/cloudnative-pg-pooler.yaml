@@ -1,4 +1,4 @@
-# A CloudNativePG Pooler that runs pgweir for the Cluster "db". See doc/containers.md.
+# A CloudNativePG Pooler that runs pgweir for the Cluster "db". See doc/cloud.md.
 apiVersion: postgresql.cnpg.io/v1
 kind: Pooler
 metadata:

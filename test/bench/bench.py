@@ -1,4 +1,4 @@
-"""The part of ./bench that measures; ./bench itself installs and builds what is needed before. See doc/benchmarks.md.
+"""The part of ./bench that measures; ./bench itself installs and builds what is needed before. See doc/internals/benchmarks.md.
 
   bench.py packages OPTION...              Debian packages of the peers that the options choose; fails on bad options
   bench.py run OPTION...                   measures build/release/pgweir, in a folder of its own that is removed at the end

@@ -1,6 +1,6 @@
 """Measures the modes of causal_reads on a primary and two standbys.
 
-The cases and the columns are explained in doc/benchmarks.md.
+The cases and the columns are explained in doc/reference/benchmarks.md.
 """
 
 import argparse

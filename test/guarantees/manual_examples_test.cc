@@ -34,11 +34,13 @@ Examples examples_in(const fs::path& page) {
 
 std::map<std::string, Examples> examples_by_page() {
   std::set<fs::path> pages{fs::path(source_dir()) / "README.md"};
-  for (const auto& entry : fs::directory_iterator(source_dir() + "/doc")) pages.insert(entry);
+  for (const char* folder : {"/doc", "/doc/reference"}) {
+    for (const auto& entry : fs::directory_iterator(source_dir() + folder)) pages.insert(entry);
+  }
   std::map<std::string, Examples> all;
   for (const fs::path& page : pages) {
     Examples examples = page.extension() == ".md" ? examples_in(page) : Examples{};
-    if (!examples.empty()) all[page.filename()] = std::move(examples);
+    if (!examples.empty()) all[page.lexically_relative(source_dir())] = std::move(examples);
   }
   return all;
 }
@@ -54,9 +56,10 @@ public:
   void start_for(const std::string& page) {
     if (weir_.running()) weir_.stop();
     std::string settings;
-    if (page == "connection-budget.md") settings = "[tenants]\nbatch = user=worker limit=80\n";
+    if (page == "doc/reference/connection-budget.md")
+      settings = "[tenants]\nbatch = user=worker limit=80\n";
     // The node is only detached, so the script has nothing to copy.
-    if (page == "recovery.md")
+    if (page == "doc/reference/recovery.md")
       settings = "recovery_user = 'postgres'\nrecovery_1st_stage_command = '/bin/true'\n"
                  "backend_data_directory0 = 'a'\nbackend_data_directory1 = 'b'\n";
     weir_.add_file("pgweir.conf", config_ + settings);

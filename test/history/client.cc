@@ -380,7 +380,7 @@ void Client::record_signal(const Session& session, int key, int value, const cha
 
 bool Client::succeeded(const Answer& answer) {
   if (answer.ok()) return true;
-  // doc/limitations.md: a statement from SQL PREPARE can be lost with the primary.
+  // doc/reference/limitations.md: a statement from SQL PREPARE can be lost with the primary.
   const bool outlived_primary = state_.epoch != connected_epoch_ || connected_epoch_ % 2 == 1;
   if (answer.sqlstate == "26000" && outlived_primary) {
     ++errors_[kStatementLost];

@@ -57,7 +57,7 @@ struct RunState {
   std::array<std::atomic<int>, kKeys> locked_value{}; // whose write holds the key's advisory lock
 
   // Shared by the holders of session-level advisory locks, and exclusive during a switchover. Such
-  // a lock cancels a switchover if another client waits for it: see doc/switchover.md.
+  // a lock cancels a switchover if another client waits for it: see doc/operations.md.
   std::shared_mutex session_locks;
 };
 

@@ -107,9 +107,9 @@ class InstalledTest(unittest.TestCase):
                 .replace("psql", "PGPASSWORD=secret psql")))
 
     def a_standby_is_removed_and_added(self):
-        self.type("Remove a standby", "maintenance.md")
+        self.type("Remove a standby", "operations.md")
         wait_for("two nodes", lambda: len(self.site.nodes()) == 2)
-        self.type("Add a standby", "maintenance.md")
+        self.type("Add a standby", "operations.md")
         wait_for("three nodes", lambda: len(self.site.nodes()) == 3)
         self.expect_complete()
 

@@ -1,4 +1,4 @@
-"""The commands of secure-pair.md and the removal, on machines with systemd.
+"""The commands that build a pair, and the removal, on machines with systemd.
 
     pair_test.py ROOT [UNITTEST-ARGUMENT...]    ROOT is from build_root.sh
 """
@@ -17,7 +17,7 @@ import psycopg2
 from installation import OBJECTS, PSQL, Server, commands_of
 from machines import Machine, run_isolated, wait_for
 
-PAGE = "secure-pair.md"
+PAGE = "high-availability.md"
 # What the cluster has before pgweir is installed.
 HBA = """hostssl postgres postgres 10.0.0.2/32 scram-sha-256
 host replication replicator samenet scram-sha-256

@@ -1,4 +1,4 @@
-// doc/console-columns.md defines exactly the columns that the console returns.
+// doc/reference/console-columns.md defines exactly the columns that the console returns.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -23,7 +23,7 @@ struct Documented {
 std::map<std::string, Documented> documented_results() {
   static const std::regex name("`([^`]+)`");
   std::map<std::string, Documented> results;
-  std::istringstream page(read_file(source_dir() + "/doc/console-columns.md"));
+  std::istringstream page(read_file(source_dir() + "/doc/reference/console-columns.md"));
   std::string command;
   bool lists_rows = false;
   for (std::string line; std::getline(page, line);) {

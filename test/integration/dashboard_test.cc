@@ -81,7 +81,7 @@ TEST_F(DashboardTest, every_metric_of_the_dashboard_and_the_alerts_exists_and_is
     if (name.starts_with("pgweir_watchdog_")) continue; // only with use_watchdog
     EXPECT_NE(metrics.find("# TYPE " + name + ' '), metrics.npos) << name;
   }
-  const std::string manual = read_file(source_dir() + "/doc/monitoring.md");
+  const std::string manual = read_file(source_dir() + "/doc/reference/metrics.md");
   for (const std::string& name :
        json.select(R"(SELECT m[1] FROM regexp_matches($1, 'TYPE pgweir_(\w+)', 'g') m)", metrics))
     EXPECT_NE(manual.find('`' + name + '`'), manual.npos) << name;

@@ -337,7 +337,7 @@ TEST_F(LosslessFailoverTest, a_name_that_pgweir_cannot_change_is_reported) {
   EXPECT_TRUE(has_text(doctor(), "primary_conninfo on its command line"));
 }
 
-// The procedure of doc/maintenance.md.
+// The procedure of doc/operations.md.
 TEST_F(LosslessFailoverTest, the_primary_is_restored_to_a_point_in_time) {
   start_mode("on", "n1 n2");
   ASSERT_TRUE(insert());

@@ -9,7 +9,7 @@ WRITER_PORT, READER_PORT = 5432, 5433
 USERS = {"pgweir": "check-secret", "app": "app-secret",
          "reports": "first-secret"}
 ARGUMENTS = {
-    # The command in doc/containers.md, with a reader port.
+    # The command in doc/cloud.md, with a reader port.
     "names": ["--set", "backends={db-0.db,db-1.db,db-2.db}",
               "--set", "existingSecret=pgweir-users",
               "--set", f"service.readerPort={READER_PORT}",

@@ -1,4 +1,4 @@
-# Both procedures of "A major upgrade" in doc/maintenance.md, under load.
+# Both procedures of doc/reference/major-upgrade.md, under load.
 foreach(procedure in_place cutover)
   foreach(proxies single independent pair)
     set(name major_upgrade.${procedure}.${proxies})

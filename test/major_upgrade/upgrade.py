@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Follows "A major upgrade" in doc/maintenance.md under load.
+"""Follows doc/reference/major-upgrade.md under load.
 
 run.sh provides both versions of PostgreSQL, and the modules of test/matrix.
 """
@@ -67,7 +67,7 @@ def in_place(site, traffic, machine):
 
 def cutover_scripts():
     """Returns the code blocks of the manual's section."""
-    page = (ROOT / "doc/maintenance.md").read_text()
+    page = (ROOT / "doc/reference/major-upgrade.md").read_text()
     section = page.split("### Cut over to a logical replica")[1]
     return re.findall(r"(?m)(?:^ {7}.*\n)+", section.split("\n#")[0])
 

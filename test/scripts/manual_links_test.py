@@ -1,4 +1,5 @@
-"""Every relative link of the manual leads to a file and to a heading."""
+"""Links to and within the manual lead to a file and to a heading."""
+import os
 import re
 import unittest
 from pathlib import Path
@@ -22,6 +23,13 @@ def is_valid(page, link):
     return target.exists() and (not anchor or anchor in anchors(target))
 
 
+def source_files():
+    for folder, subfolders, names in os.walk(ROOT):
+        subfolders[:] = [name for name in subfolders if name[0] != "."
+                         and name not in ("build", "corpus", "node_modules")]
+        yield from (Path(folder, name) for name in names)
+
+
 class ManualLinks(unittest.TestCase):
     def test_lead_somewhere(self):
         pages = [*ROOT.glob("*.md"), *ROOT.glob("doc/**/*.md")]
@@ -32,6 +40,19 @@ class ManualLinks(unittest.TestCase):
         self.assertEqual([f"{page.relative_to(ROOT)}: {link}"
                           for page, link in links
                           if not is_valid(page, link)], [])
+
+    def test_messages_and_comments_name_pages_that_exist(self):
+        mention = re.compile(
+            r'(?:"([A-Z][\w ]+)\\?" in \S*)?\b(doc/(?!pgweir/)[\w/-]+\.md)')
+        found = [(file, heading, ROOT / page) for file in source_files()
+                 if file.is_file() for heading, page
+                 in mention.findall(file.read_text(errors="replace"))]
+        self.assertGreater(len(found), 50)
+        self.assertEqual(
+            [f"{file.relative_to(ROOT)}: {heading} {page.name}"
+             for file, heading, page in found
+             if not page.exists()
+             or heading and f"# {heading}\n" not in page.read_text()], [])
 
 
 if __name__ == "__main__":

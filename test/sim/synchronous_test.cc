@@ -17,7 +17,7 @@
 namespace weir::cluster {
 namespace {
 
-// All is the three before it. A LateNamesake is the limit that doc/synchronous-mode.md states.
+// All is the three before it. A LateNamesake is a limit in doc/reference/failover.md.
 enum class Hazard { None, Fork, RecoveryTarget, Namesake, All, LateNamesake };
 // Names is the rule of release 0.10.0.
 enum class Trust { Reports, Names };

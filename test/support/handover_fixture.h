@@ -37,7 +37,7 @@ protected:
   }
   static constexpr const char* kSleep = "/*NO LOAD BALANCE*/ SELECT pg_sleep(600)";
 
-  // WEIR_CLIENTS sets the number of clients, for doc/benchmarks.md.
+  // WEIR_CLIENTS sets the number of clients, for doc/reference/benchmarks.md.
   void expect_resets_after_a_power_cut(int members) {
     const char* wanted = std::getenv("WEIR_CLIENTS");
     const int count = wanted != nullptr ? std::stoi(wanted) : 20;

@@ -1,4 +1,4 @@
-weir_library(weir_column_reference USES weir_base EXCLUDE describe_main.cc)
+weir_library(weir_column_reference USES weir_base weir_config EXCLUDE describe_main.cc)
 
 # Writes the samples and the reference pages that are made from tables: weir_describe TREE.
 add_executable(weir_describe describe_main.cc)

@@ -1,4 +1,4 @@
-// The page doc/console-columns.md, made from columns.def.
+// The page doc/reference/console-columns.md, made from columns.def.
 #pragma once
 
 #include <string>

@@ -8,14 +8,17 @@
 
 #include "common/config/reference/describe.h"
 #include "tools/describe/column_reference.h"
+#include "tools/describe/reference_pages.h"
 
 int main(int argc, char** argv) {
   namespace config = weir::config;
   const std::filesystem::path tree(argc > 1 ? argv[1] : ".");
   const std::pair<const char*, std::string> files[] = {
       {"etc/pgweir.conf.sample", config::sample_conf()},
-      {"doc/parameters.md", config::parameters_page()},
-      {"doc/console-columns.md", weir::tools::columns_page()},
+      {"doc/reference/README.md", weir::tools::reference_index_page()},
+      {"doc/reference/parameters.md", config::parameters_page()},
+      {"doc/reference/console-columns.md", weir::tools::columns_page()},
+      {"doc/reference/routing-reasons.md", weir::tools::routing_reasons_page()},
       {"doc/man/pgweir.conf.5", config::manual_page()}};
   for (const auto& [name, text] : files) {
     const std::filesystem::path path = tree / name;

@@ -56,7 +56,7 @@ void check_instance(const config::Config& config, DoctorReport& report) {
     if (std::ranges::count(kOwnCodes, row.at(1)) > 0) continue;
     const std::string fix = has_own_problems
                                 ? "begin with the problems above, which may cause this one"
-                                : "see " + row.at(1) + " under \"Problems\" in doc/monitoring.md";
+                                : "see " + row.at(1) + " in doc/reference/problems.md";
     row.at(0) == "critical" ? report.problem(row.at(2), fix) : DoctorReport::warn(row.at(2));
   }
 }

@@ -191,7 +191,7 @@ default_pool_size = 20            # server connections per database, user and no
 {lag_limit}#load_balance_repeatable_read = on  # also balance READ ONLY transactions that are REPEATABLE READ
 server_loss_action = disconnect   # a transaction that loses its server ends as on a direct connection
 auto_promote = {}                # on: promote a standby when the primary fails
-synchronous_mode = {}            # on: commits wait for a standby; synchronous-mode.md lists what a failover can still lose
+synchronous_mode = {}            # on: commits wait for a standby; doc/failover.md lists what a failover can still lose
 health_check_timeout = 3          # a server that is silent for this many seconds is down
 
 # The passwords of pgweir's own roles are in the file pool_passwd.
@@ -265,7 +265,7 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
   note(
       plan.manages_standbys(),
       "synchronous_mode is on, so only a standby with every acknowledged commit is promoted. pgweir will set synchronous_standby_names.\n"
-      "See synchronous-mode.md for the exceptions, such as commits with synchronous_commit = off.\n"
+      "See \"Synchronous mode\" in doc/failover.md for the exceptions, such as commits with synchronous_commit = off.\n"
       "The cost: each commit waits for a round trip to a standby and for its disk, and up to 10 s when the last standby fails.");
   note(
       plan.manages_standbys() && !plan.synchronous_list.empty(),

@@ -2,6 +2,7 @@
 // and manual page.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,7 +25,9 @@ std::vector<Description> describe(const Config& config, std::string_view no_pass
 // The three texts that are kept in the tree; weir_describe writes them.
 // etc/pgweir.conf.sample: every parameter, commented out, with its default
 std::string sample_conf();
-std::string parameters_page(); // doc/parameters.md
-std::string manual_page();     // doc/man/pgweir.conf.5
+std::string parameters_page(); // doc/reference/parameters.md
+// Their rows of that page. Each must exist; a node's parameter is named without its number.
+std::string parameter_table(std::span<const std::string_view> names);
+std::string manual_page(); // doc/man/pgweir.conf.5
 
 } // namespace weir::config

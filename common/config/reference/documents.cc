@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/check.h"
 #include "common/base/wrap_text.h"
 #include "common/config/indexed.h"
 #include "common/config/loader.h"
@@ -211,6 +212,9 @@ std::string cell(std::string_view text) {
   return escaped(text, '|', '\\');
 }
 
+constexpr std::string_view kTableHead =
+    "| name | default | values | change | meaning |\n|---|---|---|---|---|\n";
+
 std::string row(const Parameter& parameter) {
   const std::string aliases = aliases_of(parameter);
   return fmt::format(
@@ -238,11 +242,11 @@ If a parameter appears more than once, the last value applies.
   [Sections](#sections).
 - Environment variables override the file: `PGWEIR_NUM_INIT_CHILDREN=2` sets `num_init_children`. The command line overrides
   both. A `PGWEIR_` variable that matches no parameter is ignored with a notice.
-- A [`pgbouncer.ini`](migrating-from-pgbouncer.md) has PgBouncer's syntax and defaults instead. Its relative paths start at the working directory.
-- `dialect = pgpool` in the main file marks it as [written for Pgpool-II](migrating-from-pgpool.md#the-dialect), and `dialect = pgweir` as
+- A [`pgbouncer.ini`](../migrating-from-pgbouncer.md) has PgBouncer's syntax and defaults instead. Its relative paths start at the working directory.
+- `dialect = pgpool` in the main file marks it as [written for Pgpool-II](pgpool.md#the-dialect), and `dialect = pgweir` as
   pgweir's own. Without that line, a file whose name contains `pgpool` is a Pgpool-II file.
 - `pgweir --show-config FILE` prints each value and its source.
-- An unknown parameter name is an error, except in a [`pgpool.conf`](migrating-from-pgpool.md#lines-that-pgpool-ii-ignores). pgweir reports all errors at once, each with its file name and line number.
+- An unknown parameter name is an error, except in a [`pgpool.conf`](pgpool.md#lines-that-pgpool-ii-ignores). pgweir reports all errors at once, each with its file name and line number.
 - A reload applies either all changes or none. If the "change" column says restart, the old value stays in effect until
   the next restart, and pgweir logs this.
 - Some parameters of Pgpool-II and PgBouncer [have no effect](#parameters-without-effect).
@@ -278,15 +282,29 @@ std::string sections_part() {
 
 } // namespace
 
+std::string parameter_table(std::span<const std::string_view> names) {
+  std::string out(kTableHead);
+  for (const std::string_view name : names) {
+    if (const Parameter* parameter = find_parameter(name)) {
+      out += row(*parameter);
+      continue;
+    }
+    const auto& all = numbered_parameters();
+    const auto numbered = std::ranges::find(all, name, &NumberedParameter::name);
+    WEIR_CHECK(numbered != all.end());
+    out += fmt::format("| `{}N` | `{}` | | | {} |\n", name, quote(default_of(*numbered)),
+                       cell(numbered->documentation));
+  }
+  return out;
+}
+
 std::string parameters_page() {
   std::string out = fmt::format("<!-- {} -->", kMadeFrom);
   out += kPageHead;
   for (std::string_view group : groups()) {
     const auto members = effective_parameters(group);
     if (members.empty()) continue;
-    out += fmt::format(
-        "\n## {}\n\n| name | default | values | change | meaning |\n|---|---|---|---|---|\n",
-        group);
+    out += fmt::format("\n## {}\n\n{}", group, kTableHead);
     for (const Parameter* parameter : members) out += row(*parameter);
   }
   out +=

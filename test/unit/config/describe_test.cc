@@ -14,6 +14,7 @@
 #include "common/config/parameter.h"
 #include "test/support/paths.h"
 #include "tools/describe/column_reference.h"
+#include "tools/describe/reference_pages.h"
 
 namespace weir::config {
 namespace {
@@ -33,8 +34,10 @@ std::string committed(const std::string& name) {
 // If this fails: build weir_describe and run it with the folder of the repository.
 TEST(generated, files_are_those_of_the_table) {
   EXPECT_TRUE(committed("etc/pgweir.conf.sample") == sample_conf());
-  EXPECT_TRUE(committed("doc/parameters.md") == parameters_page());
-  EXPECT_TRUE(committed("doc/console-columns.md") == weir::tools::columns_page());
+  EXPECT_TRUE(committed("doc/reference/README.md") == weir::tools::reference_index_page());
+  EXPECT_TRUE(committed("doc/reference/parameters.md") == parameters_page());
+  EXPECT_TRUE(committed("doc/reference/console-columns.md") == weir::tools::columns_page());
+  EXPECT_TRUE(committed("doc/reference/routing-reasons.md") == weir::tools::routing_reasons_page());
   EXPECT_TRUE(committed("doc/man/pgweir.conf.5") == manual_page());
 }
 

@@ -47,8 +47,10 @@ LoadOutcome load_example(const std::string& text) {
 TEST(ManualConfigurations, LoadCleanly) {
   const std::filesystem::path top = test::source_dir();
   std::vector<std::filesystem::path> pages{top / "README.md"};
-  for (const auto& entry : std::filesystem::directory_iterator(top / "doc")) {
-    if (entry.path().extension() == ".md") pages.push_back(entry);
+  for (const char* folder : {"doc", "doc/reference"}) {
+    for (const auto& entry : std::filesystem::directory_iterator(top / folder)) {
+      if (entry.path().extension() == ".md") pages.push_back(entry);
+    }
   }
   int count = 0;
   for (const auto& page : pages) {

@@ -104,9 +104,9 @@ TEST(Findings, TheManualListsExactlyTheCodes) {
     table.insert(std::string(kList[i].code) + (kList[i].alert.empty() ? "*" : ""));
   }
   for (const std::string& code : critical) warning.erase(code); // it is listed once
-  EXPECT_EQ(documented_codes("doc/runbook.md", "code"), shown_by_console);
-  EXPECT_EQ(documented_codes("doc/monitoring.md", "critical code"), critical);
-  EXPECT_EQ(documented_codes("doc/monitoring.md", "warning code"), warning);
+  EXPECT_EQ(documented_codes("doc/reference/problems.md", "code"), shown_by_console);
+  EXPECT_EQ(documented_codes("doc/reference/problems.md", "critical code"), critical);
+  EXPECT_EQ(documented_codes("doc/reference/problems.md", "warning code"), warning);
 }
 
 TEST(Findings, AProblemHasItsNodeItsCauseAndItsFix) {

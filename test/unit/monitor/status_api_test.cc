@@ -58,7 +58,7 @@ std::vector<std::string> quoted_words(const std::string& cell) {
 // The first cell of a row names an object, and the second its fields.
 Paths documented_paths() {
   Paths paths;
-  std::ifstream manual(test::source_dir() + "/doc/monitoring.md");
+  std::ifstream manual(test::source_dir() + "/doc/reference/metrics.md");
   bool in_section = false;
   for (std::string line; std::getline(manual, line);) {
     if (line.starts_with("## ")) in_section = line == "## JSON";
