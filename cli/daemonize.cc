@@ -5,13 +5,31 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <string>
+#include <vector>
 
 namespace weir::cli {
+namespace {
+
+// pgweir's own descriptors, such as those of the TLS files in memory, have FD_CLOEXEC. Inherited
+// ones cannot have it.
+void close_inherited(int first) {
+  std::error_code error;
+  std::vector<int> open;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", error))
+    open.push_back(std::stoi(entry.path().filename()));
+  if (error) ::closefrom(first); // without /proc, files in memory cannot be used either
+  for (const int fd : open) {
+    if (fd >= first && ::fcntl(fd, F_GETFD) == 0) ::close(fd);
+  }
+}
+
+} // namespace
 
 int daemonize(int kept) {
   // Nothing of who started us: a lock or a pipe of theirs would be held as long as we live.
-  ::closefrom(3 + kept);
+  close_inherited(3 + kept);
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) std::exit(1);
   const pid_t pid = ::fork();

@@ -123,6 +123,27 @@ struct ServerTlsTest : testing::Test {
   std::unique_ptr<Pgweir> weir;
 };
 
+TEST_F(ServerTlsTest, a_daemon_keeps_its_certificates_and_closes_what_it_inherits) {
+  weir = std::make_unique<Pgweir>(cluster, settings({}), Pgweir::Unstarted{});
+  const auto shell = [&](const std::string& script) {
+    SpawnOptions how;
+    how.argv = {"/bin/sh", "-c", script, weir->binary()};
+    how.folder = weir->folder();
+    how.death_signal = 0;
+    return run(how);
+  };
+  const Output started = shell(R"("$0" -f pgweir.conf 9> inherited)");
+  ASSERT_EQ(started.code, 0) << started.out;
+  expect_soon("both standbys stream", [&] {
+    return shell(R"("$0" -f pgweir.conf console --csv SHOW POOL_NODES | grep -c ,up,.*,streaming)")
+               .out == "2\n";
+  });
+  const Output switched = shell(R"("$0" -f pgweir.conf console SWITCHOVER TO 1)");
+  EXPECT_EQ(switched.code, 0) << switched.out;
+  EXPECT_FALSE(contains(shell("ls -l /proc/$(head -1 pgweir.pid)/fd").out, "inherited"));
+  EXPECT_EQ(shell(R"("$0" -f pgweir.conf -m fast stop)").code, 0);
+}
+
 TEST_F(ServerTlsTest, the_health_checks_log_in_with_an_md5_hash) {
   start({{"sr_check_user", "weir_md5"}, {"sr_check_password", kMd5RoleHash}});
   expect_soon("the check's session", [&] {
