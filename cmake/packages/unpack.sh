@@ -17,10 +17,13 @@ work=$(mktemp -d "$folder.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work"/{lists/partial,cache/archives/partial,empty,root}
 signed='deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]'
-cat >"$work/sources.list" <<SOURCES
-$signed ${WEIR_DEBIAN_MIRROR:-$(mirror Debian debian)} $release main
-$signed ${WEIR_DEBIAN_SECURITY_MIRROR:-$(mirror Debian-Security debian-security)} $release-security main
-SOURCES
+archive=${WEIR_DEBIAN_MIRROR:-$(mirror Debian debian)}
+echo "$signed $archive $release main" >"$work/sources.list"
+if [ "$release" = experimental ]; then
+  echo "$signed $archive testing main" # for the dependencies; select its packages with PACKAGE/experimental
+else
+  echo "$signed ${WEIR_DEBIAN_SECURITY_MIRROR:-$(mirror Debian-Security debian-security)} $release-security main"
+fi >>"$work/sources.list"
 
 # The machine's proxy settings apply, but not its hooks, which expect to run as root on the machine's own packages.
 cat >"$work/apt.conf" <<SETTINGS

@@ -1,9 +1,10 @@
 #!/bin/bash
 # Runs the short matrix, a switchover, a failover and two rejoins on one major version of PostgreSQL,
-# which it takes from conda-forge.
+# which it takes from conda-forge, or from Debian before its release.
 #   test/versions/run.sh VERSION OPERATOR_TESTS REJOIN_TESTS
 set -euo pipefail
-if ! command -v micromamba >/dev/null; then
+newest_release=18
+if (($1 <= newest_release)) && ! command -v micromamba >/dev/null; then
   echo "skipped: this needs micromamba, which Debian does not package"
   exit 77
 fi
@@ -11,7 +12,11 @@ fi
 folder=$(mktemp -d "/var/tmp/pgweir-$1.XXXXXX")
 trap 'rm -rf "$folder"' EXIT
 chmod 755 "$folder"
-micromamba create --yes --prefix "$folder/server" --override-channels --channel conda-forge "postgresql=$1" >/dev/null
+if (($1 <= newest_release)); then
+  micromamba create --yes --prefix "$folder/server" --override-channels --channel conda-forge "postgresql=$1" >/dev/null
+else
+  "$(dirname "$0")/install_prerelease.sh" "$1" "$folder/server"
+fi
 
 export PGWEIR_TEST_PG_BIN=$folder/server/bin PGWEIR_TEST_DIR=$folder/clusters
 export PGWEIR_TEST_CLUSTER=$folder/template-path # the shared template has Debian's version
