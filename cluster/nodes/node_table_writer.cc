@@ -85,7 +85,8 @@ void explain_first_checks(shmem::NodeView& view, const std::vector<shmem::Observ
   for (int id = 0; id < view.count && view.primary < 0; ++id) {
     shmem::Node& node = view.at(id);
     const bool answers = seen[static_cast<std::size_t>(id)].belief == shmem::Belief::Up;
-    node.in_transition |= answers && node.role == shmem::NodeRole::Primary &&
+    const bool is_eligible = node.admin == shmem::NodeAdmin::Ready && !node.overtaken();
+    node.in_transition |= answers && is_eligible && node.role == shmem::NodeRole::Primary &&
                           node.status == shmem::NodeStatus::Suspect;
   }
 }
@@ -217,7 +218,9 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) {
     // A new reason is not logged while a node stays suspect or down.
     const bool has_new_warning =
         (now.usable() || before.in_transition) && before.reason.view() != now.reason.view();
-    if (before.status == now.status && !has_new_warning) continue;
+    const bool stays_suspect =
+        before.in_transition && !now.in_transition && now.status == shmem::NodeStatus::Suspect;
+    if (before.status == now.status && !has_new_warning && !stays_suspect) continue;
     // A rejoin stops and starts a fenced server, which is no news.
     const bool was_logged = before.status != shmem::NodeStatus::Unknown;
     if (was_logged && before.fenced() && now.reason.view().starts_with("it is fenced")) continue;
