@@ -226,8 +226,11 @@ TEST(Algorithms, least_connections_evens_out_the_sessions) {
   ASSERT_TRUE(weir.reaches_standby(first, kRead));
   std::vector<std::unique_ptr<Connection>> sessions;
   std::vector<int> count(kNodes);
-  ++count.at(static_cast<std::size_t>(weir.node_of(first, kRead)));
-  for (int i = 0; i < 11; ++i) {
+  // Its first read can use the other standby, and it then has a connection to each.
+  ASSERT_GT(weir.node_of(first, kRead), 0);
+  for (const int node : weir.nodes_of(kRead))
+    count.at(static_cast<std::size_t>(node)) = node > 0 ? 1 : 0;
+  while (count[0] + count[1] + count[2] < 12) {
     sessions.push_back(std::make_unique<Connection>(weir.conninfo()));
     ++count.at(static_cast<std::size_t>(weir.node_of(*sessions.back(), kRead)));
   }
