@@ -2,6 +2,7 @@
 // Service does (rule 60).
 #include <gtest/gtest.h>
 
+#include <list>
 #include <thread>
 
 #include "test/support/meddler.h"
@@ -109,8 +110,9 @@ TEST_P(MovingWriterTest, pooled_connections_leave_a_demoted_primary) {
   writer_.lead_to(cluster_.port(1));
   expect_writes_on(1);
   expect_soon("the demoted server has no client", [&] { return clients_on(0) == "0"; });
+  std::list<Connection> clients; // one that left at once would interrupt the table's lookup
   for (int i = 0; i < 10; ++i)
-    EXPECT_EQ(Connection(weir_->conninfo()).value(kPortOfWrite), port(1));
+    EXPECT_EQ(clients.emplace_back(weir_->conninfo()).value(kPortOfWrite), port(1));
 }
 
 TEST_P(MovingWriterTest, an_address_that_returns_to_the_old_primary_gets_no_write) {
