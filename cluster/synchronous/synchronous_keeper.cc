@@ -44,7 +44,8 @@ void SynchronousKeeper::update(bool paused) {
     const bool has_ended = monotonic_now() >= session_->retry_at().value_or(Monotonic::max());
     if (!has_ended && session_->primary() == primary) return;
   }
-  session_ = std::make_unique<SynchronousSession>(cluster_, primary);
+  session_ = std::make_unique<SynchronousSession>(cluster_, primary,
+                                                  session_ ? session_->own_holder() : "");
 }
 
 // Standbys have lists too, from their time as the primary or from a copy of it.

@@ -14,12 +14,18 @@ constexpr Milliseconds kStepPeriod{20};
 constexpr Milliseconds kStepPatience{5000};
 
 // A holder that has stopped polling belongs to a pgweir that is frozen or gone. The key is
-// "weir", 48.
+// "weir", 48. The last two columns identify this connection and the holder.
 constexpr const char* kTakeListLock =
     "SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid) "
     "WHERE locktype = 'advisory' AND granted AND (classid, objid, objsubid) = (2003134834, 48, 2) "
     "AND datname = current_database() AND state_change < now() - interval '3 s'; "
-    "SELECT pg_try_advisory_lock(2003134834, 48), pg_has_role('pg_read_all_stats', 'USAGE')";
+    "WITH backends AS (SELECT pid, pid || ' ' || extract(epoch FROM backend_start) AS id "
+    "FROM pg_stat_activity) "
+    "SELECT pg_try_advisory_lock(2003134834, 48), pg_has_role('pg_read_all_stats', 'USAGE'), "
+    "(SELECT id FROM backends WHERE pid = pg_backend_pid()), "
+    "(SELECT min(id) FROM pg_locks JOIN backends USING (pid) "
+    "WHERE locktype = 'advisory' AND granted AND (classid, objid, objsubid) = (2003134834, 48, 2) "
+    "AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))";
 
 // One row for each WAL sender, and at least one. The join leaves out a sender that its standby has
 // replaced after losing the connection.
@@ -57,8 +63,9 @@ PrimaryReport primary_report_in(const Result<SqlRows>& rows) {
 
 } // namespace
 
-SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary)
-    : cluster_(cluster), primary_(primary), server_(cluster.host.loop, cluster.login(primary)) {
+SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary, std::string own_holder)
+    : cluster_(cluster), primary_(primary), server_(cluster.host.loop, cluster.login(primary)),
+      own_holder_(std::move(own_holder)) {
   next_.set(cluster.host.loop, [this] { locked_ ? poll() : lock(); });
   server_.on_idle_close(
       [this] { end(make_error(sqlstate::kConnectionFailure, "the connection was closed")); });
@@ -72,8 +79,15 @@ void SynchronousSession::lock() {
       return end(make_error(sqlstate::kInsufficientPrivilege,
                             "pgweir's role is not a member of pg_monitor"));
     locked_ = first_row_text(rows) == "t";
-    if (locked_) return poll();
+    if (locked_) {
+      own_holder_ = first_row_text(rows, 2);
+      return poll();
+    }
     next_.arm(kSenderPeriod);
+    // A server process that waits for stalled storage outlives its connection, and keeps the lock.
+    // Nobody else has changed the list then, so the stored set still holds.
+    const std::string holder = first_row_text(rows, 3);
+    if (holder == own_holder_ && !holder.empty()) return;
     // The holder stores its set where this pgweir cannot read it.
     const SynchronousSet own = cluster_.synchronous.state().set;
     if (!cluster_.coordinator->has_members() && own.timeline != 0)

@@ -113,6 +113,27 @@ TEST_F(ServerProgressTest, an_operator_replaces_a_stalled_primary) {
   expect_stored("n1");
 }
 
+// After a change of the list, pgweir writes a WAL record. That statement outlasts its connection.
+TEST_F(ServerProgressTest, a_stall_during_a_change_of_the_list_keeps_the_proof) {
+  start_synchronous();
+  cluster_.stop(2);
+  expect_stored("n1");
+  ASSERT_TRUE(insert());
+  const StalledStorage stall(cluster_.conninfo(0, "postgres"));
+  cluster_.start(2);
+  expect_stored("n1 n2");
+  expect_value(0,
+               "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_try_advisory_lock%' "
+               "AND state = 'idle' AND state_change > backend_start + interval '1 s'",
+               "1");
+  ASSERT_EQ(stored_standbys(*weir_), "n1 n2");
+  expect_metric("commits_blocked 1");
+  provoke("@outage");
+  notice_of("PROMOTE NODE 1");
+  ASSERT_TRUE(insert());
+  EXPECT_EQ(sql(1, kCount), "2");
+}
+
 TEST_F(ServerProgressTest, promote_stall_timeout_replaces_a_stalled_primary) {
   start({{"auto_promote", "on"}, {"promote_stall_timeout", "1"}});
   ASSERT_TRUE(insert());
