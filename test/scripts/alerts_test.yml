@@ -46,7 +46,9 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, node: "0"}
-            exp_annotations: {summary: "Node 0 accepts writes, but is not the primary. Stop it, or run pgweir rejoin on its machine."}
+            exp_annotations:
+              summary: "Node 0 accepts writes, but is not the primary. Stop it, or run pgweir rejoin on its machine."
+              manual: doc/troubleshooting.md#bring-the-old-primary-back
   - name: failed logins of all causes are added up
     interval: 1m
     input_series:
@@ -58,7 +60,9 @@ tests:
         eval_time: 28m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "More than 10 logins a minute fail. The log has the reasons."}
+            exp_annotations:
+              summary: "More than 10 logins a minute fail. The log has the reasons."
+              manual: doc/troubleshooting.md#a-login-fails
   - name: connections that are closed twice a second, and one internal error
     interval: 1m
     input_series:
@@ -73,12 +77,16 @@ tests:
         eval_time: 28m
         exp_alerts:
           - exp_labels: {severity: warning, cause: unexpected_data}
-            exp_annotations: {summary: "Over one server connection a second is closed for unexpected_data. SHOW EVENTS explains the cause."}
+            exp_annotations:
+              summary: "Over one server connection a second is closed for unexpected_data. SHOW EVENTS explains the cause."
+              manual: doc/reference/messages.md#closed-connections-and-retries
       - alertname: PgweirInternalError
         eval_time: 28m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "An internal check of pgweir has failed. Please report the line in the log."}
+            exp_annotations:
+              summary: "An internal check of pgweir has failed. Please report the line in the log."
+              manual: doc/reference/problems.md#alerts
   - name: certificates that expire in 30 days and 10 minutes, and in 15 minutes
     interval: 1m
     input_series:
@@ -90,13 +98,17 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, file: a.crt}
-            exp_annotations: {summary: "A certificate in a.crt expires in 29d 23h 50m 0s."}
+            exp_annotations:
+              summary: "A certificate in a.crt expires in 29d 23h 50m 0s."
+              manual: doc/reference/problems.md#critical-problems
       - {alertname: PgweirCertificateExpired, eval_time: 14m, exp_alerts: []}
       - alertname: PgweirCertificateExpired
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: critical, file: b.crt}
-            exp_annotations: {summary: "A certificate in b.crt has expired."}
+            exp_annotations:
+              summary: "A certificate in b.crt has expired."
+              manual: doc/reference/problems.md#critical-problems
   - name: a busy node becomes slow and fails, and so does one that is nearly idle
     interval: 1m
     input_series:
@@ -116,13 +128,17 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: warning, node: "0"}
-            exp_annotations: {summary: "Over 1% of the queries on node 0 take more than 1 s."}
+            exp_annotations:
+              summary: "Over 1% of the queries on node 0 take more than 1 s."
+              manual: doc/reference/problems.md#warnings
       - {alertname: PgweirNodeErrors, eval_time: 9m, exp_alerts: []}
       - alertname: PgweirNodeErrors
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: warning, node: "0"}
-            exp_annotations: {summary: "25% of the queries on node 0 fail."}
+            exp_annotations:
+              summary: "25% of the queries on node 0 fail."
+              manual: doc/reference/problems.md#warnings
   - name: an unfinished upgrade
     interval: 1m
     input_series:
@@ -136,7 +152,9 @@ tests:
         eval_time: 65m
         exp_alerts:
           - exp_labels: {severity: warning, job: a}
-            exp_annotations: {summary: "The proxies of job a run different versions. Finish the upgrade."}
+            exp_annotations:
+              summary: "The proxies of job a run different versions. Finish the upgrade."
+              manual: doc/reference/stability.md#mixed-releases
   - name: each warning begins after 2 minutes
     interval: 1m
     input_series:
@@ -156,57 +174,77 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: critical, code: no_vip_holder}
-            exp_annotations: {summary: "No member holds the virtual IP."}
+            exp_annotations:
+              summary: "No member holds the virtual IP."
+              manual: doc/reference/problems.md#machine-and-configuration
       - {alertname: PgweirEtcdFull, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirEtcdFull
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: critical, code: etcd_full}
-            exp_annotations: {summary: "etcd has reached its space quota, so a failed primary would not be replaced."}
+            exp_annotations:
+              summary: "etcd has reached its space quota, so a failed primary would not be replaced."
+              manual: doc/reference/problems.md#machine-and-configuration
       - {alertname: PgweirDiskFull, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirDiskFull
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: critical, code: disk_full}
-            exp_annotations: {summary: "The disk with pgweir's state is full. SHOW WARNINGS names the directory."}
+            exp_annotations:
+              summary: "The disk with pgweir's state is full. SHOW WARNINGS names the directory."
+              manual: doc/reference/problems.md#machine-and-configuration
       - {alertname: PgweirDiskLow, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirDiskLow
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: disk_low}
-            exp_annotations: {summary: "The disk with pgweir's state is nearly full. SHOW WARNINGS names the directory."}
+            exp_annotations:
+              summary: "The disk with pgweir's state is nearly full. SHOW WARNINGS names the directory."
+              manual: doc/reference/problems.md#machine-and-configuration
       - {alertname: PgweirNodeListsDiffer, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirNodeListsDiffer
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: node_lists_differ}
-            exp_annotations: {summary: "The members have different nodes. SHOW WARNINGS has the difference."}
+            exp_annotations:
+              summary: "The members have different nodes. SHOW WARNINGS has the difference."
+              manual: doc/reference/problems.md#machine-and-configuration
       - alertname: PgweirFileRefused
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: file_refused}
-            exp_annotations: {summary: "A changed certificate or password file is not in use. SHOW WARNINGS has the cause."}
+            exp_annotations:
+              summary: "A changed certificate or password file is not in use. SHOW WARNINGS has the cause."
+              manual: doc/reference/problems.md#machine-and-configuration
       - alertname: PgweirVipUnusable
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: vip_unusable}
-            exp_annotations: {summary: "A member cannot take the virtual IP. SHOW WARNINGS has the cause."}
+            exp_annotations:
+              summary: "A member cannot take the virtual IP. SHOW WARNINGS has the cause."
+              manual: doc/reference/problems.md#machine-and-configuration
       - alertname: PgweirWritesWithoutVip
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: writes_without_vip}
-            exp_annotations: {summary: "A member without the virtual IP has served a write, which reads through the holder can miss."}
+            exp_annotations:
+              summary: "A member without the virtual IP has served a write, which reads through the holder can miss."
+              manual: doc/reference/problems.md#machine-and-configuration
       - alertname: PgweirServerDefaultsDiffer
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: defaults_differ}
-            exp_annotations: {summary: "A standby has another default than the primary. SHOW WARNINGS names the parameter."}
+            exp_annotations:
+              summary: "A standby has another default than the primary. SHOW WARNINGS names the parameter."
+              manual: doc/reference/problems.md#machine-and-configuration
       - {alertname: PgweirRestartPending, eval_time: 1m, exp_alerts: []}
       - alertname: PgweirRestartPending
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, code: restart_pending}
-            exp_annotations: {summary: "A changed parameter needs a restart. SHOW WARNINGS names it."}
+            exp_annotations:
+              summary: "A changed parameter needs a restart. SHOW WARNINGS names it."
+              manual: doc/reference/problems.md#machine-and-configuration
   - interval: 1m
     input_series:
       - {series: 'pgweir_warning{code="primary_is_standby"}', values: 1x20}

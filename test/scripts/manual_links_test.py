@@ -54,6 +54,13 @@ class ManualLinks(unittest.TestCase):
              if not page.exists()
              or heading and f"# {heading}\n" not in page.read_text()], [])
 
+    def test_each_alert_names_a_section(self):
+        rules = (ROOT / "etc/alerts.yml").read_text()
+        links = re.findall(r"(?m)^ +manual: (\S+#\S+)$", rules)
+        self.assertEqual(len(links), rules.count("- alert: "))
+        self.assertEqual([link for link in links
+                          if not is_valid(ROOT / "README.md", link)], [])
+
 
 if __name__ == "__main__":
     unittest.main()
