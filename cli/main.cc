@@ -105,7 +105,7 @@ weir::Status use_state_directory(weir::config::LoadOutcome& outcome, bool create
         fmt::format("work_dir is not set: using \"{}\"{}", directory->string(),
                     ::access(directory->c_str(), F_OK) == 0
                         ? ""
-                        : ", with this instance's state from " + config.work_dir));
+                        : ", with any state that this instance left in " + config.work_dir));
     WEIR_TRY(weir::cli::create_state_directory(*directory, config, member));
   }
   auto moved = std::make_shared<weir::config::Config>(config);
