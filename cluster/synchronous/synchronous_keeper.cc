@@ -27,6 +27,7 @@ std::optional<std::string> list_to_restore(const std::string& own, const SqlRows
 } // namespace
 
 void SynchronousKeeper::update(bool paused) {
+  if (session_ != nullptr) own_holder_ = session_->own_holder();
   const int primary = cluster_.view().primary;
   const bool decides = cluster_.coordinator->leads() || cluster_.coordinator->alone();
   const bool acts = decides && !paused && primary >= 0 && !cluster_.nodes.awaits_checks();
@@ -44,8 +45,7 @@ void SynchronousKeeper::update(bool paused) {
     const bool has_ended = monotonic_now() >= session_->retry_at().value_or(Monotonic::max());
     if (!has_ended && session_->primary() == primary) return;
   }
-  session_ = std::make_unique<SynchronousSession>(cluster_, primary,
-                                                  session_ ? session_->own_holder() : "");
+  session_ = std::make_unique<SynchronousSession>(cluster_, primary, own_holder_);
 }
 
 // Standbys have lists too, from their time as the primary or from a copy of it.
