@@ -23,7 +23,7 @@ LEAST_PROBES, LAST_PROBES, LEAST_SHARE = 4, 8, 0.75
 # These describe the last minute, and not the present.
 PAST_PROBLEMS = {"node_errors", "node_slow"}
 # The markers of test/support/pgweir.cc.
-CRASH = re.compile(r".*(?:Sanitizer|runtime error:|check failed|PANIC"
+CRASH = re.compile(r"(?m)^.*(?:Sanitizer|runtime error:|check failed|PANIC"
                    r"| by signal (?:[4-8]|11|31) \().*")
 # The error of test/support/traps.sql, and the start of its statement.
 TRAP = re.compile(r"<(.*?)> ERROR:  (.*is only a shell.*)"
@@ -104,8 +104,10 @@ class Judge:
             self.crashes |= lines
 
     def check_traps(self):
-        sprung = {one for server in self.stage.cluster.servers for one
-                  in TRAP.findall(server.log.read_text(errors="replace"))}
+        logs = (one.log.read_bytes() for one in self.stage.cluster.servers)
+        # TRAP is slow on a large log, and the clients wait meanwhile.
+        sprung = {one for log in logs if b"is only a shell" in log
+                  for one in TRAP.findall(log.decode(errors="replace"))}
         for client, error, statement in sorted(sprung - self.sprung_traps):
             yield Fault("traps", client, f"{error}: {statement}")
         self.sprung_traps |= sprung
