@@ -243,8 +243,11 @@ class Site:
             return fields[6][0].upper()
 
         result = self.pcp("pcp_node_info")
-        return result.returncode == 0 and "".join(
-            letter(line.split()) for line in result.stdout.splitlines())
+        rows = [line.split() for line in result.stdout.splitlines()]
+        # During its failover, Pgpool-II's program can print an incomplete row.
+        is_complete = all(len(fields) > 6 for fields in rows)
+        return (result.returncode == 0 and is_complete
+                and "".join(map(letter, rows)))
 
     def expect_nodes(self, pattern):
         def streams(nodes):
