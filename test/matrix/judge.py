@@ -44,6 +44,16 @@ def was_open(failure, loss):
                for one in loss.server.statements(failure.open_since))
 
 
+def met_two_crashes(failure, losses):
+    """Whether pgweir rightly took the request for a possible cause of both.
+
+    A dying server does not log a statement that it has not read yet.
+    """
+    met = [one for one in losses
+           if failure.sent <= one.ended and one.began <= failure.failed]
+    return len(met) > 1 and "A server crashed while" in str(failure.error)
+
+
 class Judge:
     def __init__(self, stage, patience):
         self.stage, self.load, self.patience = stage, stage.load, patience
@@ -75,12 +85,13 @@ class Judge:
                        and not self.stage.file.passwords else ())
         expected = {one for one in self.load.sessions
                     if any(one.client is CLIENTS[name] for name in breaks)}
+        losses = self.stage.losses
         self.excused = 0
         for failure in self.load.take_failures():
             session, error = failure.session, failure.error
             if isinstance(error, DatabaseError) and (
-                    session in expected or any(
-                        was_open(failure, one) for one in self.stage.losses)):
+                    session in expected or met_two_crashes(failure, losses)
+                    or any(was_open(failure, one) for one in losses)):
                 expected.discard(session)
                 self.excused += 1
                 continue
