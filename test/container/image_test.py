@@ -180,7 +180,9 @@ class ImageTest(unittest.TestCase):
         wait_for("readiness", is_ready)
         self.expect_split(9999)
         self.assertIn("pg_enc", container.exec("type pg_enc pcp_node_info"))
-        notices = container.exec("ls /usr/share/doc/pgweir/licenses")
+        # A shared library's own package has its notice.
+        notices = container.exec(
+            "cd /usr/share/doc; ls pgweir/licenses */copyright")
         for library in "boost", "cli11", "expected", "pg-query", "protozero":
             self.assertIn(library, notices)
         container.exec("set -m; (sleep 0.2 &); setsid -f sleep 0.2")
