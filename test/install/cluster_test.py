@@ -48,6 +48,7 @@ class InstalledTest(unittest.TestCase):
         self.assertEqual(self.load.wrong_rows(self.primary), [])
         self.assertEqual(self.site.inactive_slots(), [])
         for server in self.site.servers:
+            server.wait_started()  # it can stream before systemd knows its PID
             self.assertTrue(server.runs_in_its_unit(), server.name)
 
     def change_primary(self, kind):

@@ -254,8 +254,10 @@ class SecurePairTest(unittest.TestCase):
     def expect_new_connections(self):
         """Both proxies and the standby have to log in again."""
         self.servers[1].sql(
-            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+            "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity "
             "WHERE usename ~ '^pgweir'")
+        wait_for("the standby to log in", lambda: self.servers[1].sql(
+            "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming'"))
         self.console("RECONNECT")
         for proxy in self.proxies[0], self.proxies[2]:
             self.assertNotIn("PROBLEM", proxy.run("pgweir doctor").stdout)
