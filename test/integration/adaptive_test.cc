@@ -89,6 +89,7 @@ TEST_P(AdaptiveTest, what_stays_in_the_block) {
       {"BEGIN ISOLATION LEVEL SERIALIZABLE", kRead},
       {"BEGIN; SET LOCAL work_mem = '3MB'", kRead},
       {"BEGIN; SET application_name = 'x'", kRead},
+      {"SET work_mem = '5MB'; BEGIN", kRead},
       {"BEGIN; SELECT set_config('work_mem', '3MB', true)", kRead},
       {"BEGIN; SET LOCAL ROLE app", kRead},
       {"BEGIN; CREATE TABLE adaptive_made (x int)", kRead},

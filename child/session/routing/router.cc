@@ -389,8 +389,8 @@ bool Router::may_read_aside(const Batch& batch) const {
     return false;
   if (core_.transaction.ties().any()) return false; // it could choose the tied standby
   // Its BEGIN was not seen, or it has settings that a standby would lack.
-  if (core_.state.block().empty() || core_.state.has_local() ||
-      core_.state.version() != core_.state.block_version())
+  if (core_.state.block().empty() || !core_.state.block_is_repeatable() ||
+      core_.state.has_local() || core_.state.version() != core_.state.block_version())
     return false;
   const auto level = core_.state.block_modes().isolation;
   if (level == Unset ? session_facts(false).unusual_isolation
