@@ -82,6 +82,23 @@ TEST_F(CrashingStatementTest, a_read_waits_for_the_only_standby_to_recover) {
   EXPECT_EQ(weir_->nodes_of("report"), (std::vector{1, 1}));
 }
 
+// The planner calls the function, so DECLARE itself is slow.
+TEST_F(CrashingStatementTest, the_first_cursor_of_a_transaction_is_declared_again) {
+  sql(0, "CREATE FUNCTION slow_one() RETURNS int STABLE LANGUAGE sql "
+         "AS 'SELECT 1 FROM pg_sleep(0.5)'");
+  cluster_.wait_replayed();
+  start_pool({{"backend_weight2", "0"}});
+  Connection client = connect();
+  ASSERT_TRUE(weir_->reaches_standby(client, "SELECT slow_one() FROM plain WHERE id = 1"));
+  client.must("BEGIN READ ONLY");
+  const Pending declare(client,
+                        "DECLARE report CURSOR FOR SELECT id FROM plain WHERE id = slow_one()");
+  EXPECT_EQ(crash_all(declare, 1), (std::array{0, 1, 0}));
+  ASSERT_TRUE(declare.answer().ok());
+  EXPECT_EQ(client.value("FETCH report"), "1");
+  EXPECT_EQ(weir_->nodes_of("DECLARE report"), (std::vector{1, 1}));
+}
+
 TEST_F(CrashingStatementTest, a_read_survives_the_loss_of_all_standbys) {
   start_pool();
   Connection client = connect();

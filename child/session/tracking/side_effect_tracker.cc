@@ -45,7 +45,9 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
   session.temp_names_known = pins_.knows_temp_names();
   session.temp_names = pins_.temp_names();
   session.opaque_state = pins_.has(Pin::Code);
-  session.open_cursor = pins_.has(Pin::Cursor);
+  // A DECLARE that runs again is on record, but no server has its transaction.
+  const bool has_no_cursor_yet = core_.transaction.deferred() && !pins_.has(Pin::HoldCursor);
+  session.open_cursor = pins_.has(Pin::Cursor) && !has_no_cursor_yet;
   session.listening = pins_.has(Pin::Listen);
   session.advisory_locks = pins_.has(Pin::Locks);
   names_.describe(session);
