@@ -51,7 +51,7 @@ def met_two_crashes(failure, losses):
     """
     met = [one for one in losses
            if failure.sent <= one.ended and one.began <= failure.failed]
-    return len(met) > 1 and "A server crashed while" in str(failure.error)
+    return len(met) > 1 and "request had no effect" in str(failure.error)
 
 
 class Judge:
