@@ -165,6 +165,8 @@ std::string arguments(Random& random, const BuiltIn& function) {
 
 bool differs_by_nature(const std::string& name) {
   if (name.rfind("pg_stat_", 0) == 0) return true;
+  // Only the sign of such a comparison is defined. Its size can depend on memory addresses.
+  if (name.starts_with("bt") && name.find("name") != name.npos) return true;
   return std::string_view(kNature).find(" " + name + " ") != std::string_view::npos ||
          name == "now";
 }
