@@ -165,6 +165,8 @@ std::string FaultSweep::reads_on_a_standby() {
     client_->run(simple({{model::Sql::Read, "2"}}));
     if (!client_->works()) return "in a later read: " + client_->wrong();
     if (stage_.network().nodes_of("FROM model.numbers WHERE").back() != 0) return {};
+    // Repeated replies would show a standby behind the primary's own WAL records forever.
+    stage_.hurry(true);
     stage_.run_for(pause);
   }
   return "the session does not read on a standby again: " + client_->route_of_a_read();

@@ -40,7 +40,7 @@ public:
   bool run_until(const std::function<bool()>& condition, Time limit = kLongestWait);
   void run_for(Time duration);
   // Makes long waits cheap. Timers fire late, by at most a second and at most the time since this
-  // call, and the open links repeat their health checks' replies.
+  // call, and the open links repeat the first replies to their health checks after this call.
   void hurry(bool on);
 
   InProcessProxy& proxy() { return *proxy_; }
