@@ -19,6 +19,21 @@ TEST(FailedTransaction, a_lost_one_has_no_savepoint_to_return_to) {
   EXPECT_EQ(client.query("COMMIT"), "C:ROLLBACK Z:I");
 }
 
+TEST(FailedTransaction, a_name_that_is_parsed_twice_is_refused_without_a_server_too) {
+  Stage stage(Settings{{"server_loss_action", "error"}});
+  warm_up(stage);
+  Client client(stage);
+  client.send(msg::parse("a", "BEGIN") + msg::parse("a", "BEGIN READ ONLY") + msg::sync());
+  EXPECT_EQ(client.read_reply(), "1 E:42P05 Z:I");
+
+  ASSERT_EQ(client.query("BEGIN READ WRITE; SELECT 1"), "C:BEGIN T D:1 C:SELECT 1 Z:T");
+  stage.network().stop(0, 1ms);
+  ASSERT_EQ(client.query("SELECT 2"), "E:40001 Z:E");
+  client.send(msg::parse("b", "ROLLBACK") + msg::bind("", "b", {}) + msg::execute("") +
+              msg::parse("b", "BEGIN") + msg::sync());
+  EXPECT_EQ(client.read_reply(), "1 2 C:ROLLBACK E:42P05 Z:I");
+}
+
 TEST(FailedTransaction, a_pipeline_with_an_unknown_statement_leaves_the_standby) {
   Stage stage;
   warm_up(stage);

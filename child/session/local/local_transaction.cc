@@ -118,7 +118,7 @@ bool LocalTransaction::add_message(const Batch& batch, const BatchItem& item, Dr
   // The server has to judge anything unusual.
   if (item.parses())
     return wire::parse_parse(batch.body(item))->type_count() == 0 &&
-           (item.name.empty() || core_.names.find(item.name) == nullptr);
+           (item.name.empty() || (!item.parsed_twice && core_.names.find(item.name) == nullptr));
   if (item.what == Sent::Bind)
     return draft.bound = item.name.empty() && !batch.leaves_portal() &&
                          wire::parse_bind(batch.body(item))->value_count == 0;
