@@ -32,7 +32,12 @@ Step SessionCore::await_replies() {
 Step SessionCore::add_sync() {
   exchange.drop_replies();
   if (exchange.completed_any()) exchange.finish();
-  return Step::run(setup_sync(*connections.active()));
+  Backend& backend = *connections.active();
+  // A server reports the client's SETs only with the next ReadyForQuery, which is now this one.
+  return Step::run(setup_named(backend, {}, [this, &backend](InternalResult& result) {
+    for (const auto& [name, value] : result.parameters) parameters.report(backend, name, value);
+    return SetupOutcome::Continue;
+  }));
 }
 
 Step SessionCore::reject(Error error) const {

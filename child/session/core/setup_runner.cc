@@ -52,10 +52,6 @@ SetupQueryPtr setup_check(Backend& backend, std::initializer_list<std::string_vi
   return query;
 }
 
-SetupQueryPtr setup_sync(Backend& backend) {
-  return setup_named(backend, {}, [](InternalResult&) { return SetupOutcome::Continue; });
-}
-
 void SetupRunner::start(SetupQueryPtr query, Done done) {
   Backend& backend = query->backend;
   query->sent_at = client_.now();

@@ -52,7 +52,6 @@ SetupQueryPtr setup_named(Backend& backend, std::string messages, SetupQuery::Ha
 // unnamed statement survive them, even if one fails.
 SetupQueryPtr setup_check(Backend& backend, std::initializer_list<std::string_view> statements,
                           SetupQuery::Handler handler);
-SetupQueryPtr setup_sync(Backend& backend);
 
 class SetupRunner {
 public:
