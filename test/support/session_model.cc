@@ -180,9 +180,10 @@ bool Session::is_refused(const Statement& statement) const {
 bool Session::uses_refused_statement() const {
   for (const Request& request : pending_) {
     if (request.step == Step::Execute || request.step == Step::Sync) break;
+    if (&request == &pending_.front()) continue;
+    if (request.step == Step::Parse && is_refused(request.statement)) return true;
     const auto named = statements_.find(request.name);
-    if (&request != &pending_.front() && named != statements_.end() && is_refused(named->second))
-      return true;
+    if (named != statements_.end() && is_refused(named->second)) return true;
   }
   return false;
 }
@@ -204,8 +205,8 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
       (replies_to(request).front().starts_with("E:") || request.step == Step::Describe ||
        request.step == Step::Close))
     return true;
-  // pgweir prepares a missing statement at the start of the batch, so the error of its Bind comes
-  // early.
+  // pgweir prepares a missing statement at the start of the batch. So a batch that fails anyway
+  // before anything has run can get that error early.
   if (sqlstate == "25P02" && request.step == Step::Parse && uses_refused_statement()) return true;
   if (sqlstate == "25P02") return faults.termination && status_ == 'E';
   return sqlstate == "26000" && unnamed_in_doubt_ && request.name.empty() &&
