@@ -201,7 +201,8 @@ void StatementNames::unnamed_succeeded(ServerStatements& backend) {
 }
 
 void StatementNames::skipped(std::uint32_t count, bool first_failed) {
-  const bool unnamed = first_failed && count > 0 && !pending_.empty() &&
+  // A hidden Parse only copies the client's statement to this connection, so that one stays.
+  const bool unnamed = first_failed && count > 0 && !pending_.empty() && !pending_.front().hidden &&
                        pending_.front().statement != nullptr && pending_.front().name.empty();
   for (; count > 0 && !pending_.empty(); --count) {
     if (pending_.front().shared)

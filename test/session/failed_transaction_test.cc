@@ -34,6 +34,27 @@ TEST(FailedTransaction, a_name_that_is_parsed_twice_is_refused_without_a_server_
   EXPECT_EQ(client.read_reply(), "1 2 C:ROLLBACK E:42P05 Z:I");
 }
 
+TEST(FailedTransaction, the_unnamed_statement_outlasts_a_refused_bind_on_another_server) {
+  Stage stage;
+  warm_up(stage);
+  Client client(stage);
+  const std::string run = msg::bind("", "", {}) + msg::execute("") + msg::sync();
+  const auto run_named = [&](const std::string& name, std::string_view sql) {
+    client.send(msg::parse(name, sql) + msg::bind("", name, {}) + msg::execute("") + msg::sync());
+    return client.read_reply();
+  };
+  client.send(msg::parse("", kPlainRead) + run);
+  ASSERT_EQ(client.read_reply(), "1 2 D:row 1 C:SELECT 1 Z:I");
+  ASSERT_GT(stage.network().nodes_of(kPlainRead).back(), 0);
+  ASSERT_EQ(run_named("begin", "BEGIN READ WRITE"), "1 2 C:BEGIN Z:T");
+  ASSERT_EQ(run_named("fail", "SELECT 1 / (txid_current() * 0)"), "1 2 E:22012 Z:E");
+  client.send(run);
+  EXPECT_EQ(client.read_reply(), "E:25P02 Z:E");
+  ASSERT_EQ(run_named("end", "ROLLBACK"), "1 2 C:ROLLBACK Z:I");
+  client.send(run);
+  EXPECT_EQ(client.read_reply(), "2 D:row 1 C:SELECT 1 Z:I");
+}
+
 TEST(FailedTransaction, a_pipeline_with_an_unknown_statement_leaves_the_standby) {
   Stage stage;
   warm_up(stage);
