@@ -55,6 +55,25 @@ TEST(FailedTransaction, the_unnamed_statement_outlasts_a_refused_bind_on_another
   EXPECT_EQ(client.read_reply(), "2 D:row 1 C:SELECT 1 Z:I");
 }
 
+TEST(FailedTransaction, a_read_aside_does_not_report_the_failure_without_an_error) {
+  Stage stage(Settings{{"server_loss_action", "error"}});
+  warm_up(stage);
+  Client client(stage);
+  // The Close makes a server answer the BEGIN, so the transaction opens on the primary.
+  client.send(msg::close('S', "") + msg::parse("", "BEGIN") + msg::bind("", "", {}) +
+              msg::execute("") + msg::sync());
+  ASSERT_EQ(client.read_reply(), "3 1 2 C:BEGIN Z:T");
+  ASSERT_EQ(client.query(kPlainRead), "T D:row 1 C:SELECT 1 Z:T");
+  const int standby = stage.network().nodes_of(kPlainRead).back();
+  ASSERT_GT(standby, 0);
+  stage.network().freeze(standby, 50ms);
+  client.send(msg::query(kPlainRead));
+  stage.run_for(10ms);
+  stage.network().stop(0, 1ms);
+  EXPECT_EQ(client.read_reply(), "T D:row 1 C:SELECT 1 Z:T");
+  EXPECT_EQ(client.query("COMMIT"), "E:40001 Z:I");
+}
+
 TEST(FailedTransaction, a_pipeline_with_an_unknown_statement_leaves_the_standby) {
   Stage stage;
   warm_up(stage);

@@ -66,7 +66,7 @@ void RecoveryPart::drop_transaction(Error error) {
 // transaction must fail on the primary too.
 SetupQueryPtr RecoveryPart::finish_aside(bool failed, const std::function<void(Outcome)>& finish) {
   const auto report = [this, failed, finish] {
-    if (failed || core_.transaction.lost()) core_.transaction.fail();
+    if (failed) core_.transaction.fail();
     core_.output.ready(core_.transaction.status());
     finish(core_.exchange.retains() ? Outcome::Relayed : Outcome::Local);
   };
