@@ -55,7 +55,8 @@ TEST_F(ConnectionSetupTest, MovesATransactionAndRollsBackTheStandby) {
 }
 
 TEST_F(SetupRunnerTest, ASilentServerCountsAsLost) {
-  runner.start(setup_sync(primary), [&](SetupQuery&, InternalResult& ended) { result = ended; });
+  runner.start(setup_named(primary, {}),
+               [&](SetupQuery&, InternalResult& ended) { result = ended; });
   EXPECT_NE(runner.foreground(), nullptr);
   while (runner.uses(primary)) client.loop().turn();
   EXPECT_TRUE(result.lost && result.timed_out);
