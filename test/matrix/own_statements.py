@@ -4,7 +4,8 @@
 Each driver logs in with its own defaults, and the servers' logs give the
 counts. Clients that take turns need only one connection, whose settings must
 then change for each. --check keeps a connection for each client open, and
-fails if a plain request causes any statement.
+fails if a plain request causes any statement. The periodic check of the
+catalog is not one, as long as it keeps to its period.
 """
 import argparse
 import os
@@ -23,6 +24,7 @@ from servers import DATABASE, Cluster
 READ = "SELECT id FROM items WHERE id = $1"
 WRITE = "UPDATE items SET id = id WHERE id = $1"
 ROUNDS = 20
+CATALOG_CHECK_PERIOD = 2  # seconds
 
 
 def transaction(*statements, mode=""):
@@ -65,6 +67,13 @@ def run_rounds(cluster, clients, request, at_once):
             if one.client not in ("matrix", "pgweir service")]
 
 
+def periodic_statements(cluster, statements, seconds):
+    """Counts those of the catalog checks that were due in that time."""
+    due = len(cluster.servers) * (seconds // CATALOG_CHECK_PERIOD + 1)
+    checks = sum("pgweir_versions" in sql for sql in statements)
+    return 2 * min(checks, due)  # each begins with its settings
+
+
 def pools_are_full(cluster, clients):
     """A standby's pool begins with its first read."""
     for client in clients:
@@ -100,8 +109,11 @@ def measure(machine, options):
     for name, (request, sent) in requests.items():
         for _ in range(2):  # the pools and caches fill
             run_rounds(cluster, clients, request, options.at_once)
+        began = time.monotonic()
         statements = run_rounds(cluster, clients, request, options.at_once)
-        own = len(statements) / ROUNDS / len(clients) - sent
+        periodic = periodic_statements(cluster, statements,
+                                       time.monotonic() - began)
+        own = (len(statements) - periodic) / ROUNDS / len(clients) - sent
         print(f"{name}: {own:.2f} further statements for each request")
         is_fault = options.check and own > 0 and name in PLAIN
         if is_fault or options.verbose:
