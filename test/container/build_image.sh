@@ -32,6 +32,6 @@ builder inspect --type image pgweir > "$folder/image.json"
 container=$(builder from --pull-never pgweir)
 rm -rf --one-file-system "$folder/rootfs"
 cp -a "$(builder mount "$container")" "$folder/rootfs"
-builder rm "$container"
+builder rm --all # including that of an interrupted build, which would keep its images in use
 builder rmi --prune >/dev/null # the build stage, which would otherwise accumulate
 echo "The image's files take $(du -sm --apparent-size "$folder/rootfs" | cut -f1) MiB."
