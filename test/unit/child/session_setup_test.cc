@@ -55,7 +55,8 @@ TEST_F(ConnectionSetupTest, MovesATransactionAndRollsBackTheStandby) {
 }
 
 TEST_F(SetupRunnerTest, ASilentServerCountsAsLost) {
-  runner.start(setup_named(primary, {}),
+  const auto go_on = [](InternalResult&) { return SetupOutcome::Continue; };
+  runner.start(setup_named(primary, {}, go_on),
                [&](SetupQuery&, InternalResult& ended) { result = ended; });
   EXPECT_NE(runner.foreground(), nullptr);
   while (runner.uses(primary)) client.loop().turn();
