@@ -3,6 +3,7 @@
 // as the bytes given.
 #pragma once
 
+#include <cstring>
 #include <optional>
 #include <string_view>
 
