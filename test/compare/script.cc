@@ -212,10 +212,10 @@ std::string ScriptMaker::prepared() {
                  "(nextval('seq')::int, '')"});
   case 6: return "EXPLAIN (COSTS OFF) EXECUTE " + name + pick({"", "(1, 'a')"});
   default:
-    return pick(
-        {"DEALLOCATE p1", "DEALLOCATE PREPARE p2", "DEALLOCATE ALL",
-         "CREATE TEMP TABLE tmp AS EXECUTE p1",
-         "SELECT name, statement, parameter_types FROM pg_prepared_statements WHERE from_sql"});
+    return pick({"DEALLOCATE p1", "DEALLOCATE PREPARE p2", "DEALLOCATE ALL",
+                 "CREATE TEMP TABLE tmp AS EXECUTE p1",
+                 std::string("SELECT name, ") + (prepared_among_others_ ? "" : "statement, ") +
+                     "parameter_types FROM pg_prepared_statements WHERE from_sql"});
   }
 }
 
@@ -286,7 +286,12 @@ std::string ScriptMaker::several() {
     case 0: sql += blocks_ > 0 ? transaction() : grammar_.read(); break;
     case 1: sql += session(); break;
     case 2: sql += writes_ > 0 ? grammar_.write() : grammar_.read(); break;
-    case 3: sql += prepared(); break;
+    case 3: {
+      const std::string one = prepared();
+      prepared_among_others_ |= one.starts_with("PREPARE");
+      sql += one;
+      break;
+    }
     default: sql += grammar_.read();
     }
     sql += i + 1 < count ? "; " : "";

@@ -38,6 +38,9 @@ private:
   Random& random_;
   Grammar grammar_;
   bool in_block_ = false;
+  // PostgreSQL lists the whole query string as the text of such a PREPARE. On another connection,
+  // pgweir must not repeat the other statements: doc/internals/limits.md.
+  bool prepared_among_others_ = false;
   // What this script leans to, so that scripts differ more than statements do.
   int reads_ = 0;
   int functions_ = 0;
