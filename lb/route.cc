@@ -371,13 +371,16 @@ bool is_pool_show(const RouteItem& item) {
   return !item.facts->statements.empty() && std::ranges::all_of(item.facts->statements, is_one);
 }
 
-// A failed block on a standby stays there; only where the exchange itself ends the failure and goes
-// on with something that is not for a standby must it move first.
+// A failed block on a standby stays there. It moves first only if the exchange ends the failure
+// and needs the primary.
 Target route_aborted(std::span<const RouteItem> items, const SessionRouting& session) {
   const Target stays{Scope::SameNode, Reason::AbortedBlock};
   const auto& statements = items.front().facts->statements;
   if (statements.empty()) return stays;
   const Statement& first = statements.front();
+  // PREPARE TRANSACTION rolls a failed transaction back, but a standby refuses even that.
+  if (first.kind == StatementKind::TwoPhase && !first.no_transaction_block)
+    return block_moves(Reason::TransactionControl);
   const bool ends = first.kind == StatementKind::Rollback || first.kind == StatementKind::Commit;
   if (!ends && first.kind != StatementKind::RollbackTo) return stays;
   if (statements.size() == 1 && items.size() == 1) return stays;

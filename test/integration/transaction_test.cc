@@ -177,6 +177,25 @@ TEST_F(TransactionTest, settings_of_blocks_that_move_and_fail) {
        " options='-c timezone=Asia/Tokyo'");
 }
 
+TEST_F(TransactionTest, prepare_transaction_rolls_back_what_failed_on_a_standby) {
+  const std::string zone = client_.value("SHOW timezone");
+  const std::vector<std::string> steps = {kRead, "SET timezone = 'Asia/Tokyo'", "SAVEPOINT s",
+                                          "DECLARE c CURSOR FOR " + kRead};
+  for (const std::string& step : steps) {
+    SCOPED_TRACE(step);
+    ASSERT_TRUE(weir_.reaches_standby(client_, kRead));
+    client_.must("BEGIN READ ONLY");
+    client_.must(step);
+    ASSERT_GT(weir_.node_of(client_, kRead), 0);
+    ASSERT_EQ(client_.exec("SELECT 1/0").sqlstate, "22012");
+    EXPECT_EQ(client_.exec("COMMIT PREPARED 'failed'").sqlstate, "25P02");
+    EXPECT_EQ(client_.exec("PREPARE TRANSACTION 'failed'").text(), "PGRES_COMMAND_OK ROLLBACK");
+    ASSERT_EQ(client_.transaction(), 'I');
+    EXPECT_EQ(client_.value("SHOW timezone"), zone);
+  }
+  EXPECT_EQ(client_.value("SELECT count(*) FROM pg_prepared_xacts WHERE gid = 'failed'"), "0");
+}
+
 // The end of a failed block with more behind it, in one string.
 TEST_F(TransactionTest, a_failed_block_ends_and_something_else_follows) {
   for (const char* begin : {"BEGIN", "BEGIN READ ONLY"}) {

@@ -308,9 +308,11 @@ TEST(Route, AnOpenBlockOnThePrimaryKeepsEverything) {
   }
 }
 
-TEST(Route, AFailedBlockOnAStandbyKeepsEverySingleStatement) {
-  for (const auto& [word, kind] : kKinds)
-    EXPECT_EQ(route_one("E standby", word).scope, Scope::SameNode) << word;
+TEST(Route, AFailedBlockOnAStandbyKeepsEverySingleStatementButPrepareTransaction) {
+  for (const auto& [word, kind] : kKinds) {
+    const Scope scope = kind == StatementKind::TwoPhase ? Scope::Primary : Scope::SameNode;
+    EXPECT_EQ(route_one("E standby", word).scope, scope) << word;
+  }
 }
 
 TEST(Route, FewKindsStayInABlockOnAStandby) {
