@@ -37,9 +37,6 @@ BlockAnswer in_aborted(const Statement& statement, bool savepoint_known) {
   case StatementKind::Empty: return {AnswerKind::Empty, {}, HeldBlock::Aborted};
   case StatementKind::Commit:
   case StatementKind::Rollback: return ended("ROLLBACK", statement.transaction.chain);
-  case StatementKind::TwoPhase: // PREPARE TRANSACTION ends it; COMMIT PREPARED does not
-    if (statement.no_transaction_block) return {AnswerKind::Refused, {}, HeldBlock::Aborted};
-    return ended("ROLLBACK", false);
   case StatementKind::RollbackTo:
     if (savepoint_known) return {AnswerKind::Complete, "ROLLBACK", HeldBlock::Held};
     return {AnswerKind::NoSavepoint, {}, HeldBlock::Aborted};

@@ -19,7 +19,8 @@ TEST(FailedTransaction, a_lost_one_has_no_savepoint_to_return_to) {
   EXPECT_EQ(client.query("COMMIT"), "C:ROLLBACK Z:I");
 }
 
-TEST(FailedTransaction, prepare_transaction_ends_a_lost_one) {
+// JDBC takes any reply without an error for success, and its caller would commit other branches.
+TEST(FailedTransaction, prepare_transaction_of_a_lost_one_is_an_error) {
   Stage stage(Settings{{"server_loss_action", "error"}});
   warm_up(stage);
   Client told(stage);
@@ -28,9 +29,8 @@ TEST(FailedTransaction, prepare_transaction_ends_a_lost_one) {
     ASSERT_EQ(client->query("BEGIN READ WRITE; SELECT 1"), "C:BEGIN T D:1 C:SELECT 1 Z:T");
   stage.network().stop(0, 1ms);
   ASSERT_EQ(told.query("SELECT 2"), "E:40001 Z:E");
-  EXPECT_EQ(told.query("COMMIT PREPARED 'x'"), "E:25P02 Z:E");
-  EXPECT_EQ(told.query("PREPARE TRANSACTION 'x'"), "C:ROLLBACK Z:I");
-  EXPECT_EQ(silent.query("PREPARE TRANSACTION 'y'"), "E:40001 Z:I");
+  EXPECT_EQ(told.query("PREPARE TRANSACTION 'x'"), "E:25P02 Z:E");
+  EXPECT_EQ(silent.query("PREPARE TRANSACTION 'y'"), "E:40001 Z:E");
 }
 
 TEST(FailedTransaction, a_name_that_is_parsed_twice_is_refused_without_a_server_too) {

@@ -157,9 +157,8 @@ bool LocalTransaction::add_statement(const FactsPtr& facts, Draft& draft) {
       is_begin(first) && !first.identifier.empty() ? "START TRANSACTION" : answer.tag;
   draft.completed.emplace_back(&first, tag);
   // The tag ROLLBACK alone could be overlooked by a client that has seen no error.
-  const bool would_keep_work =
-      is_one_of(first.kind, parser::StatementKind::Commit, parser::StatementKind::TwoPhase);
-  if (const auto loss = core_.transaction.take_unreported(); loss != nullptr && would_keep_work) {
+  if (const auto loss = core_.transaction.take_unreported();
+      loss != nullptr && first.kind == parser::StatementKind::Commit) {
     add_error(*loss, draft);
   } else {
     wire::encode_command_complete(draft.out, tag);
