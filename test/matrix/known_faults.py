@@ -20,7 +20,6 @@ RELEASES = {
     # It reads on the primary after DEALLOCATE ALL.
     "b4f89c3a": Release([
         Known("restart_primary", "errors", "sometimes_writing", NO_PRIMARY),
-        Known("slow_logins_primary_1s", "normal", "first_login", NO_SPLIT),
         Known("slow_logins_primary_5s", "errors", ".*", NO_PRIMARY),
         Known("role_idle_timeout", "normal", "read_write", NO_SPLIT),
         Known("server_idle_timeout", "errors", "event", "UPDATE"),
