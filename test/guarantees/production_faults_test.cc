@@ -178,6 +178,11 @@ public:
     {
       const StalledStorage stall(cluster_.conninfo(primary_, "postgres"));
       expect_status("warnings", "they wait for the disk");
+      // The leader judges the command, and each member notices the stall by itself.
+      expect_soon("the other member notices it", [&] {
+        return peer_ == nullptr ||
+               has_text(failover_status(*peer_, "warnings"), "they wait for the disk");
+      });
       const Answer promotion = console("PROMOTE NODE " + std::to_string(standby_));
       ASSERT_TRUE(promotion.ok()) << promotion.text();
       writers_->expect_progress("the promotion");
