@@ -3,6 +3,7 @@
 // diverged, stops at a recovery target or only shares a name never shows it.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <optional>
 #include <thread>
