@@ -80,9 +80,8 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->check(CLI::IsMember({"pgpool", "pgbouncer"}))
       ->type_name("NAME");
   app.add_flag("--auto-promote", options.auto_promote, "with init: set up automatic failover");
-  app.add_option(
-         "--causal-reads", options.causal_reads,
-         "with init: off, session, global or strict; default: global, or strict with --members")
+  app.add_option("--causal-reads", options.causal_reads,
+                 "with init: off, session, global or strict; default: strict")
       ->check(CLI::IsMember({"off", "session", "global", "strict"}))
       ->type_name("MODE");
   app.add_flag("--apply", options.apply, "with init: run the SQL instead of printing it");

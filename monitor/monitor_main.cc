@@ -67,7 +67,8 @@ private:
     const config::Config& config = *context_.config;
     constexpr int kForbidden = 403;
     if (!is_allowed_host(host, config.http_allowed_hosts))
-      return {kForbidden, "this host name is not in http_allowed_hosts\n"};
+      return {kForbidden,
+              "this host name is not in http_allowed_hosts; add it there, or use an IP address\n"};
     if (path == "/") return {HTTP_OK, std::string(status_page_html()), "text/html; charset=utf-8"};
     if (path == "/api/v1/status")
       return {HTTP_OK, status_api(observer_.details(), statements_api(statement_report(), config)),

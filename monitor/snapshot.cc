@@ -248,6 +248,8 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   if (config.use_watchdog) add_members(config, watchdog_, out);
   status.failover.read(out.failover);
   out.failover_mode = admin::failover_mode_name(out.failover.mode);
+  out.reads_await_primary = config.load_balance_mode && config.causal_reads != "off" &&
+                            config.causal_reads_outage_timeout < 0;
   status.warnings.read(out.warnings);
   out.unwritable_work_dir = unwritable_work_dir(config);
   add_budget(out);

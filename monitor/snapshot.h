@@ -125,6 +125,7 @@ struct Snapshot {
   std::string budget_shortage; // see BudgetBoard
   bool has_budget = false;     // other than the default
   bool has_tenants = false;
+  bool reads_await_primary = false;  // by causal_reads and causal_reads_outage_timeout
   bool primary_is_read_only = false; // outside a switchover
   std::string unwritable_work_dir;   // usually empty
   std::vector<MemberState> members;  // empty without use_watchdog

@@ -8,6 +8,7 @@
 #include "common/admin/show_version.h"
 #include "common/admin/statement_advice.h"
 #include "common/base/utf8.h"
+#include "common/config/foreign_files.h"
 #include "common/config/pgbouncer.h"
 
 namespace weir::admin {
@@ -33,14 +34,17 @@ Row config_row(const config::Config& config, const config::Parameter& parameter,
 Rowset show_config(const config::Config& config) {
   const bool ini = config.dialect == config::Dialect::PgBouncer;
   Rowset out = ini ? show_pgbouncer_config(config) : Rowset{config_columns(), {}};
-  const config::Config defaults = config::default_config(config.dialect);
+  const config::Config defaults = config::defaults_for(config);
   std::set<const config::Parameter*> shown;
   for (const Row& row : out.rows) shown.insert(config::find_parameter(*row.front()));
   for (const config::Parameter& parameter : config::parameters()) {
     if (shown.contains(&parameter)) continue;
-    out.rows.push_back(config_row(
-        config, parameter, parameter.name, config::show_parameter(config, parameter),
-        ini ? config::show_parameter(defaults, parameter) : std::string(parameter.default_text)));
+    const bool is_own_default =
+        config::is_foreign_file(config) || parameter.name == "num_init_children";
+    out.rows.push_back(config_row(config, parameter, parameter.name,
+                                  config::show_parameter(config, parameter),
+                                  is_own_default ? config::show_parameter(defaults, parameter)
+                                                 : std::string(parameter.default_text)));
   }
   return out;
 }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/config/database_route.h"
+#include "common/config/foreign_files.h"
 #include "common/config/redirect.h"
 #include "common/config/statement_limits.h"
 #include "common/config/syntax/object_pair.h"
@@ -121,6 +122,27 @@ std::vector<Conflict> find_conflicts(const Config& config) {
   return conflicts;
 }
 
+void settle_weights(Config& config) {
+  // Without streaming replication, pgweir cannot tell whether another node has a write.
+  const bool splits_by_default =
+      !is_foreign_file(config) && config.backend_clustering_mode == "streaming_replication";
+  for (std::size_t id = 0; splits_by_default && id < config.backends.size(); ++id) {
+    BackendConfig& node = config.backends[id];
+    if (node.is_configured() && !config.sources.contains(fmt::format("backend_weight{}", id)))
+      node.weight = 1;
+  }
+  // A default must not replace a weight that was written for the primary.
+  const auto first = config.sources.find("backend_weight0");
+  if (first == config.sources.end() || config.primary_weight < 0) return;
+  if (config.sources.emplace("primary_weight", first->second).second) config.primary_weight = -1;
+}
+
+void settle_server_tls(Config& config) {
+  if (config.server_tls_ca_file != "system") return;
+  if (config.sources.emplace("server_tls_sslmode", "server_tls_ca_file").second)
+    config.server_tls_sslmode = "verify-full";
+}
+
 std::vector<Conflict> settle_budget(Config& config) {
   std::vector<Conflict> conflicts;
   if (const auto overlap = index_tenants(config.settings))
@@ -163,6 +185,13 @@ std::vector<std::string> find_surprises(const Config& config) {
   if (config.connect_on_demand && (config.connection_life_time == 0 || config.min_pool_size > 0))
     notices.emplace_back("connect_on_demand is on, but idle server connections stay open because "
                          "connection_life_time is 0 or min_pool_size is above 0");
+  const bool sees_only_own_writes =
+      config.causal_reads == "global" || config.causal_reads == "session";
+  if (config.so_reuseport && sees_only_own_writes)
+    notices.push_back(
+        fmt::format("so_reuseport is on and causal_reads is {}, so a read may miss a write "
+                    "through another instance; remove causal_reads to prevent that",
+                    config.causal_reads));
   note_missing_redirect_nodes(config, notices);
   note_direct_entry(config, notices);
   const bool limits_delay = config.delay_threshold > 0 || config.delay_threshold_by_time > 0;
@@ -180,7 +209,7 @@ std::vector<std::string> find_surprises(const Config& config) {
       config.backend_discovery != "off" && config.backend_discovery_weight > 0;
   const bool has_readers = discovers_readers || std::ranges::any_of(config.backends, has_weight);
   if (balances && config.primary_weight <= 0 && !has_readers) {
-    notices.emplace_back("every backend_weightN is 0 (the default), so all reads go to the "
+    notices.emplace_back("every backend_weightN is 0, so all reads go to the "
                          "primary; set it to 1 for each node that should serve reads");
   }
   return notices;

@@ -25,4 +25,10 @@ std::vector<Conflict> settle_on_demand(Config& config);
 // Notices about valid settings that probably do not do what their author expects.
 std::vector<std::string> find_surprises(const Config& config);
 
+// Gives weight 1 to the nodes that have none, except in a foreign file. If backend_weight0 is set,
+// primary_weight defaults to -1.
+void settle_weights(Config& config);
+// As in libpq, the system's CAs make verify-full the default of server_tls_sslmode.
+void settle_server_tls(Config& config);
+
 } // namespace weir::config

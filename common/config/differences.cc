@@ -74,14 +74,11 @@ void add_pgpool_hazards(const Config& config, DifferenceList& list) {
   // With either list, Pgpool-II does not look at a function's volatility.
   const bool lists_functions =
       !config.write_function_list.empty() || !config.read_only_function_list.empty();
-  if (balances(config))
-    list.add_default(
-        "causal_reads", "global",
-        fmt::format("Reads of system catalogs{} run on standbys. Pgpool-II runs them on the "
-                    "primary, so they never miss another connection's write. The line below "
-                    "prevents stale reads, at the cost of waiting for a standby; use strict with "
-                    "several proxies.",
-                    lists_functions ? "" : ", and VOLATILE functions that only read,"));
+  if (balances(config) && (config.causal_reads == "off" || config.causal_reads == "session"))
+    list.add(fmt::format("Reads of system catalogs{} run on standbys. Pgpool-II runs them on the "
+                         "primary, so they never miss another connection's write.",
+                         lists_functions ? "" : ", and VOLATILE functions that only read,"),
+             "causal_reads = strict");
 }
 
 void add_unknown_code(DifferenceList& list, std::string_view consequence) {
@@ -137,9 +134,10 @@ void add_pgpool_clients(const Config& config, DifferenceList& list) {
                     "wait. The line below applies that limit to each database and user.",
                     config.num_init_children));
   add_listeners(config, list);
-  list.add_default("server_loss_action", "disconnect",
-                   "A client whose server is lost during a transaction gets the error 40001 or "
-                   "40003, and stays connected. Pgpool-II disconnects it.");
+  if (!config.ssl)
+    list.add_default(
+        "server_tls_sslmode", "disable",
+        "pgweir uses TLS to a server that offers it. Pgpool-II does so only with ssl = on.");
   list.add_default("query_wait_timeout", "0",
                    fmt::format("A client that waits for a server connection gets an error after {} "
                                "s. In Pgpool-II it waits without a limit.",
@@ -167,6 +165,10 @@ void add_pgpool_reads(const Config& config, DifferenceList& list) {
         "On a busy primary, a cached result lasts one second, so that it cannot miss "
         "a direct write for longer. Pgpool-II keeps it, and does not see such writes.");
   if (!balances(config)) return;
+  list.add_default(
+      "causal_reads", "off",
+      "A read sees every earlier commit, so it waits for a standby that lags or runs on "
+      "the primary, and it waits during a failover. Pgpool-II returns older data.");
   list.add_default("load_balance_repeatable_read", "on",
                    "Transactions at REPEATABLE READ run on the primary. Pgpool-II balances their "
                    "reads; the line below does so for those that are READ ONLY.");

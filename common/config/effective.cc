@@ -190,15 +190,17 @@ EffectiveClient effective_client(const Config& config, std::string_view database
   EffectiveClient client;
   client.query_wait_timeout =
       inherited(&SectionSettings::query_wait_timeout, config.query_wait_timeout);
-  client.causal_reads =
-      inherited(&SectionSettings::causal_reads,
-                parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Session));
-  client.causal_reads = causal_mode_in_effect(config, client.causal_reads);
+  const CausalMode general_mode =
+      parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Strict);
   const bool has_own_mode = said.user.causal_reads || said.database.causal_reads;
-  client.standby_port_causal_reads =
-      has_own_mode
-          ? client.causal_reads
-          : parse_enum<CausalMode>(config.standby_port_causal_reads).value_or(client.causal_reads);
+  client.causal_reads = inherited(&SectionSettings::causal_reads, general_mode);
+  client.has_chosen_mode = has_own_mode || config.sources.contains("causal_reads");
+  client.standby_route_causal_reads =
+      client.has_chosen_mode ? client.causal_reads : CausalMode::Session;
+  client.standby_port_causal_reads = has_own_mode
+                                         ? client.causal_reads
+                                         : parse_enum<CausalMode>(config.standby_port_causal_reads)
+                                               .value_or(client.standby_route_causal_reads);
   client.transaction_routing = inherited(&SectionSettings::transaction_routing,
                                          parse_enum<TransactionRouting>(config.transaction_routing)
                                              .value_or(TransactionRouting::Split));

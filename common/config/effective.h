@@ -60,7 +60,11 @@ struct EffectiveClient {
   std::int64_t client_idle_timeout = 0; // seconds, 0 none
   std::int32_t max_db_client_connections = kNoLimit;
   std::int32_t max_user_client_connections = kNoLimit;
-  CausalMode causal_reads = CausalMode::Session;
+  CausalMode causal_reads = CausalMode::Strict;
+  // causal_reads is written at some level. If not, the query cache and the standby route, which
+  // the operator has asked for, go before the default.
+  bool has_chosen_mode = false;
+  CausalMode standby_route_causal_reads = CausalMode::Session;
   CausalMode standby_port_causal_reads = CausalMode::Session;
   TransactionRouting transaction_routing = TransactionRouting::Split;
   ClientRoute route = ClientRoute::Split;

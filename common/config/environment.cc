@@ -10,7 +10,6 @@
 #include "common/config/database_route.h"
 #include "common/config/indexed.h"
 #include "common/config/parameter.h"
-#include "common/config/pgbouncer.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -125,22 +124,10 @@ bool names_a_node(const Variables& variables) {
 }
 
 SettingPairs defaults_without_file(const EnvironmentSettings& given) {
-  SettingPairs defaults{{"listen_addresses", "*"},
-                        {"unix_socket_directories", ""},
-                        {"pcp_listen_addresses", ""},
-                        {"pcp_socket_dir", ""},
-                        {"pid_file_name", ""},
-                        {"http_listen_addresses", "*"},
-                        {"http_port", "9797"},
-                        {"num_init_children", std::to_string(default_children())},
-                        {"pool_mode", "transaction"},
-                        {"default_pool_size", "20"},
-                        {"causal_reads", "global"},
-                        {"auto_promote", "off"},
-                        {"ssl_cert_match_dns_names", "off"}};
-  // The system's CAs imply verify-full, which this default must not weaken.
-  if (given_value(given, "server_tls_ca_file") != "system")
-    defaults.emplace_back("server_tls_sslmode", "prefer");
+  SettingPairs defaults{{"listen_addresses", "*"},    {"unix_socket_directories", ""},
+                        {"pcp_listen_addresses", ""}, {"pcp_socket_dir", ""},
+                        {"pid_file_name", ""},        {"http_listen_addresses", "*"},
+                        {"http_port", "9797"},        {"auto_promote", "off"}};
   const auto is_on = [&](std::string_view name) {
     return parse_bool(given_value(given, name)).value_or(false);
   };

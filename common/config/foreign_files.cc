@@ -202,6 +202,20 @@ std::int64_t login_timeout_ms(const Config& config, const BackendConfig& node) {
   return std::max(node.connect_timeout, 1000 * seconds);
 }
 
+void set_pgpool_defaults(Config& config) {
+  config.pool_mode = "session";
+  config.default_pool_size = 0;
+  config.num_init_children = 32;
+  config.primary_weight = -1;
+  config.health_check_timeout = 20;
+}
+
+Config defaults_for(const Config& config) {
+  Config defaults = default_config(config.dialect);
+  if (is_pgpool_file(config)) set_pgpool_defaults(defaults);
+  return defaults;
+}
+
 void keep_pgpool_meanings(Config& config) {
   keep_sessions_on_one_node(config);
   honor_disabled_failover(config);

@@ -44,6 +44,12 @@ inline bool has_tcp_connect_timeout(const Config& config) {
 // The time for a client's new connection to `node`, including the login; 0 for the default.
 std::int64_t login_timeout_ms(const Config& config, const BackendConfig& node);
 
+// Sets the pool mode, sizes and timeouts on which a file of Pgpool-II relies. Call it before any
+// setting.
+void set_pgpool_defaults(Config& config);
+// Every parameter at the default that it has in the file of `config`.
+Config defaults_for(const Config& config);
+
 // Changes those defaults that would contradict what the settings mean in Pgpool-II. Call it after
 // all settings.
 void keep_pgpool_meanings(Config& config);

@@ -22,8 +22,9 @@ constexpr NumberedParameter kNumbered[] = {
      "Host name or address of the server, or the directory of its Unix socket."},
     {"backend_port", Part::Backend, "0",
      "Port of the server. 0 means that the node is not configured."},
-    {"backend_weight", Part::Backend, "0",
-     "Share of reads sent to this node, relative to the weights of the other nodes."},
+    {"backend_weight", Part::Backend, "1",
+     "Share of reads sent to this node, relative to the weights of the other nodes. The default is 0 in a file of "
+     "Pgpool-II or PgBouncer, and without streaming replication."},
     {"backend_data_directory", Part::Backend, "",
      "Data directory of the server, used by failover commands and online recovery."},
     {"backend_flag", Part::Backend, "ALLOW_TO_FAILOVER",

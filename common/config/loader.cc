@@ -81,6 +81,7 @@ public:
     }
     if (request_.environment.contains(kBackendsVariable)) route_entries_to_nodes(config_);
     weigh_listed_nodes_by_role(config_, request_.environment);
+    settle_weights(config_);
     follow_cpu_quota();
     keep_pgpool_meanings(config_);
     // Release 0.1.0 took this word for a file name, and the file is the narrower trust.
@@ -88,6 +89,7 @@ public:
       config_.server_tls_ca_file = "./system";
       warn(request_.path, 0, "server_tls_ca_file: using the file \"system\", not the system's CAs");
     }
+    settle_server_tls(config_);
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
     warn_of_patterns("cache_safe_memqcache_table_list", config_.cache_safe_memqcache_table_list,
@@ -199,7 +201,10 @@ private:
   }
 
   void native_file(const std::string& path, std::string_view text) {
-    if (is_main_file()) config_.stated_dialect = dialect_stated_in(text);
+    if (is_main_file()) {
+      config_.stated_dialect = dialect_stated_in(text);
+      if (is_pgpool_file(config_)) set_pgpool_defaults(config_);
+    }
     ConfText lexed =
         lex_conf(text, is_pgpool_file(config_) ? ConfSyntax::Pgpool : ConfSyntax::Strict);
     for (ConfError& e : lexed.warnings) warn(path, e.line, std::move(e.message));
@@ -279,7 +284,10 @@ private:
   }
 
   void follow_cpu_quota() {
-    if (!request_.cpu_quota || is_ini() || config_.sources.contains("num_init_children")) return;
+    // In the other files, the default is the number of usable cores already.
+    if (!request_.cpu_quota || !is_pgpool_file(config_) ||
+        config_.sources.contains("num_init_children"))
+      return;
     const std::int64_t children = children_under_quota(config_, *request_.cpu_quota);
     if (std::exchange(config_.num_init_children, children) != children)
       config_.sources.emplace("num_init_children", "CPU quota");
@@ -290,6 +298,12 @@ private:
     const Parameter* parameter = find_parameter(name);
     if (parameter == nullptr && legacy_.set(name, value)) return;
     if (parameter == nullptr) return set_indexed(name, value, place);
+    // An empty value asks for the default, which depends on server_tls_ca_file.
+    if (parameter->name == "server_tls_sslmode" && value.empty()) {
+      config_.server_tls_sslmode = defaults_.server_tls_sslmode;
+      config_.sources.erase("server_tls_sslmode");
+      return;
+    }
     const bool list = parameter->kind == Kind::LIST || parameter->kind == Kind::QUERIES;
     if (const Status status = set_parameter(
             config_, *parameter, with_unit_of_name(*parameter, name, list ? list_value : value));

@@ -25,7 +25,7 @@ struct LoadRequest {
   // directory.
   std::string ini_directory{};
   SettingPairs console{};         // from SET on the admin console; they override everything else
-  std::optional<int> cpu_quota{}; // in CPUs; it lowers the default of num_init_children
+  std::optional<int> cpu_quota{}; // in CPUs; it lowers Pgpool-II's default of num_init_children
 };
 
 // For loading the files of a running configuration again.

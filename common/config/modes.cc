@@ -25,8 +25,7 @@ Modes modes_of(const Config& config) {
               enum_of<Clustering>(config.backend_clustering_mode,
                                   {"streaming_replication", "logical_replication", "raw"}),
           .default_pool_mode = parse_enum<PoolMode>(config.pool_mode).value_or(PoolMode::Session),
-          .causal_reads = causal_mode_in_effect(
-              config, parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Session)),
+          .causal_reads = parse_enum<CausalMode>(config.causal_reads).value_or(CausalMode::Strict),
           .transaction_routing = parse_enum<TransactionRouting>(config.transaction_routing)
                                      .value_or(TransactionRouting::Split),
           .backend_messages =
@@ -48,11 +47,6 @@ Modes modes_of(const Config& config) {
 
 bool listens_while_draining(const Config& config) {
   return config.shutdown_drain_time > 0 && !config.peer_host.empty() && !config.so_reuseport;
-}
-
-CausalMode causal_mode_in_effect(const Config& config, CausalMode configured) {
-  const bool shares_port = config.so_reuseport && config.so_reuseport_strict_reads;
-  return shares_port && configured != CausalMode::Off ? CausalMode::Strict : configured;
 }
 
 } // namespace weir::config

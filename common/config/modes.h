@@ -30,7 +30,7 @@ struct Modes {
   AuthType auth_type = AuthType::Unset;
   Clustering clustering = Clustering::Streaming;
   PoolMode default_pool_mode = PoolMode::Session;
-  CausalMode causal_reads = CausalMode::Session;
+  CausalMode causal_reads = CausalMode::Strict;
   TransactionRouting transaction_routing = TransactionRouting::Split;
   MessageLog backend_messages = MessageLog::None;
   WritePrediction predict_writes = WritePrediction::Auto;
@@ -44,7 +44,5 @@ Modes modes_of(const Config& config);
 
 // The TCP port stays open during a gradual drain, for the cancel requests that replicas forward.
 bool listens_while_draining(const Config& config);
-// An instance does not know the writes of the others that share its port.
-CausalMode causal_mode_in_effect(const Config& config, CausalMode configured);
 
 } // namespace weir::config

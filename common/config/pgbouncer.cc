@@ -123,7 +123,6 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"auth_type", "md5"},
     {"client_tls_ciphers", "default"},
     {"client_tls_sslmode", "disable"},
-    {"default_pool_size", "20"},
     {"listen_addr", ""},
     {"listen_backlog", "128"},
     {"listen_port", "6432"},
@@ -132,10 +131,10 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"log_stats", "1"},
     {"max_client_conn", "100"},
     {"pidfile", ""},
+    {"pool_mode", "session"},
     {"server_connect_timeout", "15"},
     {"server_idle_timeout", "600"},
     {"server_reset_query", "DISCARD ALL"},
-    {"server_tls_sslmode", "prefer"},
     {"syslog_facility", "daemon"},
     {"syslog_ident", "pgbouncer"},
     {"tcp_defer_accept", "1"},
@@ -149,7 +148,9 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"log_format", "pgbouncer"},
     {"pcp_listen_addresses", ""},
     {"pcp_socket_dir", ""},
-    {"read_pipelining", "off"}};
+    {"primary_weight", "-1"},
+    {"read_pipelining", "off"},
+    {"ssl_cert_match_dns_names", "on"}};
 
 // PgBouncer reads integers with strtol(): 0777 is octal.
 std::optional<long long> c_integer(const std::string& text) {
@@ -193,23 +194,18 @@ std::string_view name_in_file(const Config& config, std::string_view name) {
   return own != std::end(kPgBouncerNames) ? *own : name;
 }
 
-std::int64_t default_children() {
-  constexpr int kMost = 8;
-  return std::min(usable_cpus(), kMost);
-}
-
 Config default_config(Dialect dialect) {
   Config config;
   config.dialect = dialect;
   for (const Parameter& parameter : parameters())
     WEIR_CHECK(set_parameter(config, parameter, parameter.default_text).has_value());
+  config.num_init_children = std::min<std::int64_t>(config.num_init_children, usable_cpus());
   if (dialect == Dialect::Native) return config;
   for (const auto& [name, text] : kPgBouncerDefaults) {
     const Parameter& parameter = *find_parameter(name);
     WEIR_CHECK(
         set_parameter(config, parameter, with_unit_of_name(parameter, name, text)).has_value());
   }
-  config.num_init_children = default_children();
   return config;
 }
 

@@ -35,7 +35,4 @@ NativeValue from_pgbouncer(std::string_view name, std::string_view text);
 // As PgBouncer's SHOW CONFIG prints it: Booleans as numbers, times in seconds, no units.
 std::string show_as_pgbouncer(const Config& config, std::string_view name);
 
-// The default of num_init_children with a pgbouncer.ini, and without a file.
-std::int64_t default_children();
-
 } // namespace weir::config

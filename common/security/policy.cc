@@ -27,7 +27,8 @@ SslMode ssl_mode_named(std::string_view name) {
 // The first parameter with PREFIX, other than a mode, that differs from its default; else empty.
 std::string first_changed(const Config& config, std::string_view prefix) {
   for (const config::Parameter& parameter : config::parameters()) {
-    if (parameter.name == "ssl_cert_match_dns_names") continue; // init sets it before TLS is on
+    if (parameter.name == "ssl_cert_match_dns_names")
+      continue; // its default depends on the dialect
     if (parameter.name.starts_with(prefix) && !parameter.name.ends_with("_sslmode") &&
         config.sources.contains(std::string(parameter.name)) &&
         config::show_parameter(config, parameter) != parameter.default_text)
@@ -152,11 +153,7 @@ SslMode client_ssl_mode(const Config& config) {
 }
 
 SslMode server_ssl_mode(const Config& config) {
-  if (!config.server_tls_sslmode.empty()) return ssl_mode_named(config.server_tls_sslmode);
-  if (config.server_tls_ca_file == kSystemCaFile) return SslMode::VerifyFull; // as in libpq
-  const bool implied = config.ssl || client_ssl_mode(config) != SslMode::Disable ||
-                       !first_changed(config, "server_tls").empty();
-  return implied ? SslMode::Prefer : SslMode::Disable;
+  return ssl_mode_named(config.server_tls_sslmode);
 }
 
 CaSource server_ca_source(const Config& config) {

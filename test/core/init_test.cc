@@ -34,10 +34,7 @@ TEST(Init, writes_the_parameters_that_the_tests_start_from) {
   const Output output = run(how);
   ASSERT_EQ(output.code, 0) << output.out;
 
-  Settings written = parameters_of(read_file(file));
-  EXPECT_GE(std::stoi(written.at("num_init_children")), 1);
-  written["num_init_children"] = "2"; // one for each core of this machine
-  EXPECT_EQ(written, init_settings(cluster));
+  EXPECT_EQ(parameters_of(read_file(file)), init_settings(cluster));
 }
 
 } // namespace

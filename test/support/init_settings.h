@@ -6,7 +6,7 @@
 
 namespace weir::test {
 
-// For a run as weir_check on two cores. That role may not install a password lookup, so the
+// For a run as weir_check. That role may not install a password lookup, so the
 // servers check the clients' passwords, and auto_promote is off.
 Settings init_settings(const Cluster& cluster);
 
@@ -15,7 +15,7 @@ Settings init_settings(const Cluster& cluster);
 Settings with_patient_reads(Settings changes);
 
 // Also adds the changes that give the defaults of a pgpool.conf instead: session pooling without a
-// pool size, causal_reads = session, server_loss_action = error, and so on. With
+// pool size, and so on. With
 // PGWEIR_TEST_PGPOOL_DEFAULTS set, every Pgweir does that.
 Settings with_pgpool_defaults(Settings changes = {});
 

@@ -49,6 +49,7 @@ Settings default_settings(const Cluster& cluster, const std::string& folder, int
       {"work_dir", quoted(folder)},
       {"log_per_node_statement", "on"},
       {"log_line_prefix", "'%m [%p] %P '"},
+      {"num_init_children", "2"}, // on any number of cores
       // Otherwise the number of server logins would depend on how long the test has run.
       {"login_cache_ttl", "1h"},
   };

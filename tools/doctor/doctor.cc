@@ -73,8 +73,7 @@ public:
           "set client_tls_sslmode = require, client_tls_cert_file and client_tls_key_file");
     if (const std::string text = stale_reads_warning(config_); !text.empty())
       DoctorReport::warn(
-          text,
-          "set causal_reads = strict on all proxies, or global if all writes pass through one");
+          text, "remove causal_reads on all proxies, or set global if all writes pass through one");
     for (const std::string& text : cli::failover_warnings(config_)) warn(text);
     for (int id = 0; id < std::ssize(config_.backends); ++id) {
       if (config_.backends[static_cast<std::size_t>(id)].port != 0) check_node(id);

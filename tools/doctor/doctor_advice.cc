@@ -96,8 +96,7 @@ std::string stale_reads_warning(const config::Config& config) {
   const bool reads_on_standbys = has_standbys && config.load_balance_mode &&
                                  config.backend_clustering_mode == "streaming_replication";
   const bool is_local = config.causal_reads == "global" || config.causal_reads == "session";
-  const bool is_raised = config.so_reuseport && config.so_reuseport_strict_reads;
-  if (!is_local || is_raised || !reads_on_standbys) return {};
+  if (!is_local || !reads_on_standbys) return {};
   const auto warning = [&](std::string_view evidence) {
     return fmt::format("{} shows that there are several proxies. With causal_reads = {}, a "
                        "read may miss a write that went through another one",
@@ -107,9 +106,7 @@ std::string stale_reads_warning(const config::Config& config) {
   if (config.budget_coordination == "etcd") return warning("the shared connection budget");
   if (!config.settings.peers.empty()) return warning("[peers]");
   if (!config.peer_host.empty()) return warning("peer_host");
-  if (config.causal_reads != "session" || config.sources.contains("causal_reads")) return {};
-  return "causal_reads has its default, session. A read may miss a write that was made on another "
-         "connection, also of the same application's pool";
+  return {};
 }
 
 bool exposes_passwords(const config::Config& config) {

@@ -32,8 +32,8 @@ std::string auth_query_fix(const Error& error, const std::string& database,
 // What causal reads do while WAL positions are unavailable: one or two sentences.
 std::string reads_without_positions(const config::Config& config);
 
-// A warning if reads can miss the writes of other proxies that the configuration shows, or if
-// causal_reads has not been chosen. Otherwise empty.
+// A warning if reads can miss the writes of other proxies that the configuration shows.
+// Otherwise empty.
 std::string stale_reads_warning(const config::Config& config);
 
 // Whether pgweir requests clear-text passwords on an unencrypted listener that is not local.

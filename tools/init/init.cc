@@ -9,7 +9,6 @@
 #include <cstring>
 #include <filesystem>
 
-#include "common/base/cpu_count.h"
 #include "common/base/unique_fd.h"
 #include "health/check_queries.h"
 #include "tools/init/init_files.h"
@@ -41,7 +40,6 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   plan.user = PQuser(primary.get());
   plan.database = PQdb(primary.get());
   plan.server_version = PQserverVersion(primary.get());
-  plan.children = static_cast<unsigned>(std::min(usable_cpus(), 8));
   plan.public_may_connect =
       primary.text("SELECT has_database_privilege('public', current_database(), 'CONNECT')") != "f";
   plan.has_wal_positions = primary.test_wal_position(false) && primary.test_wal_position(true);
@@ -131,8 +129,9 @@ void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
   }
   fmt::print(stderr, "If there is no other proxy, set a new password with \\password ROLE in psql, "
                      "and add ROLE:PASSWORD to that file.\n");
-  if (plan.has_wal_positions)
-    fmt::print(stderr, "With several proxies, set causal_reads = strict in each of them.\n");
+  if (plan.causal_reads == "global")
+    fmt::print(stderr,
+               "With causal_reads = global, a read may miss a write through another proxy.\n");
   if (plan.promotes())
     fmt::print(
         stderr,

@@ -16,7 +16,7 @@ struct InitOptions {
   std::string conninfo;
   bool auto_promote = false;
   bool apply = false;
-  std::string causal_reads; // empty: what suits the installation
+  std::string causal_reads; // empty: the default
   std::vector<std::string> members;
   std::string vip;
   std::vector<std::string> vip_names;

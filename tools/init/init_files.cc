@@ -31,8 +31,7 @@ std::string node_lines(const InitPlan& plan) {
     const InitNode& node = plan.nodes[id];
     if (!node.verified)
       out += "# This standby did not answer. Correct its address and enable it.\n";
-    out += fmt::format("{0}backend_hostname{1} = {2}\n{0}backend_port{1} = {3}\n"
-                       "{0}backend_weight{1} = 1\n",
+    out += fmt::format("{0}backend_hostname{1} = {2}\n{0}backend_port{1} = {3}\n",
                        node.verified ? "" : "#", id, conf_value(node.host), node.port);
     const auto namesakes =
         std::ranges::count(plan.nodes, node.application_name, &InitNode::application_name);
@@ -85,28 +84,26 @@ wd_handover_timeout = 5s          # how long open transactions may delay a plann
                            kCertificateFile, kKeyFile);
 }
 
-// Without WAL positions, global would keep every read on the primary.
-const char* causal_reads_lines(const InitPlan& plan) {
-  if (plan.causal_reads == "off")
-    return "causal_reads = off                # a read may miss even its own client's writes";
-  if (!plan.has_wal_positions)
-    return "causal_reads = session            # a client that has written reads on the primary";
-  if (plan.causal_reads == "session")
-    return "causal_reads = session            # a read sees the earlier writes of its own client";
-  if (plan.causal_reads == "strict" || (plan.causal_reads.empty() && plan.has_members()))
-    return "causal_reads = strict             # a read sees every earlier write, through any proxy\n"
-           "#causal_reads = global            # faster, and enough if all writes go through the virtual IP";
-  return "causal_reads = global             # a read sees every earlier write through this pgweir\n"
-         "#causal_reads = strict            # also those through other proxies, and direct ones";
+// Only a mode that the operator has asked for is written.
+std::string causal_reads_lines(const InitPlan& plan) {
+  const std::string& mode = plan.causal_reads;
+  if (mode.empty()) return {};
+  if (mode == "strict")
+    return "causal_reads = strict             # also with the query cache and the standby route\n";
+  const char* effect = mode == "global"    ? "a read sees every earlier write through this pgweir"
+                       : mode == "session" ? "a read sees the earlier writes of its own client"
+                                           : "a read may miss even its own client's writes";
+  const std::string line = fmt::format("causal_reads = {:<18} # {}\n", mode, effect);
+  // Without WAL positions the lag is unknown, and a threshold would keep every read on the primary.
+  if (!plan.has_wal_positions) return line;
+  return line + "delay_threshold_by_time = 5s      # a standby that lags more gets no reads\n"
+                "sr_check_period = 2               # seconds between two measurements of the lag\n";
 }
 
-// Without WAL positions the lag is unknown, and a threshold would keep every read on the primary.
-constexpr const char* kLagLimitLines =
-    "delay_threshold_by_time = 5s      # a standby that lags more gets no reads\n"
-    "sr_check_period = 2               # seconds between two measurements of the lag\n";
-
 std::string server_tls_lines(const InitTls& tls) {
-  std::string out = tls.sslmode.empty() ? "" : "server_tls_sslmode = " + tls.sslmode + '\n';
+  const bool is_default =
+      tls.sslmode.empty() || (tls.sslmode == "prefer" && tls.ca_file != "system");
+  std::string out = is_default ? "" : "server_tls_sslmode = " + tls.sslmode + '\n';
   for (const auto& [name, value] : {std::pair{"ca_file", tls.ca_file},
                                     {"cert_file", tls.cert_file},
                                     {"key_file", tls.key_file}}) {
@@ -183,30 +180,20 @@ std::string init_config(const InitPlan& plan) {
 listen_addresses = {listen}
 port = 9999
 http_port = 9797                  # status page and metrics, on loopback
-http_allowed_hosts = 'localhost'  # the names in its URLs
-num_init_children = {}             # one for each core
-pool_mode = transaction
-default_pool_size = 20            # server connections per database, user and node
-{causal_reads}
-{lag_limit}#load_balance_repeatable_read = on  # also balance READ ONLY transactions that are REPEATABLE READ
-server_loss_action = disconnect   # a transaction that loses its server ends as on a direct connection
-auto_promote = {}                # on: promote a standby when the primary fails
+{causal_reads}auto_promote = {}                # on: promote a standby when the primary fails
 synchronous_mode = {}            # on: commits wait for a standby; doc/failover.md lists what a failover can still lose
-health_check_timeout = 3          # a server that is silent for this many seconds is down
 
 # The passwords of pgweir's own roles are in the file pool_passwd.
 sr_check_user = {:<17} # health checks and catalog lookups
 sr_check_database = {database}
 recovery_database = {database}
-{authentication}ssl_cert_match_dns_names = off    # only the common name of a client certificate names its user
-
+{authentication}
 )",
-      plan.children, plan.promotes() ? "on " : "off", plan.manages_standbys() ? "on " : "off",
+      plan.promotes() ? "on " : "off", plan.manages_standbys() ? "on " : "off",
       conf_value(plan.has_monitor_role() ? "pgweir" : plan.user),
       fmt::arg("listen",
                plan.has_members() ? "'*'" : "'localhost'    # '*' for all; set up TLS first"),
       fmt::arg("causal_reads", causal_reads_lines(plan)),
-      fmt::arg("lag_limit", plan.has_wal_positions ? kLagLimitLines : ""),
       fmt::arg("database", conf_value(plan.database)),
       fmt::arg("authentication", authentication_lines(plan)));
   out += plan.packaged ? "pid_file_name = '/run/pgweir/pgweir.pid'\n"
@@ -214,8 +201,7 @@ recovery_database = {database}
                          "work_dir = '/var/lib/pgweir'\nlogfile = '/var/log/pgweir/pgweir.log'\n"
                        : "pid_file_name = 'pgweir.pid'\nlogfile = 'pgweir.log'\n";
   return out + server_tls_lines(plan.tls) + member_lines(plan.members) +
-         "\n# Reads are spread by weight. Writes go to whichever node is the primary.\n"
-         "primary_weight = 0                # replaces the weight of the current primary\n" +
+         "\n# The standbys share the reads. Writes go to whichever node is the primary.\n" +
          node_lines(plan);
 }
 
@@ -259,9 +245,16 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
       (plan.creates_monitor_role() || plan.creates_lookup_role()) && !plan.privileges.set_verifiers,
       "The server refuses hashed passwords, so the SQL contains them in clear text. Delete it after use.");
   note(
-      !plan.has_wal_positions,
-      "The server does not report WAL positions, so causal_reads is session: a client that has written\n"
-      "reads on the primary from then on. Other clients may miss its write while a standby lags.");
+      !plan.has_wal_positions && plan.causal_reads.empty(),
+      "The server does not report WAL positions, so pgweir cannot tell whether a standby has a write,\n"
+      "and all reads of tables run on the primary. To use the standbys, choose one of these:\n"
+      "  causal_reads = session   a client reads on standbys until it writes; it may miss other clients' writes\n"
+      "  causal_reads = off       a read may miss any recent write\n"
+      "  standby_port = 9998      only the clients of that port read on standbys, and may miss recent writes");
+  note(
+      !plan.has_wal_positions && plan.causal_reads == "session",
+      "The server does not report WAL positions, so a client that has written reads on the primary\n"
+      "from then on. Other clients may miss its write while a standby lags.");
   note(
       plan.manages_standbys(),
       "synchronous_mode is on, so only a standby with every acknowledged commit is promoted. pgweir will set synchronous_standby_names.\n"

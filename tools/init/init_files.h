@@ -64,7 +64,6 @@ struct InitPlan {
   std::string user; // who runs init
   std::string database;
   int server_version = 0;
-  unsigned children = 2;
   bool public_may_connect = true; // to `database`
   bool has_wal_positions = true;
   bool asks_for_password = true; // the primary did, of `user`

@@ -86,8 +86,16 @@ struct ClientContext {
   StatementRegistry& registry() const { return services.backends.statements(); }
 
   config::CausalMode causal_mode() const {
-    return overrides.causal_reads().value_or(
-        on_standby_port ? route().client.standby_port_causal_reads : route().client.causal_reads);
+    if (const auto own = overrides.causal_reads()) return *own;
+    const config::EffectiveClient& client = route().client;
+    if (on_standby_port) return client.standby_port_causal_reads;
+    return standby_only ? client.standby_route_causal_reads : client.causal_reads;
+  }
+  // strict is written in the configuration or set by the session, and is not only the default.
+  bool has_chosen_strict() const {
+    const bool is_default =
+        !overrides.causal_reads() && !route().client.has_chosen_mode && !on_standby_port;
+    return causal_mode() == config::CausalMode::Strict && !is_default;
   }
   // The mode that takes effect, which needs WAL positions.
   config::CausalMode effective_causal_mode() const {

@@ -27,7 +27,7 @@ bool ReadVerdict::needs_plan() const {
 
 std::string_view ReadVerdict::objection_to_cache() const {
   const ClientContext& client = core_.client;
-  if (client.causal_mode() == config::CausalMode::Strict || routing_.causal.min_lsn() != 0)
+  if (client.has_chosen_strict() || routing_.causal.min_lsn() != 0)
     return "the session uses causal_reads = strict or pgweir.min_lsn";
   if (!core_.transaction.idle() && tracking_.effects.ran_excused_code())
     return "the transaction has called a function that pgweir has not analyzed";

@@ -66,6 +66,17 @@ inline Step hold_after_crash(SessionCore& core, bool is_final) {
       "See the server's log.")));
 }
 
+// For a client that waits for a primary: the setting with which standbys would serve its reads.
+// Empty if its reads do not wait for that reason.
+inline std::string outage_reads_hint(const ClientContext& client) {
+  const bool reads_wait = client.effective_causal_mode() != config::CausalMode::Off &&
+                          client.has_other_nodes() &&
+                          client.config().causal_reads_outage_timeout < 0;
+  return reads_wait ? " With causal_reads_outage_timeout, a standby serves reads meanwhile, "
+                      "possibly without the latest commits."
+                    : "";
+}
+
 // Why a batch must not wait for admission any longer.
 inline std::optional<Error> admission_error(const ClientContext& client, Monotonic deadline) {
   if (client.services.cluster.isolation().refuses_writes()) return is_isolated();
@@ -74,14 +85,15 @@ inline std::optional<Error> admission_error(const ClientContext& client, Monoton
     return nothing_is_reachable();
   if (client.now() < deadline) return std::nullopt;
   if (const int drained = client.services.cluster.drained_primary(); drained >= 0) {
-    return make_error(
-        sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
-        fmt::format("Run ATTACH NODE {} on the admin console to resume writes.", drained));
+    return make_error(sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
+                      fmt::format("Run ATTACH NODE {} on the admin console to resume writes.{}",
+                                  drained, outage_reads_hint(client)));
   }
   return make_error(
       sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
       "No reachable node is known to be the primary.",
-      "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason.");
+      "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason." +
+          outage_reads_hint(client));
 }
 
 } // namespace weir::child

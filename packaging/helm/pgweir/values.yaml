@@ -17,16 +17,10 @@ backends: []
 existingSecret: ""
 
 # Any parameter of pgweir.conf, except port, standby_port and http_port. null removes a line.
-# server_tls_sslmode is prefer by default. For a Service or an endpoint in backends, set backend_flagN; see examples/two-services.yaml.
+# Sizes such as default_pool_size apply to each replica. For a Service or an endpoint in backends, set backend_flagN; see examples/two-services.yaml.
 parameters:
   sr_check_user: pgweir
   auth_type: scram-sha-256
-  ssl_cert_match_dns_names: false
-  pool_mode: transaction
-  default_pool_size: 20 # in each replica
-  # auto is strict, so that reads see the writes of the other replicas, and of a successor during a rollout.
-  # Images before 0.6 do not start with strict. Set global for such an image, unless its tag is its version.
-  causal_reads: auto
   # The replicas do not coordinate and keep no state, so the cluster's operator must do the failover.
   auto_promote: false
 # Appended to pgweir.conf, for sections such as [databases].

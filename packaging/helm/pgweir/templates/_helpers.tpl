@@ -33,12 +33,6 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end }}
 
-{{/* The meaning of causal_reads: auto. Even a single replica runs beside its successor during a rollout. */}}
-{{- define "pgweir.causalReads" -}}
-{{- $predatesStrict := regexMatch "^v?0[.][1-5]([^0-9]|$)" (include "pgweir.tag" .) -}}
-{{- ternary "global" "strict" $predatesStrict -}}
-{{- end }}
-
 {{/* All of the user's own settings, to search for a parameter's name. */}}
 {{- define "pgweir.ownSettings" -}}
 {{- toJson (list .Values.parameters .Values.extraConfig .Values.extraEnv) | lower -}}
@@ -81,17 +75,13 @@ standby_port = 9998
 {{- end }}
 {{- if not .Values.backends }}
 backend_discovery = dns
-primary_weight = 0
 {{- end }}
 {{- if not (or (dig "limits" "cpu" "" (.Values.resources | default dict)) .Values.parameters.num_init_children) }}
 num_init_children = 2
 {{- end }}
-{{- /* A CA file implies prefer by itself, or verify-full if it is "system". */}}
 {{- if .Values.serverCaSecret }}
 server_tls_sslmode = verify-full
 server_tls_ca_file = '/etc/pgweir/server-ca/ca.crt'
-{{- else if not (regexMatch "server_tls_(sslmode|ca_file)" (include "pgweir.ownSettings" .)) }}
-server_tls_sslmode = prefer
 {{- end }}
 {{- if .Values.tlsSecret }}
 client_tls_sslmode = require
@@ -99,9 +89,8 @@ client_tls_cert_file = '/etc/pgweir/tls/tls.crt'
 client_tls_key_file = '/etc/pgweir/tls/tls.key'
 {{- end }}
 {{- range $name, $value := .Values.parameters }}
-{{- if and (eq $name "causal_reads") (eq (toString $value) "auto") }}
-causal_reads = '{{ include "pgweir.causalReads" $ }}'
-{{- else if not (kindIs "invalid" $value) }}
+{{- $isDefault := or (kindIs "invalid" $value) (and (eq $name "causal_reads") (eq (toString $value) "auto")) }}
+{{- if not $isDefault }}
 {{ $name }} = {{ include "pgweir.value" $value }}
 {{- end }}
 {{- end }}
