@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "common/base/sqlstate.h"
-
 namespace weir::child {
 namespace {
 
@@ -99,8 +97,7 @@ LostAnswer answer_lost(const std::vector<LostExchange>& exchanges, const LostSes
   for (const LostExchange& exchange : exchanges) {
     for (const Did did : exchange.did) sent.add(did, exchange.ended);
   }
-  LostAnswer answer{.sqlstate = sent.in_doubt ? sqlstate::kStatementCompletionUnknown
-                                              : sqlstate::kSerializationFailure,
+  LostAnswer answer{.in_doubt = sent.in_doubt,
                     .status = sent.open ? 'E' : 'I',
                     .same_block = sent.open && !sent.has_changed};
   const LostExchange& request = exchanges.front();
@@ -109,10 +106,11 @@ LostAnswer answer_lost(const std::vector<LostExchange>& exchanges, const LostSes
   if (!is_one_request || (sent.open && sent.uses_savepoints)) return answer;
   if (!sent.open && is_only_rollback(request)) {
     answer.reply = request.has_tag ? Reply::Ready : Reply::Rollback;
-  } else {
-    answer.reply = request.asks ? Reply::Error : Reply::Ready;
+  } else if (!request.asks) {
+    answer.reply = Reply::Ready;
+  } else if (answer.same_block && sent.failed) {
+    answer.reply = Reply::InFailedTransaction;
   }
-  if (answer.same_block && sent.failed) answer.sqlstate = sqlstate::kInFailedTransaction;
   return answer;
 }
 

@@ -1,10 +1,8 @@
-// What a client is told when its server is lost during a request (rules 17 and 56). pgweir sends an
-// error only where a server could have sent one, and otherwise closes the connection. Pure; see
-// test/unit/child/lost_exchange_test.cc for the table.
+// Whether the loss of a server during a request can be hidden from the client, whose connection is
+// otherwise closed (rule 68). Pure; see test/unit/child/lost_exchange_test.cc for the table.
 #pragma once
 
 #include <cstdint>
-#include <string_view>
 #include <vector>
 
 #include "child/protocol/reply_tracker.h"
@@ -47,15 +45,15 @@ struct LostSession {
 
 struct LostAnswer {
   enum class Reply : std::uint8_t {
-    Error,    // followed by ReadyForQuery
-    Ready,    // the client already has an error or its tag, or has sent only a Sync
-    Rollback, // the request is a ROLLBACK, and as good as done
+    InFailedTransaction, // the error 25P02, as the server would have answered
+    Ready,               // the client already has an error or its tag
+    Rollback,            // the request is a ROLLBACK, and as good as done
     Disconnect,
   };
   Reply reply = Reply::Disconnect;
-  std::string_view sqlstate; // 40003 if anything may have been committed
-  char status = 'I';         // of the ReadyForQuery
-  bool same_block = false;   // the transaction that has failed was open before the request
+  bool in_doubt = false;   // something may have been committed
+  char status = 'I';       // of the ReadyForQuery
+  bool same_block = false; // the transaction that has failed was open before the request
 };
 
 // A transaction that is not known to have ended has failed. Otherwise the client's next writes

@@ -71,14 +71,6 @@ void add_pgpool_hazards(const Config& config, DifferenceList& list) {
         "A member that has lost the other one promotes no standby, and has the virtual IP only "
         "while it reaches the primary. With enable_consensus_with_half_votes, Pgpool-II fails "
         "over alone. Add a witness, or set wd_fence_command.");
-  // With either list, Pgpool-II does not look at a function's volatility.
-  const bool lists_functions =
-      !config.write_function_list.empty() || !config.read_only_function_list.empty();
-  if (balances(config) && (config.causal_reads == "off" || config.causal_reads == "session"))
-    list.add(fmt::format("Reads of system catalogs{} run on standbys. Pgpool-II runs them on the "
-                         "primary, so they never miss another connection's write.",
-                         lists_functions ? "" : ", and VOLATILE functions that only read,"),
-             "causal_reads = strict");
 }
 
 void add_unknown_code(DifferenceList& list, std::string_view consequence) {

@@ -206,9 +206,6 @@ EffectiveClient effective_client(const Config& config, std::string_view database
                                              .value_or(TransactionRouting::Split));
   client.route = inherited(&SectionSettings::route,
                            parse_enum<ClientRoute>(config.route).value_or(ClientRoute::Split));
-  client.server_loss_action =
-      inherited(&SectionSettings::server_loss_action,
-                parse_enum<LossAction>(config.server_loss_action).value_or(LossAction::Error));
   client.standby_fallback = inherited(&SectionSettings::standby_fallback, config.standby_fallback);
   client.read_pipelining = inherited(&SectionSettings::read_pipelining, config.read_pipelining);
   client.caches_results =

@@ -69,7 +69,6 @@ struct EffectiveClient {
   TransactionRouting transaction_routing = TransactionRouting::Split;
   ClientRoute route = ClientRoute::Split;
   bool standby_fallback = false;
-  LossAction server_loss_action = LossAction::Error;
   bool read_pipelining = true;
   bool caches_results = false;
   bool operator==(const EffectiveClient&) const = default;

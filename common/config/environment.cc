@@ -10,6 +10,7 @@
 #include "common/config/database_route.h"
 #include "common/config/indexed.h"
 #include "common/config/parameter.h"
+#include "common/config/removed.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -104,7 +105,8 @@ EnvironmentSettings read_environment(const Variables& variables, const ReadFile&
     if (!name.starts_with(kVariablePrefix) || name == kBackendsVariable) continue;
     if (is_service_address(name, value)) continue;
     const std::string parameter = lower(name.substr(kVariablePrefix.size()));
-    if (find_parameter(parameter) != nullptr || Indexed::is_indexed(parameter)) {
+    if (find_parameter(parameter) != nullptr || Indexed::is_indexed(parameter) ||
+        has_removed_values(parameter)) {
       out.settings.push_back({name, parameter, value});
     } else if (name == kUsersVariable) {
       out.settings.push_back({name, "pool_passwd", std::string(kUsersInEnvironment)});

@@ -24,6 +24,7 @@
 #include "common/config/legacy.h"
 #include "common/config/parameter.h"
 #include "common/config/pgbouncer.h"
+#include "common/config/removed.h"
 #include "common/config/syntax/ini_lexer.h"
 #include "common/config/syntax/pattern.h"
 #include "common/config/syntax/sections.h"
@@ -295,6 +296,11 @@ private:
 
   void set(const std::string& name, const std::string& value, const std::string& list_value,
            const Place& place) {
+    if (const std::optional<Status> removed = check_removed(name, value)) {
+      if (!*removed)
+        error(place.file, place.line, fmt::format("{}: {}", name, removed->error().message));
+      return;
+    }
     const Parameter* parameter = find_parameter(name);
     if (parameter == nullptr && legacy_.set(name, value)) return;
     if (parameter == nullptr) return set_indexed(name, value, place);

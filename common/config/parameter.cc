@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/config/removed.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -61,6 +62,7 @@ Status set_enum(Config& config, const Parameter& parameter, std::string_view tex
     field_of<std::string>(config, parameter).clear();
     return {};
   }
+  if (auto removed = check_removed(parameter.name, text)) return *std::move(removed);
   const std::vector<Choice> choices = choices_of(parameter);
   // As in PostgreSQL, a parameter with the values on and off takes every spelling of a Boolean.
   if (const auto value = parse_bool(text); value && find_choice(choices, "on") != nullptr)

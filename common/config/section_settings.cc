@@ -8,6 +8,7 @@
 #include "common/base/ascii.h"
 #include "common/base/number.h"
 #include "common/config/parameter.h"
+#include "common/config/removed.h"
 #include "common/config/units.h"
 
 namespace weir::config {
@@ -220,7 +221,9 @@ std::vector<std::string> add_settings(SectionTables& tables, std::string_view se
   note(check_name(bit, name));
   SectionSettings line;
   for (const auto& [key, value] : settings) {
-    if (auto unknown = check_key(section, key)) {
+    if (const std::optional<Status> removed = check_removed(key, value)) {
+      if (!*removed) note(fmt::format("{}: {}", key, removed->error().message));
+    } else if (auto unknown = check_key(section, key)) {
       note(*std::move(unknown));
     } else {
       const KeyRow* row = find_key(key);

@@ -19,9 +19,8 @@ namespace weir::config {
 enum class PoolMode : std::uint8_t { Session, Transaction, Statement };
 // Each mode includes the guarantees of those before it.
 enum class CausalMode : std::uint8_t { Off, Session, Global, Strict };
-enum class TransactionRouting : std::uint8_t { Split, Primary, Move };
+enum class TransactionRouting : std::uint8_t { Split, Primary };
 enum class ClientRoute : std::uint8_t { Split, Primary, Standby };
-enum class LossAction : std::uint8_t { Error, Disconnect };
 enum class HostOrder : std::uint8_t { RoundRobin, Disable };
 
 // The words of each enum, in its order.
@@ -31,10 +30,8 @@ template <>
 inline constexpr EnumWords<3> kEnumWords<PoolMode>{"session", "transaction", "statement"};
 template <>
 inline constexpr EnumWords<4> kEnumWords<CausalMode>{"off", "session", "global", "strict"};
-template <>
-inline constexpr EnumWords<3> kEnumWords<TransactionRouting>{"split", "primary", "move"};
+template <> inline constexpr EnumWords<2> kEnumWords<TransactionRouting>{"split", "primary"};
 template <> inline constexpr EnumWords<3> kEnumWords<ClientRoute>{"split", "primary", "standby"};
-template <> inline constexpr EnumWords<2> kEnumWords<LossAction>{"error", "disconnect"};
 template <> inline constexpr EnumWords<2> kEnumWords<HostOrder>{"round-robin", "disable"};
 
 // Takes those words in any case; nothing for other words.
@@ -55,7 +52,6 @@ using MODE = PoolMode;
 using CAUSAL = CausalMode;
 using ROUTING = TransactionRouting;
 using ROUTE = ClientRoute;
-using LOSS = LossAction;
 using BALANCE = HostOrder;
 using TEXT = std::string;
 using SECRET = std::string;

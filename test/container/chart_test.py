@@ -102,12 +102,12 @@ class ChartTest(unittest.TestCase):
             extraEnv=[{"name": "PGWEIR_MAX_POOL", "value": "77"}],
             extraVolumes=[{"name": "ca", "secret": {"secretName": "ca"}}],
             extraVolumeMounts=[{"name": "ca", "mountPath": "/ca"}],
-            parameters={"max_packet_size": 5000000, "pool_mode": None,
+            parameters={"max_packet_size": 5000000, "auto_promote": None,
                         "admin_users": ["ann", "bob"],
                         "login_notify_message": "it's a\\b # c"})
         self.pgweir("--check-config")
         shown = self.pgweir("--show-config")
-        for line in ("max_pool = '?77", "pool_mode = '?session",
+        for line in ("max_pool = '?77", "auto_promote = '?on",
                      "admin_users = 'ann, ?bob'",
                      r"login_notify_message = 'it.?'s a\\\\b # c'"):
             self.assertRegex(shown, "\n" + line)
@@ -155,8 +155,7 @@ class ChartTest(unittest.TestCase):
                       if one["name"] == service["ports"][1]["targetPort"]]
             for line in (f"backend_discovery = '?{discovery}",
                          f"server_tls_sslmode = '?{mode}",
-                         f"standby_port = '?{port}",
-                         "standby_port_causal_reads = '?session"):
+                         f"standby_port = '?{port}"):
                 self.assertRegex(self.pgweir("--show-config"), "\n" + line)
 
     def test_a_cpu_limit_decides_the_number_of_children(self):
@@ -178,10 +177,9 @@ class ChartTest(unittest.TestCase):
                 ({}, "strict"),
                 ({"replicas": 1}, "strict"),
                 ({"replicas": None}, "strict"),
-                ({"image": {"tag": "0.5.0"}}, "global"),
-                ({"image": {"tag": "v0.10.1"}}, "strict"),
+                ({"parameters": {"causal_reads": "auto"}}, "strict"),
                 ({"parameters": {"causal_reads": "global"}}, "global"),
-                ({"parameters": {"causal_reads": None}}, "session"),
+                ({"parameters": {"causal_reads": None}}, "strict"),
                 ({"parameters": {"causal_reads": "strict"}, "replicas": 1},
                  "strict"),
                 ({"extraConfig": "causal_reads = off"}, "off"),

@@ -41,7 +41,6 @@ public:
                                               {"auto_promote", "on"},
                                               {"recovery_user", "'postgres'"},
                                               {"admin_users", "'postgres'"},
-                                              {"server_loss_action", "error"},
                                               {"health_check_max_retries", "1"},
                                               {"query_wait_timeout", "120"},
                                               {"log_per_node_statement", "off"}});
@@ -163,7 +162,6 @@ TEST_P(FailoverSoakTest, one_primary_after_the_other) {
   writers.stop();
   for (const auto& [error, count] : writers.strange_errors())
     ADD_FAILURE() << count << " times: " << error;
-  EXPECT_EQ(writers.lost_connections(), 0);
   EXPECT_EQ(writers.compare(cluster_.conninfo(primary())), "");
   std::printf("%zu primaries lost, %d rows, longest pause of a client %lld ms\n", round,
               writers.written(), static_cast<long long>(writers.longest_pause().count()));

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "test/support/lost_work.h"
 #include "test/support/shown.h"
 #include "test/support/slot_filler.h"
 
@@ -140,17 +141,18 @@ private:
       }
       const std::string row = std::to_string(id) + "." + std::to_string(n);
       const Answer write = client->exec("INSERT INTO drill VALUES ('" + row + "')");
+      if (!write.ok()) {
+        const std::string loss = loss_of(*client);
+        const std::lock_guard lock(mutex_);
+        if (loss != kNoEffect) in_doubt_.insert(row);
+        if (client->ok()) ++errors_["write " + write.text()];
+        if (loss == kNoEffect || loss == kInDoubt) client = std::make_unique<Connection>(conninfo);
+        continue;
+      }
       const Answer read = client->exec("SELECT v FROM plain WHERE id = 1");
       const std::lock_guard lock(mutex_);
-      if (write.ok()) {
-        ++written_;
-        confirmed_.insert(row);
-      } else {
-        // 40001: it was not carried out for certain; else nobody knows.
-        if (write.sqlstate != "40001") in_doubt_.insert(row);
-        if (write.sqlstate != "40001" && write.sqlstate != "40003" && client->ok())
-          ++errors_["write " + write.text()];
-      }
+      ++written_;
+      confirmed_.insert(row);
       if (read.ok())
         ++read_;
       else if (was_terminated(read))
@@ -250,7 +252,6 @@ TEST_P(DrillTest, clients_go_on) {
                                    Settings{{"pool_mode", std::string("'") + GetParam() + "'"},
                                             {"health_check_period", "1"},
                                             {"health_check_timeout", "2"},
-                                            {"server_loss_action", "error"},
                                             {"health_check_max_retries", "1"},
                                             {"health_check_retry_delay", "1"},
                                             {"query_wait_timeout", "60"},

@@ -2,6 +2,7 @@
 #include <future>
 
 #include "test/support/etcd_server.h"
+#include "test/support/lost_work.h"
 #include "test/support/replication_fixture.h"
 #include "test/support/scoped_folder.h"
 
@@ -119,8 +120,7 @@ TEST(PatroniTest, resolve_commit_is_right_when_another_proxy_writes_first) {
   first.start("first", etcd);
   second.start("second", etcd);
   first.expect("SELECT state FROM pg_stat_replication", "streaming");
-  const Settings settings =
-      in_front_of(first, second, {{"resolve_commit", "on"}, {"server_loss_action", "error"}});
+  const Settings settings = in_front_of(first, second, {{"resolve_commit", "on"}});
   Pgweir slow(Cluster::shared(), settings, Pgweir::Unstarted{});
   Pgweir fast(Cluster::shared(), settings, Pgweir::Unstarted{});
   for (Pgweir* weir : {&slow, &fast}) {
@@ -159,7 +159,8 @@ TEST(PatroniTest, resolve_commit_is_right_when_another_proxy_writes_first) {
   signal_slow(SIGCONT);
 
   EXPECT_EQ(replicated_commit.get().tag, "COMMIT");
-  EXPECT_EQ(lost_commit.get().sqlstate, "40003");
+  EXPECT_FALSE(lost_commit.get().ok());
+  EXPECT_EQ(loss_of(lost), kInDoubt);
   EXPECT_EQ(other.value("SELECT string_agg(name, ' ') FROM rows WHERE name <> 'other'"),
             "replicated");
 }

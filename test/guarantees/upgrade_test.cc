@@ -34,9 +34,9 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
   make(GetParam(), with_pgpool_defaults({{"pool_mode", "transaction"},
                                          {"health_check_timeout", "3"},
                                          {"backend_weight0", "0"},
-                                         {"primary_weight", ""},
+                                         {"backend_weight1", "1"},
+                                         {"backend_weight2", "1"},
                                          {"synchronous_mode", ""},
-                                         {"causal_reads", ""},
                                          {"login_cache_ttl", ""}}));
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
   for (int id = 0; id < members(); ++id) weir(id).allow_traps();

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "test/support/lost_work.h"
 #include "test/support/wait.h"
 
 namespace weir::test::history {
@@ -14,9 +15,10 @@ int number_in(const Answer& answer, std::size_t column) {
   return std::atoi(answer.rows.at(0).at(column).value_or("0").c_str());
 }
 
-Outcome outcome_of_write(const Answer& answer) {
+Outcome outcome_of_write(const Answer& answer, const Connection& connection) {
   if (answer.ok()) return answer.tag == "ROLLBACK" ? Outcome::Failed : Outcome::Ok;
-  const bool nothing_committed = answer.sqlstate == "40001" || answer.sqlstate == "25006";
+  const bool nothing_committed =
+      answer.sqlstate == "40001" || answer.sqlstate == "25006" || loss_of(connection) == kNoEffect;
   return nothing_committed ? Outcome::Failed : Outcome::Unknown;
 }
 
@@ -363,7 +365,7 @@ void Client::finish_read(Operation read, const Answer& answer) {
 
 void Client::finish_write(Operation write, const Answer& answer) {
   write.completed = state_.now();
-  write.outcome = outcome_of_write(answer);
+  write.outcome = outcome_of_write(answer, session_->connection());
   if (succeeded(answer)) state_.last_written_key = write.key;
   operations_.push_back(write);
 }

@@ -137,7 +137,6 @@ void Deployment::start_proxies(const Settings& overrides, unsigned seed) {
     const auto variant = [&](unsigned bit) { return ((seed >> bit) + id) % 2 == 0; };
     Settings settings = common;
     settings["pool_mode"] = id % 2 == 0 ? "'transaction'" : "'session'";
-    settings["server_loss_action"] = "error"; // 40001 tells the checker that nothing has committed
     settings["statement_level_load_balance"] = variant(0) ? "on" : "off";
     settings["primary_weight"] = variant(1) ? "0" : "0.5";
     settings["shared_listen"] = variant(2) ? "on" : "off";

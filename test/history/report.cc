@@ -127,7 +127,7 @@ std::string describe_anomalies(const Recording& recording, const Verdict& verdic
 std::string unexpected_errors(const Recording& recording) {
   // A lost connection or transaction, a failed transaction, a server that stops or starts, and a
   // direct write to a former primary.
-  static constexpr std::string_view kExpected[] = {"08",  "40001", "40003",       "25P02",
+  static constexpr std::string_view kExpected[] = {"08",  "40001", "25P02",
                                                    "57P", "25006", kStatementLost};
   std::string text;
   for (const auto& error : recording.errors) {

@@ -15,6 +15,7 @@ public:
   Session(const std::string& conninfo, int id, int proxy)
       : connection_(conninfo), id_(id), proxy_(proxy) {}
 
+  const Connection& connection() const { return connection_; }
   bool ok() const { return connection_.ok(); }
   int id() const { return id_; }
   int proxy() const { return proxy_; }

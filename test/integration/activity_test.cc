@@ -10,10 +10,8 @@ struct ActivityTest : OverloadFixture, testing::WithParamInterface<const char*> 
   static constexpr const char* kSleep = "SELECT pg_sleep(600), count(*) FROM gate";
 
   void start_balanced() {
-    start({{"pool_mode", GetParam()},
-           {"load_balance_mode", "on"},
-           {"log_per_node_statement", "on"},
-           {"server_loss_action", "error"}});
+    start(
+        {{"pool_mode", GetParam()}, {"load_balance_mode", "on"}, {"log_per_node_statement", "on"}});
     Connection client(weir->conninfo());
     ASSERT_TRUE(weir->reaches_standby(client, "SELECT pg_sleep(0), count(*) FROM gate"));
   }
@@ -70,17 +68,18 @@ TEST_P(ActivityTest, it_lists_what_runs_on_all_nodes_and_one_command_cancels_it)
 
 TEST_P(ActivityTest, a_read_that_an_administrator_terminates_is_not_run_again) {
   start_balanced();
-  Connection client(weir->conninfo());
   for (const bool in_transaction : {false, true}) {
+    Connection client(weir->conninfo());
     if (in_transaction) client.must("BEGIN");
     const Pending read(client, kSleep);
     Record row = await_sleeper();
     on_node(row).must("SELECT pg_terminate_backend(" + row["server_pid"] + ")");
-    EXPECT_EQ(read.answer().sqlstate, "57P01");
-    EXPECT_EQ(client.transaction(), in_transaction ? 'E' : 'I');
-    if (in_transaction) client.must("ROLLBACK");
+    EXPECT_FALSE(read.answer().ok());
+    EXPECT_NE(client.error().find("administrator command"), std::string::npos) << client.error();
+    EXPECT_FALSE(client.exec("SELECT 1").ok());
   }
   EXPECT_EQ(weir->nodes_of("pg_sleep(600)").size(), 2U);
+  Connection client(weir->conninfo());
   EXPECT_TRUE(weir->reaches_standby(client, kSlow));
 }
 

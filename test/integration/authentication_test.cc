@@ -80,7 +80,7 @@ TEST_F(AuthenticationTest, certificates_peers_and_channel_binding) {
   EXPECT_EQ(login(weir->socket_conninfo("ann", "app2")), kAdmitted);
   const std::string named_in_dns = tls + files.presenting(files.ca.issue("bob", "DNS:ann"));
   EXPECT_TRUE(mentions(login(named_in_dns), "name mismatch"));
-  weir->set("ssl_cert_match_dns_names", "");
+  weir->set("ssl_cert_match_dns_names", "on");
   weir->reload();
   EXPECT_EQ(login(named_in_dns), kAdmitted);
   EXPECT_EQ(login(tls + files.presenting(files.ca.issue("ann"))), kAdmitted);

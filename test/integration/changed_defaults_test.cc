@@ -95,21 +95,6 @@ TEST_F(ChangedDefaultsTest, an_open_transaction_keeps_its_defaults_when_it_loses
   expect_new_defaults(open);
 }
 
-TEST_F(ChangedDefaultsTest, a_transaction_without_an_anchor_fails_instead_of_changing_them) {
-  start({{"num_init_children", "1"},
-         {"transaction_routing", "move"},
-         {"server_loss_action", "error"}});
-  Connection open = warm_client();
-  Connection other = warm_client();
-  open.must("BEGIN");
-  ASSERT_GT(weir_->node_of(open, kRead), 0);
-  change_directly();
-  expect_soon("the new defaults", [&] { return other.value(kWrite) == "other 1"; });
-  EXPECT_EQ(open.exec(kWrite).sqlstate, "40001");
-  open.must("ROLLBACK");
-  expect_new_defaults(open);
-}
-
 TEST_F(ChangedDefaultsTest, a_session_changes_all_its_connections_or_none) {
   start({{"pool_mode", "session"}});
   Connection free = warm_client();

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "test/support/lost_work.h"
 #include "test/support/shown.h"
 
 namespace weir::test {
@@ -22,7 +23,6 @@ protected:
                                               {"auto_promote", "off"},
                                               {"health_check_max_retries", "0"},
                                               {"resolve_commit", resolve},
-                                              {"server_loss_action", "error"},
                                               {"log_per_node_statement", "off"}});
   }
   // The commit is on node 1, and the primary waits for node 2 before it says so.
@@ -105,16 +105,18 @@ TEST_P(CommitTest, a_transaction_that_has_reused_its_id_proves_nothing) {
   Connection other(cluster_.conninfo(1));
   EXPECT_EQ(other.value("INSERT INTO kept VALUES ('other') RETURNING txid_current()"), xid);
   ::kill(health, SIGCONT);
-  EXPECT_EQ(commit.get().sqlstate, "40003");
-  EXPECT_EQ(client.value("SELECT count(*) FROM kept WHERE id = 'lost'"), "0");
+  EXPECT_FALSE(commit.get().ok());
+  EXPECT_EQ(loss_of(client), kInDoubt);
+  EXPECT_EQ(other.value("SELECT count(*) FROM kept WHERE id = 'lost'"), "0");
 }
 
 TEST_P(CommitTest, without_it_the_client_has_to_look) {
   start("off");
   make_commits_wait();
   Connection client(weir_->conninfo());
-  EXPECT_EQ(lose_commit(client, false).sqlstate, "40003");
-  client.must("INSERT INTO kept VALUES ('next')");
+  EXPECT_FALSE(lose_commit(client, false).ok());
+  EXPECT_EQ(loss_of(client), kInDoubt);
+  EXPECT_EQ(Connection(weir_->conninfo()).value("SELECT count(*) FROM kept"), "1");
 }
 
 INSTANTIATE_TEST_SUITE_P(modes, CommitTest, testing::Values("session", "transaction"),

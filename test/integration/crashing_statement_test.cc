@@ -2,6 +2,7 @@
 #include <array>
 #include <csignal>
 
+#include "test/support/lost_work.h"
 #include "test/support/node_fixture.h"
 #include "test/support/pending.h"
 #include "test/support/provoked_events.h"
@@ -16,10 +17,8 @@ class CrashingStatementTest : public NodeFixture {
 protected:
   void start_pool(Settings settings = {}) {
     provoke("@outage");
-    settings.insert({{"pool_mode", "transaction"},
-                     {"causal_reads", "session"},
-                     {"server_loss_action", "error"},
-                     {"num_init_children", "1"}});
+    settings.insert(
+        {{"pool_mode", "transaction"}, {"causal_reads", "session"}, {"num_init_children", "1"}});
     start(settings);
     Connection client = connect();
     ASSERT_TRUE(weir_->reaches_standby(client, "SELECT pg_sleep(0) FROM plain WHERE id = 1"));
@@ -68,8 +67,8 @@ TEST_F(CrashingStatementTest, a_read_is_repeated_once_and_not_on_the_primary) {
     const auto crashes = crash_all(report);
     EXPECT_EQ(crashes[0], 0);
     EXPECT_EQ(crashes[1] + crashes[2], 2);
-    EXPECT_EQ(report.answer().sqlstate, "40001");
-    client.must("ROLLBACK");
+    EXPECT_FALSE(report.answer().ok());
+    EXPECT_EQ(loss_at(client, "SELECT 1").substr(0, 6), "closed");
   }
 }
 
@@ -128,7 +127,8 @@ TEST_F(CrashingStatementTest, only_other_clients_start_again_after_a_crash_of_th
   expect_soon("it runs", [&] { return process_of(0, "bystander") != 0; });
   const Pending report(client, insert + "report FROM pg_sleep(3)");
   EXPECT_EQ(crash_all(report), (std::array{1, 0, 0}));
-  EXPECT_EQ(report.answer().sqlstate, "40001");
+  EXPECT_FALSE(report.answer().ok());
+  EXPECT_EQ(loss_at(client, "COMMIT").substr(0, 6), "closed");
   EXPECT_EQ(bystander.answer().tag, "INSERT 0 1");
   other.must("COMMIT");
   EXPECT_EQ(sql(0, kCount), "1");

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <future>
 #include <memory>
 
+#include "test/support/lost_work.h"
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
 #include "test/support/wait.h"
@@ -18,8 +20,7 @@ using msg::query;
 const char* const kRead = "SELECT v FROM plain WHERE id = 1";
 const Settings kQuick{{"health_check_period", "1"},      {"health_check_timeout", "2"},
                       {"health_check_max_retries", "0"}, {"connect_timeout", "2000"},
-                      {"query_wait_timeout", "3"},       {"statement_level_load_balance", "on"},
-                      {"server_loss_action", "error"}};
+                      {"query_wait_timeout", "3"},       {"statement_level_load_balance", "on"}};
 
 class DegradedTest : public ::testing::Test {
 protected:
@@ -272,36 +273,30 @@ TEST_F(DegradedTest, the_primary_ends_connections) {
     const std::string rows = client.value("SELECT count(*) FROM written /*NO LOAD BALANCE*/");
 
     // A write under way.
-    PQsendQuery(client.raw(), "INSERT INTO written(v) SELECT 'lost' FROM pg_sleep(60)");
-    PQflush(client.raw());
+    Connection writer(weir.conninfo());
+    auto write = std::async(std::launch::async, [&] {
+      return loss_at(writer, "INSERT INTO written(v) SELECT 'lost' FROM pg_sleep(60)");
+    });
     expect_soon("it runs", [&] {
       return super.value(
                  "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(60)%' AND pid <> pg_backend_pid()") !=
              "0";
     });
     end_all();
-    const ResultPtr lost(PQgetResult(client.raw()));
-    EXPECT_EQ(to_answer(lost.get()).sqlstate, "40003");
-    while (ResultPtr(PQgetResult(client.raw())) != nullptr) {
-    }
-    EXPECT_EQ(client.transaction(), 'I');
+    EXPECT_EQ(write.get(), kInDoubt);
 
-    // A silent transaction: it is told with its next word, and a COMMIT is not taken for one.
-    for (const char* word : {"COMMIT", "SELECT 1", "INSERT INTO written(v) VALUES ('lost')"}) {
-      client.must("BEGIN");
-      client.must("INSERT INTO written(v) VALUES ('lost')");
+    for (const std::string word :
+         {"COMMIT", "SELECT 1", "INSERT INTO written(v) VALUES ('lost')"}) {
+      Connection silent(weir.conninfo());
+      silent.must("BEGIN");
+      silent.must("INSERT INTO written(v) VALUES ('lost')");
       end_all();
       // A COMMIT that was sent before the end was heard of is in doubt.
-      const std::string told = client.exec(word).sqlstate;
-      EXPECT_TRUE(told == "40001" || (told == "40003" && std::string(word) == "COMMIT"))
+      const std::string told = loss_at(silent, word);
+      EXPECT_TRUE(told == kNoEffect || (told == kInDoubt && word == "COMMIT"))
           << word << " " << told;
-      if (std::string(word) != "COMMIT") {
-        EXPECT_EQ(client.transaction(), 'E');
-        EXPECT_EQ(client.exec("SELECT 1").sqlstate, "25P02");
-        client.must("ROLLBACK");
-      }
-      EXPECT_EQ(client.transaction(), 'I');
     }
+    // A client between transactions has lost nothing.
     EXPECT_EQ(client.value("SHOW work_mem"), "3MB");
     EXPECT_EQ(client.value("SELECT count(*) FROM written /*NO LOAD BALANCE*/"), rows);
 
@@ -489,7 +484,7 @@ TEST_F(DegradedTest, a_promoted_standby_becomes_the_primary) {
 TEST_F(DegradedTest, reads_need_no_primary) {
   for (const char* mode : {"'session'", "'transaction'"}) {
     Settings settings = kQuick;
-    settings.insert({{"auto_promote", "off"}, {"pool_mode", mode}});
+    settings.insert({{"auto_promote", "off"}, {"pool_mode", mode}, {"causal_reads", "global"}});
     Pgweir weir(cluster_, settings);
     Connection client(weir.conninfo());
     expect_soon("reads on a standby", [&] { return weir.node_of(client, kRead) > 0; });
@@ -497,11 +492,9 @@ TEST_F(DegradedTest, reads_need_no_primary) {
     client.must(kRead);
     cluster_.stop(0);
     expect_soon("it is known", [&] { return down(weir, 0); });
-    const Answer write = client.exec("INSERT INTO written(v) VALUES ('nowhere')");
-    EXPECT_EQ(write.sqlstate, "40001") << write.text();
-    EXPECT_EQ(client.exec(kRead).sqlstate, "25P02");
-    client.must("ROLLBACK");
-    EXPECT_EQ(client.value(kRead), "row 1");
+    EXPECT_FALSE(client.exec("INSERT INTO written(v) VALUES ('nowhere')").ok());
+    EXPECT_FALSE(client.ok());
+    EXPECT_EQ(Connection(weir.conninfo()).value(kRead), "row 1");
     settings["causal_reads"] = "session"; // global has to see a primary once
     Pgweir late(cluster_, settings);
     Connection another(late.conninfo());

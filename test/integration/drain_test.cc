@@ -1,4 +1,5 @@
 // DRAIN NODE, for a standby and for the primary.
+#include "test/support/lost_work.h"
 #include "test/support/node_fixture.h"
 #include "test/support/paths.h"
 #include "test/support/pending.h"
@@ -116,8 +117,7 @@ TEST_F(DrainTest, reads_and_logins_continue_while_the_primary_restarts) {
 }
 
 TEST_F(DrainTest, a_single_server_makes_writes_wait_up_to_their_limit) {
-  start({{"server_loss_action", "error"},
-         {"backend_hostname1", ""},
+  start({{"backend_hostname1", ""},
          {"backend_port1", ""},
          {"backend_weight1", ""},
          {"backend_hostname2", ""},
@@ -128,9 +128,10 @@ TEST_F(DrainTest, a_single_server_makes_writes_wait_up_to_their_limit) {
   Connection client(weir_->conninfo());
   client.must(kCount);
   must("DRAIN NODE 0");
-  EXPECT_EQ(client.exec(kCount).message, "query_wait_timeout: the primary is drained");
+  EXPECT_TRUE(is_closed_at(client, kCount, "query_wait_timeout: the primary is drained"))
+      << client.error();
   must("ATTACH NODE 0");
-  client.must(kCount);
+  Connection(weir_->conninfo()).must(kCount);
   EXPECT_EQ(console("DRAIN NODE 7").message, "there is no node 7");
 }
 

@@ -128,7 +128,7 @@ TEST_F(HostNamesTest, connections_follow_a_name_that_moves) {
 TEST_F(HostNamesTest, a_query_to_an_address_that_is_gone_fails) {
   primary_listens_on("127.0.0.1, 127.0.0.2, 127.0.0.3");
   names_->set_hosts("127.0.0.2 db0.test\n");
-  start({{"auto_promote", "off"}, {"server_loss_action", "error"}});
+  start({{"auto_promote", "off"}});
   Connection writer(weir_->conninfo());
   writer.must("BEGIN; INSERT INTO written (v) VALUES ('stranded')");
   PrivateNames::drop_packets("127.0.0.2");
@@ -137,7 +137,7 @@ TEST_F(HostNamesTest, a_query_to_an_address_that_is_gone_fails) {
   ASSERT_TRUE(expect_soon("an answer", [&] {
     return PQconsumeInput(writer.raw()) == 0 || PQisBusy(writer.raw()) == 0;
   }));
-  EXPECT_EQ(to_answer(ResultPtr(PQgetResult(writer.raw())).get()).sqlstate, "40001");
+  EXPECT_EQ(to_answer(ResultPtr(PQgetResult(writer.raw())).get()).sqlstate, "08006");
 }
 
 TEST_F(HostNamesTest, a_new_first_address_changes_nothing_and_all_must_fail) {

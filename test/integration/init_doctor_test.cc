@@ -153,7 +153,7 @@ TEST(DoctorTest, certificate_logins_get_advice_on_dns_names) {
     give_to_server_user(files.folder.path(name));
   Pgweir weir(Cluster::shared(),
               files.for_clients({{"auth_type", "cert"},
-                                 {"ssl_cert_match_dns_names", ""},
+                                 {"ssl_cert_match_dns_names", "on"},
                                  {"client_tls_sslmode", "verify-full"},
                                  {"client_tls_ca_file", files.quoted("ca.crt")}}),
               Pgweir::Unstarted{});

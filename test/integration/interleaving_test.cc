@@ -429,7 +429,7 @@ TEST_F(InterleavingTest, the_model_agrees_with_postgresql) {
 }
 
 TEST_F(InterleavingTest, session_pooling) {
-  run_through_pgweir({{"pool_mode", "session"}, {"server_loss_action", "error"}});
+  run_through_pgweir({{"pool_mode", "session"}});
 }
 
 TEST_F(InterleavingTest, transaction_pooling) {
@@ -439,7 +439,6 @@ TEST_F(InterleavingTest, transaction_pooling) {
 TEST_F(InterleavingTest, transaction_pooling_with_plan_unnamed) {
   run_through_pgweir({{"pool_mode", "transaction"},
                       {"plan_unnamed", "on"},
-                      {"server_loss_action", "error"},
                       {"num_init_children", "1"},
                       {"default_pool_size", "2"}});
 }

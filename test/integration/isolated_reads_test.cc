@@ -16,10 +16,9 @@ TEST(IsolatedReadsTest, standbys_serve_new_tables_even_without_weights) {
                     {"isolation_mode", "read_only"},
                     {"wd_etcd", "external"},
                     {"wd_etcd_endpoints", "'127.0.0.1:" + std::to_string(etcd.port()) + "'"},
-                    {"primary_weight", ""},
-                    {"backend_weight0", ""},
-                    {"backend_weight1", ""},
-                    {"backend_weight2", ""}};
+                    {"backend_weight0", "0"},
+                    {"backend_weight1", "0"},
+                    {"backend_weight2", "0"}};
   for (const std::string id : {"0", "1", "2"}) {
     settings["hostname" + id] = "'127.0.0.1'";
     settings["wd_port" + id] = std::to_string(reserve_port());
@@ -48,10 +47,8 @@ TEST(IsolatedReadsTest, standbys_serve_new_tables_even_without_weights) {
 
 TEST(IsolatedReadsTest, weights_that_are_all_zero_cause_a_notice) {
   const std::string notice = "every backend_weightN is 0";
-  Pgweir weir(Cluster::shared(), {{"primary_weight", ""},
-                                  {"backend_weight0", ""},
-                                  {"backend_weight1", ""},
-                                  {"backend_weight2", ""}});
+  Pgweir weir(Cluster::shared(),
+              {{"backend_weight0", "0"}, {"backend_weight1", "0"}, {"backend_weight2", "0"}});
   EXPECT_TRUE(weir.logged(notice));
   SpawnOptions check;
   check.argv = {weir.binary(), "--check-config", weir.config_file()};

@@ -1,8 +1,9 @@
-// A server says FATAL 57P01 and ends a connection, at every place around an answer: the client
-// keeps its own connection, and each thing that it has asked gets exactly one end.
+// A server says FATAL 57P01 and ends a connection, at every place around an answer: each
+// request gets exactly one end, and a client that has lost something is disconnected.
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,13 +49,12 @@ protected:
                 {"backend_port0", std::to_string(primary_.port())},
                 {"backend_port1", std::to_string(standby_.port())},
                 {"backend_weight2", "0"},
-                {"query_wait_timeout", "60"},
-                {"server_loss_action", "error"}}};
-  RawClient client_{weir_.port()};
+                {"query_wait_timeout", "60"}}};
+  std::optional<RawClient> client_{weir_.port()};
 
   void SetUp() override {
-    client_.login();
-    client_.ask(query(kInsert));
+    client_->login();
+    client_->ask(query(kInsert));
     read_on_standby(); // so it is known by then what the INSERT does
   }
   void TearDown() override {
@@ -63,22 +63,29 @@ protected:
 
   void read_on_standby() {
     expect_soon("a read on the standby", [&] {
-      client_.ask(query(kRead));
+      client_->ask(query(kRead));
       const std::vector<int> nodes = weir_.nodes_of(kRead);
       return !nodes.empty() && nodes.back() == 1;
     });
   }
-  // What was asked has one end, and so has what is asked next.
-  void expect_one_end(const std::vector<Message>& answer, const std::string& where) {
-    EXPECT_EQ(count(answer, 'Z'), 1) << where << ": " << outline(answer);
-    EXPECT_GE(count(answer, 'E') + count(answer, 'C'), 1) << where << ": " << outline(answer);
-    ASSERT_FALSE(client_.closed()) << where << ": " << outline(answer);
+  // The request ends with its result and ReadyForQuery, or with 08006 and a closed connection.
+  // True in the second case; the client has then logged in again.
+  bool is_disconnected(const std::vector<Message>& answer, const std::string& where) {
+    if (count(answer, 'E') == 0) {
+      EXPECT_EQ(count(answer, 'Z'), 1) << where << ": " << outline(answer);
+      EXPECT_EQ(count(answer, 'C'), 1) << where << ": " << outline(answer);
+      return false;
+    }
+    EXPECT_EQ(outline({answer.back()}), "E:08006") << where << ": " << outline(answer);
+    EXPECT_TRUE(client_->wait_closed()) << where;
+    client_.emplace(weir_.port()).login();
+    return true;
   }
   void expect_well(const std::string& where, bool block) {
     if (block) {
-      EXPECT_EQ(outline(client_.ask(query("ROLLBACK"))), "C:ROLLBACK Z:I") << where;
+      EXPECT_EQ(outline(client_->ask(query("ROLLBACK"))), "C:ROLLBACK Z:I") << where;
     }
-    EXPECT_EQ(outline(client_.ask(query("SHOW work_mem"))), "T D:4MB C:SHOW Z:I") << where;
+    EXPECT_EQ(outline(client_->ask(query("SHOW work_mem"))), "T D:4MB C:SHOW Z:I") << where;
   }
 };
 
@@ -94,30 +101,25 @@ TEST_P(LastWordTest, of_the_primary) {
                                   std::to_string(passing);
         read_on_standby();
         if (block) {
-          ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T") << where;
+          ASSERT_EQ(outline(client_->ask(query("BEGIN"))), "C:BEGIN Z:T") << where;
         }
         primary_.interrupt("INSERT 0 1", passing, last_word());
-        client_.send(asked(kInsert, extended));
+        client_->send(asked(kInsert, extended));
         expect_soon("the last word", [&] { return primary_.interrupted(); });
         messages = primary_.messages();
         standby_.end_all();
         expect_soon("its end is known", [&] { return shown(weir_, 1, "connections") == "0"; });
         primary_.hang_up();
-        const std::vector<Message> answer = client_.read_to_ready();
-        expect_one_end(answer, where);
-        const bool told = count(answer, 'E') == 1;
+        const std::vector<Message> answer = client_->read_to_ready();
+        const bool told = is_disconnected(answer, where);
         if (passing < messages || !block) {
           EXPECT_EQ(told, passing < messages) << where << ": " << outline(answer);
         }
-        // The transaction is lost: nobody shall take the next thing for a part of it. Where pgweir
-        // has opened it with the INSERT, a Sync of its own stands behind, and the client may hear
-        // of the loss at once.
-        if (block && passing == messages) {
-          EXPECT_EQ(outline(client_.ask(asked("SELECT 1", extended))),
-                    told ? "E:25P02 Z:E" : "E:40001 Z:E")
-              << where;
+        // The transaction is lost, so the next statement must not run.
+        if (block && !told) {
+          EXPECT_TRUE(is_disconnected(client_->read_to_ready(), where));
         }
-        expect_well(where, block);
+        expect_well(where, false);
       }
       EXPECT_GE(messages, 2U);
     }
@@ -134,21 +136,21 @@ TEST_P(LastWordTest, of_a_standby) {
                                   std::to_string(passing);
         read_on_standby();
         if (block) {
-          ASSERT_EQ(outline(client_.ask(query("BEGIN"))), "C:BEGIN Z:T") << where;
+          ASSERT_EQ(outline(client_->ask(query("BEGIN"))), "C:BEGIN Z:T") << where;
         }
         standby_.interrupt("row 1", passing, last_word());
-        client_.send(asked(kRead, extended));
+        client_->send(asked(kRead, extended));
         expect_soon("the last word", [&] { return standby_.interrupted(); });
         messages = standby_.messages();
         standby_.hang_up();
-        const std::vector<Message> answer = client_.read_to_ready();
-        expect_one_end(answer, where);
+        const std::vector<Message> answer = client_->read_to_ready();
+        const bool told = is_disconnected(answer, where);
         EXPECT_LE(count(answer, 'D'), 1) << where << ": " << outline(answer);
         // Where pgweir has opened the block with the read, a Sync of its own stands behind.
         if (passing == 0 || (passing == messages && (extended || !block))) {
           EXPECT_EQ(count(answer, 'E'), 0) << where << ": " << outline(answer);
         }
-        expect_well(where, block);
+        expect_well(where, block && !told);
       }
       EXPECT_GE(messages, 4U);
     }
@@ -186,8 +188,7 @@ TEST(LastWordOfBegin, is_not_heard) {
     const Pgweir weir(cluster, {{"pool_mode", mode},
                                 {"backend_port0", std::to_string(primary.port())},
                                 {"load_balance_mode", "off"},
-                                {"query_wait_timeout", "60"},
-                                {"server_loss_action", "error"}});
+                                {"query_wait_timeout", "60"}});
     RawClient client(weir.port());
     client.login();
     client.ask(query(kInsert));

@@ -241,7 +241,7 @@ TEST_F(LosslessFailoverTest, remote_apply_does_not_wait_for_a_standby_that_stops
 
 TEST_F(LosslessFailoverTest, a_canceled_wait_is_no_success_on_a_second_proxy) {
   start_mode("strict", "n1 n2");
-  const Pgweir second(cluster_, {{"admin_users", "'app'"}, {"server_loss_action", "error"}});
+  const Pgweir second(cluster_, {{"admin_users", "'app'"}});
   expect_soon("it has seen the list",
               [&] { return failover_status(second, "data_loss") == "none"; });
   cluster_.stop(1);

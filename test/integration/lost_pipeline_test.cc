@@ -1,9 +1,8 @@
 // Clients that send ahead, send a batch in parts or use savepoints while their server connection
-// ends. They get an error only where a server could have sent one, and are otherwise disconnected.
+// ends. They are disconnected unless they have lost nothing.
 #include <gtest/gtest.h>
 
 #include <chrono>
-#include <csignal>
 #include <optional>
 #include <string>
 #include <vector>
@@ -60,9 +59,7 @@ protected:
   }
 
   Pgweir weir_{Cluster::shared(),
-               {{"pool_mode", std::string("'") + GetParam() + "'"},
-                {"query_wait_timeout", "60"},
-                {"server_loss_action", "error"}}};
+               {{"pool_mode", std::string("'") + GetParam() + "'"}, {"query_wait_timeout", "60"}}};
   std::optional<RawClient> client_{weir_.port()};
   Connection super_{Cluster::shared().conninfo(0, "postgres", "postgres")};
 };
@@ -90,18 +87,16 @@ TEST_P(LostPipelineTest, a_pipeline_ends_its_connection) {
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
-TEST_P(LostPipelineTest, one_statement_gets_an_error) {
+TEST_P(LostPipelineTest, one_statement_ends_its_connection) {
   client_->send(parse("", kSleep) + describe('S', "") + flush());
   client_->read_to('n');
   client_->send(bind("", "") + execute("") + sync());
   end("pg_sleep(60)");
-  EXPECT_EQ(next(), "2 E:40003 Z:I");
+  expect_closed("is unknown");
   client_->ask(query("BEGIN; " + kInsert));
   client_->send(run(kSleep) + sync());
   end("pg_sleep(60)");
-  EXPECT_EQ(next(), "1 2 E:40001 Z:E");
-  EXPECT_EQ(outline(client_->ask(query(kInsert))), "E:25P02 Z:E");
-  EXPECT_EQ(outline(client_->ask(run("COMMIT") + sync())), "1 2 C:ROLLBACK Z:I");
+  expect_closed("had no effect");
   expect_well();
 }
 
@@ -123,17 +118,11 @@ TEST_P(LostPipelineTest, a_transaction_with_savepoints_ends_its_connection) {
   EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
-// What waits for the answers before it has not been sent yet.
-TEST_P(LostPipelineTest, what_was_not_sent_runs) {
-  client_->send(query("DEALLOCATE ALL; " + kSleep) +
-                query("INSERT INTO written(v) VALUES ('not lost')") + run("SELECT 'runs'") +
-                sync());
+TEST_P(LostPipelineTest, what_waited_behind_the_lost_request_does_not_run) {
+  client_->send(query("DEALLOCATE ALL; " + kSleep) + query(kInsert));
   end("pg_sleep(60)");
-  EXPECT_EQ(next(), "C:DEALLOCATE ALL E:40003 Z:I");
-  EXPECT_EQ(next(), "C:INSERT 0 1 Z:I");
-  EXPECT_EQ(next(), "1 2 D:runs C:SELECT 1 Z:I");
-  EXPECT_EQ(rows("not lost"), 1);
-  client_->ask(query("DELETE FROM written WHERE v = 'not lost'"));
+  expect_closed("is unknown");
+  EXPECT_EQ(rows("lost pipeline"), 0);
 }
 
 TEST_P(LostPipelineTest, an_answered_statement_without_its_sync_ends_its_connection) {
@@ -156,65 +145,12 @@ TEST_P(LostPipelineTest, a_client_that_has_only_prepared_notices_nothing) {
   EXPECT_EQ(outline(client_->ask(bind("", "kept") + execute("") + sync())), "2 C:INSERT 0 1 Z:I");
 }
 
-TEST_P(LostPipelineTest, a_transaction_that_has_only_prepared_since_ends_at_once) {
-  for (const auto& [last, replies] :
-       {std::pair{"ROLLBACK", "C:ROLLBACK Z:I"}, {"COMMIT", "E:40001 Z:I"}}) {
-    const std::string insert = std::string("INSERT INTO written(v) VALUES ('lost ") + last + "')";
-    client_->ask(query("BEGIN; " + insert));
-    client_->send(parse(last, "SELECT 1") + flush());
-    client_->read_to('1');
-    const std::size_t logged = weir_.log_size();
-    end(insert, false);
-    expect_soon("pgweir knows",
-                [&] { return weir_.log().find("was lost", logged) != std::string::npos; });
-    EXPECT_EQ(outline(client_->ask(query(last))), replies);
-    EXPECT_EQ(outline(client_->ask(bind("", last) + execute("") + sync())), "2 D:1 C:SELECT 1 Z:I");
-  }
-}
-
-// A block that has only read yet is on a standby. What ends on the primary meanwhile, or just when
-// the block moves there, is none of its.
-TEST_P(LostPipelineTest, a_block_moves_to_a_new_connection) {
-  Pgweir weir(Cluster::shared(), {{"pool_mode", std::string("'") + GetParam() + "'"},
-                                  {"num_init_children", "1"},
-                                  {"transaction_routing", "move"},
-                                  {"query_wait_timeout", "60"},
-                                  {"server_loss_action", "error"}});
-  const std::vector<pid_t> children = weir.processes_named("child");
-  ASSERT_EQ(children.size(), 1U);
-  Connection client(weir.conninfo());
-  const std::string read = "SELECT v FROM plain WHERE id = 1";
-  const std::string row = std::string("lost idle ") + GetParam(); // both modes are tried at once
-  const std::string insert = "INSERT INTO written(v) VALUES ('" + row + "')";
-  ASSERT_TRUE(weir.reaches_standby(client, read));
-  const auto end_primarys = [&] {
-    const std::string who = " FROM pg_stat_activity WHERE pid = " +
-                            std::to_string(weir.statements(row).back().backend_pid);
-    super_.must("SELECT pg_terminate_backend(pid)" + who);
-    expect_soon("it is gone", [&] { return super_.value("SELECT count(*)" + who) == "0"; });
-  };
-  for (const bool meanwhile : {true, false, true, false}) {
-    client.must(insert);
-    expect_soon("a block on a standby", [&] { // what the INSERT does is looked up
-      client.must("BEGIN");
-      if (weir.node_of(client, read) > 0) return true;
-      client.must("ROLLBACK");
-      return false;
-    });
-    if (meanwhile) end_primarys();
-    ::kill(children.front(), SIGSTOP);
-    ASSERT_EQ(PQsendQuery(client.raw(), insert.c_str()), 1);
-    PQflush(client.raw());
-    if (!meanwhile) end_primarys();
-    ::kill(children.front(), SIGCONT);
-    const ResultPtr result(PQgetResult(client.raw()));
-    EXPECT_EQ(to_answer(result.get()).tag, "INSERT 0 1") << to_answer(result.get()).text();
-    while (ResultPtr(PQgetResult(client.raw())) != nullptr) {
-    }
-    ASSERT_TRUE(client.ok()) << client.error();
-    client.must("ROLLBACK");
-  }
-  EXPECT_EQ(rows(row), 4);
+TEST_P(LostPipelineTest, a_transaction_that_has_only_prepared_since_ends_its_connection) {
+  client_->ask(query("BEGIN; " + kInsert));
+  client_->send(parse("later", "SELECT 1") + flush());
+  client_->read_to('1');
+  end(kInsert, false);
+  expect_closed("was aborted");
 }
 
 INSTANTIATE_TEST_SUITE_P(modes, LostPipelineTest, testing::Values("session", "transaction"),

@@ -27,20 +27,18 @@ protected:
   }
 
   const Cluster& cluster_ = Cluster::shared();
-  Pgweir weir_{
-      cluster_,
-      {{"pool_mode", GetParam()}, {"server_loss_action", "error"}, {"num_init_children", "1"}}};
+  Pgweir weir_{cluster_, {{"pool_mode", GetParam()}, {"num_init_children", "1"}}};
   Connection client_{weir_.conninfo()};
 };
 
 TEST_P(LostStateTest, nothing_revives_a_lost_block) {
-  for (const char* attempt : {"SELECT 1", "COMMIT; SELECT 1", "ROLLBACK AND CHAIN; SELECT 1"}) {
-    lose_block("INSERT INTO written(v) VALUES ('half')");
-    for (int i = 0; i < 2; ++i) {
-      EXPECT_FALSE(client_.exec(attempt).ok()) << attempt;
-      EXPECT_EQ(PQtransactionStatus(client_.raw()), PQTRANS_INERROR) << attempt;
-    }
-    client_.must("ROLLBACK");
+  for (const char* attempt :
+       {"SELECT 1", "COMMIT; SELECT 1", "COMMIT AND CHAIN", "ROLLBACK AND CHAIN; SELECT 1"}) {
+    Connection client(weir_.conninfo());
+    client.must("BEGIN; INSERT INTO written(v) VALUES ('half')");
+    end_backend(client.value("SELECT pg_backend_pid()"));
+    EXPECT_FALSE(client.exec(attempt).ok()) << attempt;
+    EXPECT_FALSE(client.ok()) << attempt;
   }
 }
 
@@ -51,16 +49,9 @@ TEST_P(LostStateTest, a_lost_savepoint_ends_the_session) {
   EXPECT_FALSE(client_.ok());
 }
 
-TEST_P(LostStateTest, a_chain_that_fails_is_a_failed_block) {
-  lose_block("INSERT INTO written(v) VALUES ('half')");
-  EXPECT_FALSE(client_.exec("COMMIT AND CHAIN").ok());
-  EXPECT_EQ(client_.exec("SELECT 1").sqlstate, "25P02");
-}
-
-TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_has_failed) {
+TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_ends_the_session) {
   Meddler standby(cluster_.port(1));
   const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
-                               {"server_loss_action", "error"},
                                {"backend_port1", std::to_string(standby.port())},
                                {"backend_weight2", "0"}});
   RawClient client(weir.port());
@@ -69,17 +60,8 @@ TEST_P(LostStateTest, a_block_that_began_with_the_lost_read_has_failed) {
   client.send(query("BEGIN; SELECT 'in a block'"));
   EXPECT_EQ(outline(client.read_to('C')), "C:BEGIN");
   standby.hang_up();
-  EXPECT_EQ(outline(client.read_to_ready()), "E:40001 Z:E");
-  EXPECT_EQ(outline(client.ask(query("SELECT 1"))), "E:25P02 Z:E");
-}
-
-TEST_P(LostStateTest, code_of_a_lost_block_costs_no_connection) {
-  for (const char* work : {"INSERT INTO state_triggered VALUES ('lost')",
-                           "DO $$BEGIN SET work_mem = '3MB'; END$$", "CREATE TEMP TABLE lost ()"}) {
-    lose_block(work);
-    EXPECT_EQ(client_.exec("SELECT 1").sqlstate, "40001") << work;
-    client_.must("ROLLBACK");
-  }
+  EXPECT_EQ(outline(client.read_to_ready()), "E:08006");
+  EXPECT_TRUE(client.wait_closed());
 }
 
 TEST_P(LostStateTest, what_a_new_function_has_set_is_not_lost_silently) {
@@ -101,7 +83,6 @@ TEST_P(LostStateTest, what_sql_has_prepared_is_there_again) {
 TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
   Meddler standby(cluster_.port(1));
   const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
-                               {"server_loss_action", "error"},
                                {"backend_port1", std::to_string(standby.port())},
                                {"backend_weight2", "0"}});
   RawClient client(weir.port());
@@ -110,13 +91,12 @@ TEST_P(LostStateTest, half_a_row_goes_to_nobody) {
   client.send(query("VALUES ('first row'), ('second')"));
   EXPECT_EQ(outline(client.read_to('D')), "T D:first row");
   standby.hang_up();
-  EXPECT_EQ(outline(client.read_to_ready()), "E:40001 Z:I");
+  EXPECT_EQ(outline(client.read_to_ready()), "E:08006");
 }
 
 TEST_P(LostStateTest, a_read_that_was_drawn_for_the_primary_runs_again) {
   Meddler primary(cluster_.port(0));
   const Pgweir weir(cluster_, {{"pool_mode", GetParam()},
-                               {"server_loss_action", "error"},
                                {"backend_port0", std::to_string(primary.port())},
                                {"primary_weight", "1"},
                                {"backend_weight1", "0"},

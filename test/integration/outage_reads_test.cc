@@ -2,6 +2,7 @@
 #include <future>
 
 #include "test/support/lagging_reads.h"
+#include "test/support/lost_work.h"
 
 namespace weir::test {
 namespace {
@@ -26,7 +27,6 @@ protected:
   }
   static Settings impatient(Settings more = {}) {
     more["query_wait_timeout"] = "1";
-    more["server_loss_action"] = "error";
     return more;
   }
 };
@@ -106,26 +106,30 @@ TEST_F(OutageReadsTest, without_proof_only_a_setting_ends_the_wait) {
   Connection ahead(cluster_.conninfo(2));
   expect_soon("node 2 has it", [&] { return ahead.value(kRead) == value; });
   cluster_.kill_hard(0);
-  expect_soon("the wait ends in an error", [&] { return client.exec(kRead).sqlstate == "57P03"; });
+  expect_soon("the wait ends in an error that names the setting", [&] {
+    Connection waiter(weir.conninfo());
+    return is_closed_at(waiter, kRead, "causal_reads_outage_timeout");
+  });
   client.must("PGPOOL SET causal_reads_outage_timeout = 100");
   for (int i = 0; i < 10; ++i) EXPECT_EQ(client.value(kRead), value);
 }
 
 TEST_F(OutageReadsTest, a_client_that_read_on_the_primary_continues_on_a_complete_standby) {
-  Pgweir weir(cluster_, with("session", impatient()));
+  Pgweir weir(cluster_, with("session", {{"query_wait_timeout", "20"}}));
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   const PausedReplay second(cluster_, {2});
+  std::future<std::string> read;
   std::string value;
   {
     const PausedReplay first(cluster_, {1});
     value = increment();
     EXPECT_EQ(client.value(std::string("/*pgweir: primary*/ ") + kRead), value);
     cluster_.stop(0);
-    expect_soon("no older value", [&] { return client.exec(kRead).sqlstate == "57P03"; });
+    read = std::async([&] { return client.value(kRead); });
+    EXPECT_EQ(read.wait_for(std::chrono::milliseconds(300)), std::future_status::timeout);
   }
-  expect_soon("a standby", [&] { return client.exec(kRead).ok(); });
-  EXPECT_EQ(client.value(kRead), value);
+  EXPECT_EQ(read.get(), value);
 }
 
 } // namespace

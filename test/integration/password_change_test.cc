@@ -53,7 +53,7 @@ TEST_F(PasswordChangeTest, with_md5_hashes) {
   admin.must("SET password_encryption = 'md5'");
   change_password("first");
   server_method("md5");
-  start(with_auth_query({{"auth_type", "md5"}, {"server_loss_action", "error"}}), {});
+  start(with_auth_query({{"auth_type", "md5"}}), {});
   expect_recovery("second");
 }
 

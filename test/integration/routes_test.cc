@@ -2,6 +2,7 @@
 #include <future>
 #include <set>
 
+#include "test/support/lost_work.h"
 #include "test/support/node_fixture.h"
 #include "test/support/paths.h"
 #include "test/support/pending.h"
@@ -17,10 +18,8 @@ const char* const kApp = "[users]\napp";
 class RoutesTest : public NodeFixture, public testing::WithParamInterface<const char*> {
 protected:
   void start_routes(Settings settings = {}) {
-    settings.insert({{"pool_mode", GetParam()},
-                     {"standby_port", standby_port_},
-                     {"causal_reads", "global"},
-                     {"server_loss_action", "error"}});
+    settings.insert(
+        {{"pool_mode", GetParam()}, {"standby_port", standby_port_}, {"causal_reads", "global"}});
     start(settings);
   }
   Connection reader(const std::string& more = {}) const {
@@ -212,16 +211,15 @@ TEST_P(RoutesTest, a_standby_client_waits_for_what_it_must_see) {
   for (const int node : {1, 2}) pause_replay(node);
   ASSERT_TRUE(insert());
   auto counted = std::async(std::launch::async, [&] { return client.value(kCount); });
-  EXPECT_EQ(impatient.exec(kCount).message, "query_wait_timeout: the standby has not caught up");
+  const std::string lags = "query_wait_timeout: the standby has not caught up";
+  EXPECT_TRUE(is_closed_at(impatient, kCount, lags)) << impatient.error();
   for (Connection* in_transaction : {&has_snapshot, &has_failed})
-    EXPECT_EQ(in_transaction->exec(std::string("ROLLBACK; ") + kCount).sqlstate, "57P03");
-  impatient.must("PGPOOL SET causal_reads = off");
-  EXPECT_EQ(impatient.value(kCount), "0");
-  EXPECT_EQ(
-      impatient
-          .exec("SET pgweir.min_lsn = '" + sql(0, "SELECT pg_current_wal_lsn()") + "'; " + kCount)
-          .sqlstate,
-      "57P03");
+    EXPECT_TRUE(is_closed_at(*in_transaction, std::string("ROLLBACK; ") + kCount, lags));
+  Connection lax = reader("user=postgres");
+  lax.must("PGPOOL SET causal_reads = off");
+  EXPECT_EQ(lax.value(kCount), "0");
+  const std::string position = sql(0, "SELECT pg_current_wal_lsn()");
+  EXPECT_TRUE(is_closed_at(lax, "SET pgweir.min_lsn = '" + position + "'; " + kCount, lags));
   for (const int node : {1, 2}) sql(node, "SELECT pg_wal_replay_resume()");
   EXPECT_EQ(counted.get(), "1");
   client.must("COMMIT");
@@ -245,15 +243,16 @@ TEST_P(RoutesTest, only_standby_fallback_leads_to_the_primary) {
   expect_soon("a refusal", [&] {
     return reader().error().find("no standby is available") != std::string::npos;
   });
-  EXPECT_EQ(client.exec(kRead).sqlstate, "57P03");
+  EXPECT_TRUE(is_closed_at(client, kRead, "no standby is available")) << client.error();
   const Connection flexible =
       reader("target_session_attrs=prefer-standby host=127.0.0.1,127.0.0.1 port=" + standby_port_ +
              "," + std::to_string(weir_->port()));
   EXPECT_TRUE(flexible.ok()) << flexible.error();
   reload_with("standby_fallback", "on");
-  EXPECT_EQ(node_of(client), 0);
+  Connection fallen_back = reader();
+  EXPECT_EQ(node_of(fallen_back), 0);
   cluster_.start(1);
-  expect_soon("its return", [&] { return node_of(client) == 1; });
+  expect_soon("its return", [&] { return node_of(fallen_back) == 1; });
 }
 
 TEST_P(RoutesTest, a_promotion_never_lets_a_standby_client_write) {
@@ -273,7 +272,7 @@ TEST_P(RoutesTest, a_promotion_never_lets_a_standby_client_write) {
   ASSERT_TRUE(answer.ok()) << answer.text();
   EXPECT_EQ(outcomes, std::set<std::string>{"25006"});
   EXPECT_EQ(node_of(busy), 2);
-  EXPECT_EQ(open.exec(kRead).sqlstate, "40001");
+  EXPECT_EQ(loss_at(open, kRead), kNoEffect);
   pinned.exec(kRead);
   EXPECT_FALSE(pinned.ok());
   EXPECT_EQ(sql(1, kCount), "0");

@@ -87,11 +87,9 @@ TEST_F(RoutingTest, table_of_statements) {
 }
 
 TEST_F(RoutingTest, transactions_of_other_kinds_belong_to_the_primary) {
-  weir_.set("transaction_routing", "move"); // split treats READ WRITE like a plain BEGIN
-  weir_.reload();
   for (const char* begin :
-       {"BEGIN READ WRITE", "BEGIN ISOLATION LEVEL REPEATABLE READ",
-        "BEGIN ISOLATION LEVEL SERIALIZABLE", "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY"}) {
+       {"BEGIN ISOLATION LEVEL REPEATABLE READ", "BEGIN ISOLATION LEVEL SERIALIZABLE",
+        "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY"}) {
     SCOPED_TRACE(begin);
     client_.must(begin);
     EXPECT_EQ(client_.transaction(), 'T');

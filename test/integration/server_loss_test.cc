@@ -1,6 +1,7 @@
 // A lost server costs an application no more than on a direct connection.
 #include <future>
 
+#include "test/support/lost_work.h"
 #include "test/support/node_fixture.h"
 #include "test/support/raw_client.h"
 
@@ -13,18 +14,13 @@ const char* const kWrite = "INSERT INTO written(v) VALUES ('counted')";
 class ServerLossTest : public NodeFixture, public testing::WithParamInterface<const char*> {
 protected:
   void start_pool(Settings settings = {}) {
-    settings.insert({{"pool_mode", GetParam()},
-                     {"auto_promote", "off"},
-                     {"causal_reads", "off"},
-                     {"server_loss_action", "error"}});
+    settings.insert({{"pool_mode", GetParam()}, {"auto_promote", "off"}, {"causal_reads", "off"}});
     start(settings);
     Connection client = connect();
     ASSERT_TRUE(weir_->reaches_standby(client, kCount));
     ASSERT_TRUE(weir_->reaches_standby(client, kRead));
   }
-  Connection connect(const std::string& user = "app") const {
-    return Connection(weir_->conninfo(user));
-  }
+  Connection connect() const { return Connection(weir_->conninfo()); }
   // Each client writes, and `fault` strikes while all of them wait for a lock.
   std::vector<Answer> write_through(const std::vector<Connection*>& clients,
                                     const std::function<void()>& fault) const {
@@ -77,9 +73,9 @@ TEST_P(ServerLossTest, only_the_first_statement_of_a_transaction_is_repeated) {
       write_through({&first, &serializable, &second, &autocommit, &has_set}, [&] { crash(); });
   EXPECT_EQ(answers[0].tag, "INSERT 0 1") << answers[0].text();
   EXPECT_EQ(answers[1].tag, "INSERT 0 1") << answers[1].text();
-  EXPECT_EQ(answers[2].sqlstate, "40001");
-  EXPECT_EQ(answers[3].sqlstate, "40003");
-  EXPECT_EQ(answers[4].sqlstate, "40001");
+  EXPECT_EQ(loss_of(second), kNoEffect);
+  EXPECT_EQ(loss_of(autocommit), kInDoubt);
+  EXPECT_EQ(loss_of(has_set), kNoEffect);
   EXPECT_EQ(serializable.value(
                 "SELECT current_setting('transaction_isolation') || current_setting('work_mem')"),
             "serializable7MB");
@@ -99,7 +95,8 @@ TEST_P(ServerLossTest, a_statement_with_an_effect_outside_is_not_repeated) {
   client.must(kWrite);
   ASSERT_TRUE(weir_->reaches_standby(client, kRead));
   client.must("BEGIN");
-  EXPECT_EQ(write_through({&client}, [&] { crash(); }).at(0).sqlstate, "40001");
+  write_through({&client}, [&] { crash(); });
+  EXPECT_EQ(loss_of(client), kNoEffect);
 }
 
 TEST_P(ServerLossTest, a_write_that_may_reach_a_foreign_table_is_not_repeated) {
@@ -113,13 +110,13 @@ TEST_P(ServerLossTest, a_write_that_may_reach_a_foreign_table_is_not_repeated) {
   client.must(kWrite);
   ASSERT_TRUE(weir_->reaches_standby(client, kRead));
   client.must("BEGIN");
-  EXPECT_EQ(write_through({&client}, [&] { crash(); }).at(0).sqlstate, "40001");
+  write_through({&client}, [&] { crash(); });
+  EXPECT_EQ(loss_of(client), kNoEffect);
 }
 
 // An unknown relation could list prepared statements, so pgweir first closes those of others.
 TEST_P(ServerLossTest, a_query_behind_messages_of_pgweir_is_answered) {
   start({{"pool_mode", GetParam()},
-         {"server_loss_action", "error"},
          {"load_balance_mode", "off"},
          {"num_init_children", "1"},
          {"default_pool_size", "1"}});
@@ -137,8 +134,8 @@ TEST_P(ServerLossTest, a_query_behind_messages_of_pgweir_is_answered) {
   expect_soon("it is sent", [&] { return weir_->logged("TABLE missing"); });
   sql(0, "SELECT pg_terminate_backend(" + pid + ")");
   ::kill(std::stoi(pid), SIGCONT);
-  EXPECT_EQ(outline(client.read_to_ready()), "E:40001 Z:E");
-  EXPECT_EQ(outline(client.ask(msg::query("ROLLBACK"))), "C:ROLLBACK Z:I");
+  EXPECT_EQ(outline(client.read_to_ready()), "E:08006");
+  EXPECT_TRUE(client.wait_closed());
 }
 
 TEST_P(ServerLossTest, a_begin_in_the_same_request_is_repeated_too) {
@@ -164,15 +161,6 @@ TEST_P(ServerLossTest, a_begin_in_the_same_request_is_repeated_too) {
   EXPECT_EQ(sql(0, kCount), "2");
 }
 
-TEST_P(ServerLossTest, a_client_that_only_releases_locks_stays_connected) {
-  start_pool();
-  Connection client = connect();
-  client.must("BEGIN; SELECT pg_advisory_unlock_all()");
-  crash();
-  EXPECT_EQ(client.exec("COMMIT").sqlstate.substr(0, 2), "40");
-  client.must(kRead);
-}
-
 TEST_P(ServerLossTest, a_terminated_first_statement_is_not_repeated) {
   start_pool();
   Connection client = connect();
@@ -180,25 +168,23 @@ TEST_P(ServerLossTest, a_terminated_first_statement_is_not_repeated) {
   const auto terminate = [&] {
     sql(0, "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE NOT granted");
   };
-  EXPECT_EQ(write_through({&client}, terminate)[0].sqlstate, "40001");
-  EXPECT_EQ(client.exec("COMMIT").tag, "ROLLBACK");
+  EXPECT_FALSE(write_through({&client}, terminate)[0].ok());
+  EXPECT_FALSE(client.ok());
+  EXPECT_EQ(sql(0, kCount), "0");
 }
 
-TEST_P(ServerLossTest, disconnect_closes_the_clients_that_would_get_an_error) {
-  start_pool(
-      {{"server_loss_action", "disconnect"}, {"[users]\npostgres", "server_loss_action=error"}});
+TEST_P(ServerLossTest, only_clients_that_have_lost_work_are_disconnected) {
+  start_pool();
   Connection idle = connect();
   Connection in_transaction = connect();
   Connection has_read = connect();
   Connection autocommit = connect();
-  Connection other_user = connect("postgres");
   idle.must(kWrite);
   has_read.must("BEGIN");
   EXPECT_GT(weir_->node_of(has_read, kRead), 0);
   in_transaction.must("BEGIN; UPDATE plain SET v = v WHERE id = 1");
-  EXPECT_EQ(write_through({&autocommit, &other_user}, [&] { crash(); })[1].sqlstate, "40003");
-  EXPECT_FALSE(autocommit.ok());
-  EXPECT_TRUE(other_user.ok());
+  write_through({&autocommit}, [&] { crash(); });
+  EXPECT_EQ(loss_of(autocommit), kInDoubt);
   for (Connection* client : {&in_transaction, &has_read}) {
     EXPECT_FALSE(client->exec(kWrite).ok());
     EXPECT_FALSE(client->ok());

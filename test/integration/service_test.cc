@@ -248,7 +248,7 @@ TEST_F(ServiceTest, sessions_leave_descriptors_for_each_node) {
                     {{"num_init_children", "1"},
                      {"max_client_conn", "23"},
                      {"pool_mode", "session"},
-                     {"default_pool_size", ""}},
+                     {"default_pool_size", "0"}},
                     Pgweir::Unstarted{});
   ChildProcess process = start_with_open_files(weir, 100);
   ASSERT_TRUE(wait_until([&] { return weir.logged("is the primary"); }));

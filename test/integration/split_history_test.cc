@@ -22,23 +22,23 @@ constexpr const char* kLevels[] = {"", " ISOLATION LEVEL REPEATABLE READ",
 
 class SplitHistoryTest : public NodeFixture {
 protected:
-  void start_clients(const std::string& routing) {
+  void start_clients() {
     Connection(cluster_.conninfo(0)).must(kObjects);
     cluster_.wait_replayed();
     start({{"pool_mode", "transaction"},
-           {"transaction_routing", routing},
-           {"causal_reads", "global"},
            {"causal_reads_timeout", "1s"},
            {"predict_writes", "off"},
-           {"server_loss_action", "error"},
            {"auto_promote", "on"}});
     for (unsigned seed = 1; seed <= 4; ++seed)
       clients_.emplace_back([this, seed](const std::stop_token& stop) {
-        Connection client(weir_->conninfo());
         std::mt19937 random(seed);
-        while (!stop.stop_requested() && client.ok() && !HasFailure())
-          run_transaction(client, random);
-        EXPECT_TRUE(client.ok()) << client.error();
+        while (!stop.stop_requested() && !HasFailure()) {
+          Connection client(weir_->conninfo());
+          ASSERT_TRUE(client.ok()) << client.error();
+          while (!stop.stop_requested() && client.ok() && !HasFailure())
+            run_transaction(client, random);
+          if (!client.ok()) ++disconnections_;
+        }
       });
   }
   // Under READ COMMITTED only the relative update is safe. The other levels write what they read.
@@ -63,7 +63,7 @@ protected:
     answers.push_back(client.exec("COMMIT"));
     const auto failure = std::ranges::find_if_not(answers, &Answer::ok);
     if (failure == answers.end()) return void(++commits_);
-    EXPECT_TRUE(failure->sqlstate == "40001" || failure->sqlstate == "40003") << failure->text();
+    EXPECT_TRUE(failure->sqlstate == "40001" || !client.ok()) << failure->text();
     if (!has_snapshot) ++weak_failures_;
   }
   void await_commits() {
@@ -90,13 +90,14 @@ protected:
   }
 
   std::atomic<int> commits_ = 0;
+  std::atomic<int> disconnections_ = 0;
   std::atomic<int> weak_failures_ = 0;  // of READ COMMITTED transactions
   std::atomic<int> missed_commits_ = 0; // an UPDATE found an older value than its SELECT
   std::vector<std::jthread> clients_;
 };
 
 TEST_F(SplitHistoryTest, holds_through_a_switchover) {
-  start_clients("split");
+  start_clients();
   await_commits();
   EXPECT_EQ(weak_failures_, 0);
   const Answer switched = console("SWITCHOVER TO 1 TIMEOUT 60");
@@ -104,22 +105,17 @@ TEST_F(SplitHistoryTest, holds_through_a_switchover) {
   await_commits();
   expect_one_server(1);
   EXPECT_EQ(weak_failures_, 0);
+  EXPECT_EQ(disconnections_, 0);
   EXPECT_EQ(missed_commits_, 0);
   EXPECT_EQ(sql(1, "SELECT count(*) FROM receipt"), std::to_string(commits_));
 }
 
 TEST_F(SplitHistoryTest, holds_through_a_failover) {
-  start_clients("split");
+  start_clients();
   await_commits();
   cluster_.kill_hard(0);
   await_commits();
   expect_one_server(sql(1, "SELECT pg_is_in_recovery()") == "f" ? 1 : 2);
-}
-
-TEST_F(SplitHistoryTest, does_not_hold_with_the_move) {
-  start_clients("move");
-  await_commits();
-  expect_soon("a clock that follows the read", [&] { return late_clocks(0) != "0"; });
 }
 
 } // namespace

@@ -70,12 +70,6 @@ TEST_F(SplitTransactionTest, now_precedes_the_reads) {
   client.must(std::string("COMMIT; BEGIN; ") + kRead);
   EXPECT_TRUE(now_precedes_the_read(client));
   client.must("COMMIT");
-
-  client.must("PGPOOL SET transaction_routing = move");
-  EXPECT_GT(begin_and_read(client), 0);
-  EXPECT_EQ(open_on_primary(), "0");
-  EXPECT_FALSE(now_precedes_the_read(client));
-  client.must("COMMIT");
 }
 
 TEST_F(SplitTransactionTest, a_write_finds_the_row_that_was_read) {
@@ -528,9 +522,7 @@ INSTANTIATE_TEST_SUITE_P(Timeouts, AbandonedReaderTest,
                          [](const auto& one) { return std::string("outage_") + one.param.first; });
 
 TEST_P(AbandonedReaderTest, it_survives_a_switchover_and_cannot_make_it_fail) {
-  start_pool({{"backend_weight1", "0"},
-              {"transaction_outage_timeout", GetParam().first},
-              {"server_loss_action", "error"}});
+  start_pool({{"backend_weight1", "0"}, {"transaction_outage_timeout", GetParam().first}});
   Connection reader = connect();
   Connection writer = connect();
   EXPECT_EQ(begin_and_read(reader), 2);
@@ -539,11 +531,12 @@ TEST_P(AbandonedReaderTest, it_survives_a_switchover_and_cannot_make_it_fail) {
   ASSERT_TRUE(switched.ok()) << switched.text();
   EXPECT_EQ(reader.value(kRead), "5");
   EXPECT_EQ(reader.exec("COMMIT").tag, "COMMIT");
-  EXPECT_EQ(writer.exec(kWrite).sqlstate, "40001");
-  writer.must("ROLLBACK");
-  begin_and_read(writer);
-  writer.must(kWrite);
-  EXPECT_EQ(writer.exec("COMMIT").tag, "COMMIT");
+  EXPECT_FALSE(writer.exec(kWrite).ok());
+  EXPECT_FALSE(writer.ok());
+  Connection again = connect();
+  begin_and_read(again);
+  again.must(kWrite);
+  EXPECT_EQ(again.exec("COMMIT").tag, "COMMIT");
 }
 
 class LongOutageTest : public SplitTransactionTest,
@@ -556,8 +549,7 @@ TEST_P(LongOutageTest, it_reads_without_a_primary_and_cannot_write_later) {
   start_pool({{"causal_reads", "session"},
               {"causal_reads_outage_timeout", "0"},
               {"auto_failback", "on"},
-              {GetParam(), "2s"},
-              {"server_loss_action", "error"}});
+              {GetParam(), "2s"}});
   Connection before = connect();
   Connection during = connect();
   EXPECT_GT(begin_and_read(before), 0);
@@ -567,8 +559,8 @@ TEST_P(LongOutageTest, it_reads_without_a_primary_and_cannot_write_later) {
   EXPECT_GT(begin_and_read(during), 0);
   cluster_.promote(1);
   expect_soon("a new primary", [&] { return insert(); });
-  EXPECT_EQ(during.exec(kWrite).sqlstate, "40001");
-  during.must("ROLLBACK");
+  EXPECT_FALSE(during.exec(kWrite).ok());
+  EXPECT_FALSE(during.ok());
 }
 
 } // namespace

@@ -70,7 +70,6 @@ protected:
                {{"pool_mode", GetParam()},
                 {"causal_reads", "global"},
                 {"causal_reads_timeout", "500"},
-                {"server_loss_action", "error"},
                 {"load_balance_repeatable_read", "on"}}};
   Connection client_{weir_.conninfo()};
   Connection direct_{cluster_.conninfo(0)};
@@ -191,20 +190,21 @@ TEST_P(StandbyTiesTest, a_read_beside_a_cursor_sees_newer_writes) {
   EXPECT_EQ(client_.exec("COMMIT").tag, "ROLLBACK");
 }
 
-TEST_P(StandbyTiesTest, a_lost_standby_is_a_serialization_failure) {
+TEST_P(StandbyTiesTest, a_lost_standby_closes_the_connection) {
   const std::string declare = "DECLARE c CURSOR FOR " + kIds;
   for (const std::vector<std::string>& statements :
        std::vector<std::vector<std::string>>{{"BEGIN READ ONLY", declare, "FETCH c"},
                                              {"BEGIN READ ONLY", declare, "NOTIFY ties", "FETCH c"},
                                              {"BEGIN READ ONLY", "SELECT now()", "SELECT now()"},
                                              {kRepeatable, kIds, kIds}}) {
+    Connection client(weir_.conninfo());
+    ASSERT_TRUE(weir_.reaches_standby(client, kIds));
     for (const std::string& sql : std::span(statements).first(statements.size() - 1))
-      client_.must(sql);
+      client.must(sql);
     ASSERT_EQ(on_open_standbys("count(pg_terminate_backend(pid))"), 1) << statements[1];
-    EXPECT_EQ(client_.exec(statements.back()).sqlstate, "40001") << statements[1];
-    client_.must("ROLLBACK");
+    EXPECT_FALSE(client.exec(statements.back()).ok()) << statements[1];
+    EXPECT_FALSE(client.ok()) << statements[1];
     expect_soon("it is gone", [&] { return on_open_standbys() == 0; });
-    ASSERT_TRUE(weir_.reaches_standby(client_, kIds));
   }
 }
 

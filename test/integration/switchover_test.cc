@@ -196,8 +196,8 @@ TEST_P(SwitchoverTest, nobody_is_detached_meanwhile) {
 }
 
 // Its server goes on calling the transaction read-only, since it began on a standby.
-TEST_P(SwitchoverTest, a_block_that_has_read_on_the_new_primary_can_write) {
-  start({{"log_per_node_statement", "on"}, {"transaction_routing", "move"}});
+TEST_P(SwitchoverTest, a_read_only_transaction_on_the_new_primary_stays_read_only) {
+  start({{"log_per_node_statement", "on"}});
   const std::string read = "/*pgweir: node=1*/ SELECT count(*) FROM moved";
   const auto begin_there = [&](Connection& client, const std::string& begin) {
     expect_soon("a block on node 1", [&] { // what it reads is looked up
@@ -207,15 +207,10 @@ TEST_P(SwitchoverTest, a_block_that_has_read_on_the_new_primary_can_write) {
       return false;
     });
   };
-  Connection client(weir_->conninfo());
-  begin_there(client, "BEGIN");
-  client.must("SET LOCAL application_name = 'reader'");
   Connection fixed(weir_->conninfo());
   begin_there(fixed, "BEGIN READ ONLY");
   ASSERT_EQ(Connection(console()).exec("SWITCHOVER TO 1 TIMEOUT 20").tag, "SWITCHOVER");
-  client.must("INSERT INTO moved VALUES ('late')");
-  EXPECT_EQ(client.value("SHOW application_name"), "reader");
-  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  Connection(weir_->conninfo()).must("INSERT INTO moved VALUES ('late')");
   EXPECT_EQ(fixed.value(read), "1");
   EXPECT_EQ(fixed.exec("INSERT INTO moved VALUES ('never')").sqlstate, "25006");
   EXPECT_EQ(fixed.exec("COMMIT").tag, "ROLLBACK");

@@ -119,7 +119,7 @@ TEST_F(SynchronousTest, a_stale_copy_under_the_listed_name_is_not_promoted) {
 }
 
 TEST_F(SynchronousTest, a_canceled_wait_is_no_success) {
-  start_mode("strict", {{"resolve_commit", "on"}, {"server_loss_action", "error"}});
+  start_mode("strict", {{"resolve_commit", "on"}});
   cluster_.stop(1);
   cluster_.stop(2);
   Connection client(weir_->conninfo());

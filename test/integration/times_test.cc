@@ -11,6 +11,7 @@
 #include <set>
 #include <thread>
 
+#include "test/support/lost_work.h"
 #include "test/support/pgweir.h"
 #include "test/support/raw_client.h"
 
@@ -455,8 +456,7 @@ protected:
   static Settings impatient() {
     return {{"pool_mode", "'transaction'"}, {"num_init_children", "1"},
             {"query_wait_timeout", "60"},   {"server_login_retry", "2"},
-            {"connect_timeout", "1000"},    {"health_check_period", "1"},
-            {"server_loss_action", "error"}};
+            {"connect_timeout", "1000"},    {"health_check_period", "1"}};
   }
   Cluster cluster_;
 };
@@ -466,22 +466,20 @@ TEST_F(UnreachableTest, without_any_server_nobody_waits_for_long) {
   Connection client(weir.conninfo());
   client.must("INSERT INTO written(v) VALUES ('before')");
   for (int node = kNodes - 1; node >= 0; --node) cluster_.kill_hard(node);
-  Answer answer;
   const auto since = Clock::now();
-  EXPECT_TRUE(expect_soon("told why", [&] {
-    answer = client.exec("INSERT INTO written(v) VALUES ('nowhere')");
-    return answer.message.find("server login has been failing, cached error: ") == 0;
-  })) << answer.text();
-  EXPECT_EQ(answer.sqlstate, "57P03");
+  const std::string write = "INSERT INTO written(v) VALUES ('nowhere')";
+  EXPECT_TRUE(is_closed_at(client, write, "server login has been failing, cached error: "))
+      << client.error();
   EXPECT_LE(Clock::now() - since, seconds(25));
   for (int i = 0; i < 20; ++i) {
     const auto asked = Clock::now();
-    EXPECT_FALSE(client.exec("INSERT INTO written(v) VALUES ('nowhere')").ok());
+    EXPECT_FALSE(Connection(weir.conninfo()).exec(write).ok());
     EXPECT_LE(Clock::now() - asked, seconds(4));
   }
   cluster_.start(0);
-  EXPECT_TRUE(expect_soon(
-      "back", [&] { return client.exec("INSERT INTO written(v) VALUES ('after')").ok(); }));
+  EXPECT_TRUE(expect_soon("back", [&] {
+    return Connection(weir.conninfo()).exec("INSERT INTO written(v) VALUES ('after')").ok();
+  }));
 }
 
 // The kernel takes the connection, and nobody answers. Health is made slow, so that the child is on

@@ -420,17 +420,5 @@ TEST_F(StandbyBackendTest, its_end_while_the_block_moves) {
   }
 }
 
-TEST_F(StandbyBackendTest, its_silence_does_not_hold_up_the_primary) {
-  client_.must("PGPOOL SET transaction_routing = move"); // split asks the standby before the write
-  client_.must("INSERT INTO written(v) VALUES ('known')");
-  const int pid = begin_and_read();
-  ASSERT_EQ(::kill(pid, SIGSTOP), 0);
-  client_.must("INSERT INTO written(v) VALUES ('without an answer')");
-  client_.must("COMMIT");
-  EXPECT_EQ(client_.value(kRead), "row 1"); // elsewhere
-  ASSERT_EQ(::kill(pid, SIGCONT), 0);
-  EXPECT_TRUE(weir_.reaches_standby(client_, kRead));
-}
-
 } // namespace
 } // namespace weir::test

@@ -286,7 +286,7 @@ TEST_F(WatchdogTest, the_list_changes) {
 
 // The other two machines stand still: nobody can tell what they are up to.
 TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
-  make({{"server_loss_action", "error"}});
+  make();
   std::vector<pid_t> others;
   for (std::size_t id = 1; id < 3; ++id)
     for (const pid_t pid : process_tree(weirs_[id]->pid())) others.push_back(pid);

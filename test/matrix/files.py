@@ -47,7 +47,6 @@ auth_type = scram-sha-256
 pool_mode = transaction
 default_pool_size = 20
 num_init_children = 2
-causal_reads = strict
 sr_check_user = pgweir
 sr_check_password = {password}
 primary_weight = 0
@@ -57,10 +56,10 @@ synchronous_mode = on
 """
 
 FILES = {
-    "init": File("pgweir.conf", "global"),
+    "init": File("pgweir.conf", "strict"),
     "pair": File("pgweir.conf", "strict", members=2),
-    "services": File("pgweir.conf", "global", has_services=True),
-    "pgpool": File("pgpool.conf", "session", PGPOOL, pool_size=30,
+    "services": File("pgweir.conf", "strict", has_services=True),
+    "pgpool": File("pgpool.conf", "strict", PGPOOL, pool_size=30,
                    pools_sessions=True,
                    passwords=("pool_passwd", "{}:TEXT{}\n")),
     "pgbouncer": File("pgbouncer.ini", "strict", PGBOUNCER, has_pcp=False,

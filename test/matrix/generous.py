@@ -89,7 +89,7 @@ REASONS = {
         default_pool_size enable_pool_hba health_check_database
         health_check_password health_check_user listen_addresses
         load_balance_mode logfile num_init_children pid_file_name pool_mode
-        pool_passwd port primary_weight route server_loss_action
+        pool_passwd port primary_weight route
         sr_check_database sr_check_password sr_check_user synchronous_mode
         unix_socket_directories work_dir""",
     "It allows only one node.": "connect_on_demand",
@@ -152,7 +152,7 @@ REASONS = {
         dns_zone_check_period resolv_conf""",
     "It needs other instances, or a section with tenants.": """
         budget_coordination budget_enforce_roles peer_host peer_id
-        so_reuseport so_reuseport_strict_reads""",
+        so_reuseport""",
     "It needs PostgreSQL 17.": "manage_synchronized_standby_slots",
     "No event stops pgweir.": "shutdown_drain_time",
     "listen_backlog overrides it.": "listen_backlog_multiplier",

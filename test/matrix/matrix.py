@@ -7,6 +7,7 @@ import shutil
 import signal
 import sys
 import time
+from dataclasses import replace
 from pathlib import Path
 from subprocess import TimeoutExpired
 
@@ -113,7 +114,10 @@ def run(machine, options, events):
     """Returns the faults by event."""
     if options.control != "direct":
         install(machine, options.binary)
-    stage = Stage(machine, FILES[options.file], options.control, len(events))
+    file = FILES[options.file]
+    if options.known_faults:  # the init of those releases wrote this mode
+        file = replace(file, causal_reads="global")
+    stage = Stage(machine, file, options.control, len(events))
     release = RELEASES.get(options.known_faults, Release())
     settings = {**(generous.VALUES if options.generous else {}),
                 **release.settings,

@@ -105,7 +105,7 @@ def file_text(file, cluster, init):
 
 def member_settings(machine, members):
     """What init adds for a pair, without the virtual IP and TLS."""
-    settings = dict(use_watchdog="on", causal_reads="strict",
+    settings = dict(use_watchdog="on",
                     wd_authkey=hashlib.sha256(PASSWORD.encode()).hexdigest())
     for number in range(members):
         settings[f"hostname{number}"] = HOST

@@ -8,41 +8,44 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(FailedTransaction, a_lost_one_has_no_savepoint_to_return_to) {
-  Stage stage(Settings{{"server_loss_action", "error"}});
+const Settings kOneConnection{{"default_pool_size", "1"}, {"query_wait_timeout", "1"}};
+
+// The client's transaction fails before it has a server, because another holds the only connection.
+void fail_without_a_server(Stage& stage, Client& client) {
+  const std::string write = "DELETE FROM written WHERE false";
+  Client holder(stage);
+  ASSERT_EQ(holder.query("BEGIN; " + write), "C:BEGIN C:DELETE 0 Z:T");
+  ASSERT_EQ(client.query("BEGIN"), "C:BEGIN Z:T");
+  ASSERT_EQ(client.query(write), "E:53300 Z:E");
+  ASSERT_EQ(holder.query("ROLLBACK"), "C:ROLLBACK Z:I");
+}
+
+TEST(FailedTransaction, one_without_a_server_has_no_savepoint_to_return_to) {
+  Stage stage(kOneConnection);
   warm_up(stage);
   Client client(stage);
-  ASSERT_EQ(client.query("BEGIN READ WRITE; SELECT 1"), "C:BEGIN T D:1 C:SELECT 1 Z:T");
-  stage.network().stop(0, 1ms);
-  EXPECT_EQ(client.query("SELECT 2"), "E:40001 Z:E");
+  fail_without_a_server(stage, client);
   EXPECT_EQ(client.query("ROLLBACK TO unknown"), "E:3B001 Z:E");
   EXPECT_EQ(client.query("COMMIT"), "C:ROLLBACK Z:I");
 }
 
 // JDBC takes any reply without an error for success, and its caller would commit other branches.
-TEST(FailedTransaction, prepare_transaction_of_a_lost_one_is_an_error) {
-  Stage stage(Settings{{"server_loss_action", "error"}});
+TEST(FailedTransaction, prepare_transaction_of_one_without_a_server_is_an_error) {
+  Stage stage(kOneConnection);
   warm_up(stage);
-  Client told(stage);
-  Client silent(stage);
-  for (Client* client : {&told, &silent})
-    ASSERT_EQ(client->query("BEGIN READ WRITE; SELECT 1"), "C:BEGIN T D:1 C:SELECT 1 Z:T");
-  stage.network().stop(0, 1ms);
-  ASSERT_EQ(told.query("SELECT 2"), "E:40001 Z:E");
-  EXPECT_EQ(told.query("PREPARE TRANSACTION 'x'"), "E:25P02 Z:E");
-  EXPECT_EQ(silent.query("PREPARE TRANSACTION 'y'"), "E:40001 Z:E");
+  Client client(stage);
+  fail_without_a_server(stage, client);
+  EXPECT_EQ(client.query("PREPARE TRANSACTION 'x'"), "E:25P02 Z:E");
 }
 
 TEST(FailedTransaction, a_name_that_is_parsed_twice_is_refused_without_a_server_too) {
-  Stage stage(Settings{{"server_loss_action", "error"}});
+  Stage stage(kOneConnection);
   warm_up(stage);
   Client client(stage);
   client.send(msg::parse("a", "BEGIN") + msg::parse("a", "BEGIN READ ONLY") + msg::sync());
   EXPECT_EQ(client.read_reply(), "1 E:42P05 Z:I");
 
-  ASSERT_EQ(client.query("BEGIN READ WRITE; SELECT 1"), "C:BEGIN T D:1 C:SELECT 1 Z:T");
-  stage.network().stop(0, 1ms);
-  ASSERT_EQ(client.query("SELECT 2"), "E:40001 Z:E");
+  fail_without_a_server(stage, client);
   client.send(msg::parse("b", "ROLLBACK") + msg::bind("", "b", {}) + msg::execute("") +
               msg::parse("b", "BEGIN") + msg::sync());
   EXPECT_EQ(client.read_reply(), "1 2 C:ROLLBACK E:42P05 Z:I");
@@ -69,8 +72,8 @@ TEST(FailedTransaction, the_unnamed_statement_outlasts_a_refused_bind_on_another
   EXPECT_EQ(client.read_reply(), "2 D:row 1 C:SELECT 1 Z:I");
 }
 
-TEST(FailedTransaction, a_read_aside_does_not_report_the_failure_without_an_error) {
-  Stage stage(Settings{{"server_loss_action", "error"}});
+TEST(FailedTransaction, the_loss_of_the_primary_during_a_read_aside_closes_the_connection) {
+  Stage stage;
   warm_up(stage);
   Client client(stage);
   // The Close makes a server answer the BEGIN, so the transaction opens on the primary.
@@ -84,8 +87,8 @@ TEST(FailedTransaction, a_read_aside_does_not_report_the_failure_without_an_erro
   client.send(msg::query(kPlainRead));
   stage.run_for(10ms);
   stage.network().stop(0, 1ms);
-  EXPECT_EQ(client.read_reply(), "T D:row 1 C:SELECT 1 Z:T");
-  EXPECT_EQ(client.query("COMMIT"), "E:40001 Z:I");
+  EXPECT_EQ(client.read_reply(), "E:08006");
+  EXPECT_TRUE(client.is_closed());
 }
 
 TEST(FailedTransaction, a_pipeline_with_an_unknown_statement_leaves_the_standby) {

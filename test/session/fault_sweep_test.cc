@@ -17,12 +17,12 @@ INSTANTIATE_TEST_SUITE_P(Sweep, EveryFault, testing::ValuesIn(kEveryFault),
                          [](const auto& fault) { return name_of(fault.param); });
 
 TEST(LostConnection, in_session_pooling) {
-  Stage stage({{"pool_mode", "session"}, {"server_loss_action", "error"}});
+  Stage stage(Settings{{"pool_mode", "session"}});
   FaultSweep(stage, Fault::Cut).run({"prepared_read", "pipeline"});
 }
 
-TEST(LostConnection, with_strict_reads) {
-  Stage stage(Settings{{"causal_reads", "strict"}});
+TEST(LostConnection, with_global_reads) {
+  Stage stage(Settings{{"causal_reads", "global"}});
   FaultSweep(stage, Fault::Cut).run({"read", "reading_transaction"});
 }
 

@@ -1,4 +1,4 @@
-// The lag threshold of init's file.
+// The lag threshold that "init --causal-reads global" writes.
 #include <gtest/gtest.h>
 
 #include "test/session/client.h"
@@ -8,8 +8,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
+const Settings kGlobal{
+    {"causal_reads", "global"}, {"delay_threshold_by_time", "5s"}, {"sr_check_period", "2"}};
+
 TEST(LagThreshold, bounds_how_long_a_read_misses_a_write_that_has_bypassed_pgweir) {
-  Stage stage;
+  Stage stage(kGlobal);
   warm_up(stage);
   Client client(stage);
   for (const int standby : {1, 2}) stage.servers().pause_replay(standby);
@@ -21,7 +24,7 @@ TEST(LagThreshold, bounds_how_long_a_read_misses_a_write_that_has_bypassed_pgwei
 }
 
 TEST(LagThreshold, does_not_end_the_reads_while_there_is_no_primary) {
-  Stage stage;
+  Stage stage(kGlobal);
   warm_up(stage);
   Client client(stage);
   stage.run_for(3s);
@@ -33,7 +36,7 @@ TEST(LagThreshold, does_not_end_the_reads_while_there_is_no_primary) {
 }
 
 TEST(LagThreshold, a_standby_can_catch_up_while_there_is_no_primary) {
-  Stage stage;
+  Stage stage(kGlobal);
   warm_up(stage);
   Client client(stage);
   for (const int standby : {1, 2}) stage.servers().pause_replay(standby);

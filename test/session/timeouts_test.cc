@@ -107,7 +107,7 @@ TEST(Timeouts, a_read_on_a_frozen_standby_runs_again_when_the_health_check_fails
 }
 
 TEST(Timeouts, transaction_outage_timeout_lets_transactions_read_without_a_primary) {
-  Stage stage;
+  Stage stage(Settings{{"causal_reads_outage_timeout", "0"}});
   warm_up(stage);
   Client client(stage);
   stage.network().stop(0, 1h);
@@ -141,7 +141,8 @@ TEST(Timeouts, a_transaction_waits_for_a_drained_primary_as_a_write_does) {
 }
 
 TEST(Timeouts, unless_transaction_outage_timeout_is_set) {
-  const std::string replies = transaction_across_a_reboot({{"transaction_outage_timeout", "30s"}});
+  const std::string replies = transaction_across_a_reboot(
+      {{"transaction_outage_timeout", "30s"}, {"causal_reads_outage_timeout", "0"}});
   EXPECT_TRUE(replies.starts_with("T D:row 1 C:SELECT 1 Z:T E:")) << replies;
 }
 

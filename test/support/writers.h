@@ -15,6 +15,7 @@
 
 #include "test/support/cluster.h"
 #include "test/support/connection.h"
+#include "test/support/lost_work.h"
 #include "test/support/wait.h"
 
 namespace weir::test {
@@ -61,15 +62,10 @@ public:
     const std::lock_guard lock(mutex_);
     return errors_;
   }
-  // The same but for those that a transaction gets whose server dies: 40001 (not carried out),
-  // 40003 (nobody knows).
+  // The same, without the disconnections of clients whose work was lost with its server.
   std::map<std::string, int> strange_errors() {
-    std::map<std::string, int> strange = errors();
-    std::erase_if(strange, [](const auto& error) {
-      return error.first.find("40001") != std::string::npos ||
-             error.first.find("40003") != std::string::npos;
-    });
-    return strange;
+    const std::lock_guard lock(mutex_);
+    return strange_;
   }
   // What is wrong with the rows that SERVER has: one that was confirmed is missing, or one is there
   // twice. Empty: nothing.
@@ -103,11 +99,12 @@ private:
       const std::string row = std::to_string(id) + "." + std::to_string(n);
       const auto begun = std::chrono::steady_clock::now();
       id % 2 == 0 ? write(*client, {row}) : write(*client, {row + "a", row + "b"});
+      if (!client->ok()) continue;
       const Answer read = client->exec("SELECT v FROM plain WHERE id = 1");
       const std::lock_guard lock(mutex_);
       pause_ = std::max(pause_, std::chrono::duration_cast<std::chrono::milliseconds>(
                                     std::chrono::steady_clock::now() - begun));
-      if (!read.ok()) ++errors_["read: " + read.text()];
+      if (!read.ok()) count_error(*client, "read: " + read.text());
     }
   }
   void write(Connection& client, const std::vector<std::string>& rows) {
@@ -133,8 +130,13 @@ private:
       gap_ = std::max(gap_, now - std::exchange(confirmed_at_, now));
       return;
     }
-    if (answer.sqlstate == "40001") refused_.insert(rows.begin(), rows.end());
-    ++errors_["write: " + answer.text()];
+    if (loss_of(client) == kNoEffect) refused_.insert(rows.begin(), rows.end());
+    count_error(client, "write: " + answer.text());
+  }
+  void count_error(const Connection& client, const std::string& text) {
+    ++errors_[text];
+    const std::string loss = loss_of(client);
+    if (loss != kNoEffect && loss != kInDoubt) ++strange_[text];
   }
 
   const std::string table_;
@@ -147,6 +149,7 @@ private:
   std::set<std::string> confirmed_;
   std::set<std::string> refused_;
   std::map<std::string, int> errors_;
+  std::map<std::string, int> strange_;
   std::chrono::milliseconds pause_{0};
   std::chrono::steady_clock::time_point confirmed_at_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::duration gap_{};

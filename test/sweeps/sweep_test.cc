@@ -14,7 +14,7 @@ TEST_P(Sweep, transaction_pooling) {
 }
 
 TEST_P(Sweep, session_pooling) {
-  Stage stage({{"pool_mode", "session"}, {"server_loss_action", "error"}});
+  Stage stage(Settings{{"pool_mode", "session"}});
   FaultSweep(stage, GetParam()).run();
 }
 
@@ -29,19 +29,6 @@ TEST_P(Sweep, tls) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Faults, Sweep, testing::ValuesIn(kEveryFault),
-                         [](const auto& fault) { return name_of(fault.param); });
-
-// The other faults end no connection, so server_loss_action does not apply.
-class LossSweep : public testing::TestWithParam<Fault> {};
-
-TEST_P(LossSweep, errors_instead_of_disconnections) {
-  Stage stage(Settings{{"server_loss_action", "error"}});
-  FaultSweep(stage, GetParam()).run();
-}
-
-INSTANTIATE_TEST_SUITE_P(Faults, LossSweep,
-                         testing::Values(Fault::Cut, Fault::Terminate, Fault::Restart,
-                                         Fault::Freeze),
                          [](const auto& fault) { return name_of(fault.param); });
 
 } // namespace

@@ -10,7 +10,7 @@
 namespace weir::tools {
 namespace {
 
-constexpr std::array<std::string_view, 25> kKeyParameters{"listen_addresses",
+constexpr std::array<std::string_view, 24> kKeyParameters{"listen_addresses",
                                                           "port",
                                                           "http_port",
                                                           "work_dir",
@@ -33,8 +33,7 @@ constexpr std::array<std::string_view, 25> kKeyParameters{"listen_addresses",
                                                           "server_tls_sslmode",
                                                           "auto_promote",
                                                           "synchronous_mode",
-                                                          "health_check_timeout",
-                                                          "server_loss_action"};
+                                                          "health_check_timeout"};
 
 constexpr std::string_view kContents = R"(## Contents
 
@@ -93,8 +92,8 @@ std::string reference_index_page() {
       "Use these pages to look up a name or a message. The [guide](../concepts.md) explains the "
       "tasks.\n\n"
       "## The parameters that matter\n\n"
-      "Most installations need no others. `pgweir init` writes [its own values](defaults.md) for "
-      "some.\n\n{}\n{}",
+      "Most installations need no others. A `pgpool.conf` or `pgbouncer.ini` keeps "
+      "[a few defaults of its program](defaults.md).\n\n{}\n{}",
       config::parameter_table(kKeyParameters), kContents);
 }
 

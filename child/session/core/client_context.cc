@@ -81,10 +81,6 @@ bool ClientContext::has_plain_lead(std::string_view sql) const {
   return has_comment || !config().ignore_leading_white_space;
 }
 
-Error ClientContext::as_server_loss(Error error) const {
-  return disconnects_on_loss() ? as_broken_connection(std::move(error)) : error;
-}
-
 bool ClientContext::is_administrator() const {
   return child::is_administrator(services.runtime.config(), identity.user);
 }

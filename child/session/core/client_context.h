@@ -111,12 +111,9 @@ struct ClientContext {
   config::TransactionRouting transaction_routing() const {
     return overrides.transaction_routing().value_or(route().client.transaction_routing);
   }
-  bool disconnects_on_loss() const {
-    return route().client.server_loss_action == config::LossAction::Disconnect;
-  }
-  // The form in which the client gets an error that a lost server has caused. If that is FATAL, the
-  // caller must disconnect.
-  Error as_server_loss(Error error) const;
+  // The client gets an error that a lost server has caused as FATAL (rule 68). The caller must
+  // disconnect.
+  Error as_server_loss(Error error) const { return as_broken_connection(std::move(error)); }
   // By primary_routing_query_pattern_list or allow_sql_comments.
   bool keeps_on_primary(std::string_view sql) const {
     return policy().matches_primary_pattern(sql) ||

@@ -65,22 +65,17 @@ std::optional<Error> CommitResolver::answer(std::string_view status) {
   client_.write_log(log::Level::Log,
                     "outcome of transaction {}, which was committing when node {} was lost: {}",
                     std::exchange(commit_.xid, 0), lost->node, status.empty() ? "unknown" : status);
+  if (status == "aborted")
+    return as_broken_connection(
+        make_error(sqlstate::kConnectionFailure,
+                   "server connection was lost; the transaction was not committed",
+                   lost->unknown.detail, "Retry the transaction."));
+  if (status != "committed") return as_broken_connection(std::move(lost->unknown));
   std::string out;
-  if (status == "committed") {
-    for (const Sent message : lost->unanswered) encode_empty_reply(out, message, "COMMIT");
-  } else {
-    const Error error =
-        status != "aborted"
-            ? lost->unknown
-            : make_error(sqlstate::kSerializationFailure,
-                         "server connection was lost; the transaction was not committed",
-                         lost->unknown.detail, "Retry the transaction.");
-    if (client_.disconnects_on_loss()) return client_.as_server_loss(error);
-    wire::encode_error(out, error);
-  }
+  for (const Sent message : lost->unanswered) encode_empty_reply(out, message, "COMMIT");
   wire::encode_ready_for_query(out, 'I');
   core_.output.write(out);
-  core_.transaction.on_local_ready('I', status != "committed");
+  core_.transaction.on_local_ready('I', false);
   return std::nullopt;
 }
 

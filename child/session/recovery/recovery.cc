@@ -37,15 +37,16 @@ std::string title_of(const Backend& backend) {
   return name;
 }
 
-Error lost_error(std::string_view code, const Backend& backend, const Error& error) {
-  if (code == sqlstate::kInFailedTransaction) return in_failed_transaction();
+Error lost_error(bool is_in_doubt, const Backend& backend, const Error& error) {
   const std::string detail =
       fmt::format("{}: {}.", title_of(backend), cause_of_loss(backend, error));
-  if (code != sqlstate::kStatementCompletionUnknown)
-    return make_error(code, "server connection was lost; the request had no effect", detail,
+  if (!is_in_doubt)
+    return make_error(sqlstate::kConnectionFailure,
+                      "server connection was lost; the request had no effect", detail,
                       "Retry the transaction.");
-  return make_error(code, "server connection was lost; the outcome of the request is unknown",
-                    detail, "Check whether the changes were committed before you retry.");
+  return make_error(sqlstate::kConnectionFailure,
+                    "server connection was lost; the outcome of the request is unknown", detail,
+                    "Check whether the changes were committed before you retry.");
 }
 
 // Another tool may have promoted it since its last reply.
@@ -163,14 +164,11 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
   client_.write_log(log::Level::Log,
                     "a transaction was aborted because its connection to node {} was lost: {}",
                     backend.node(), error.one_line());
-  Error aborted = make_error(sqlstate::kSerializationFailure,
-                             "server connection was lost; the transaction was aborted",
-                             fmt::format("{}: {}.", title_of(backend), error.message),
-                             "Nothing was committed. Retry the transaction.");
-  aborted = core_.as_transaction_loss(std::move(aborted));
-  if (aborted.severity == Severity::Fatal) return {Action::Disconnect, std::move(aborted)};
-  core_.transaction.on_lost(std::move(aborted));
-  return {};
+  return {Action::Disconnect,
+          as_broken_connection(make_error(sqlstate::kConnectionFailure,
+                                          "server connection was lost; the transaction was aborted",
+                                          fmt::format("{}: {}.", title_of(backend), error.message),
+                                          "Nothing was committed. Retry the transaction."))};
 }
 
 // A pooled connection may also have been terminated while it was idle, just before the read was
@@ -268,11 +266,8 @@ Recovery::Verdict Recovery::restart(const Backend& backend, const Error& error) 
   return {Action::Retry};
 }
 
-// A transaction gets the SQLSTATE that the loss of a later statement would have.
 Error Recovery::termination_error() const {
-  Error error = termination_->error();
-  if (core_.attempt.restarted()) error.sqlstate = sqlstate::kSerializationFailure;
-  return client_.as_server_loss(std::move(error));
+  return as_broken_connection(termination_->error());
 }
 
 Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& error) const {
@@ -304,16 +299,9 @@ Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
   Error lost =
-      make_error(sqlstate::kSerializationFailure, "server connection was lost during a read",
+      make_error(sqlstate::kConnectionFailure, "server connection was lost during a read",
                  fmt::format("{}: {}.", title_of(backend), error.message), "Retry the statement.");
-  if (client_.disconnects_on_loss() || core_.exchange.is_pipeline())
-    return {Action::Disconnect, as_broken_connection(std::move(lost))};
-  if (!core_.exchange.failed()) core_.output.error(lost);
-  if (core_.attempt.aside()) return {Action::FailTransaction};
-  core_.transaction.on_local_ready(
-      effective_status() != 'I' || core_.reader.batch().leaves_block_open() ? 'E' : 'I', true);
-  core_.output.ready(core_.transaction.status());
-  return {Action::Answered};
+  return {Action::Disconnect, as_broken_connection(std::move(lost))};
 }
 
 void Recovery::add_possible_work(const FactsPtr& facts, LostExchange& lost) const {
@@ -364,31 +352,27 @@ LostAnswer Recovery::answer_for(const std::vector<LostExchange>& exchanges) cons
 
 bool Recovery::may_commit(const Backend& backend) const {
   return client_.is_writable(backend) && core_.exchange.may_write() &&
-         answer_for(outstanding()).sqlstate == sqlstate::kStatementCompletionUnknown;
+         answer_for(outstanding()).in_doubt;
 }
 
 Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const Error& error) {
   using Reply = LostAnswer::Reply;
   const std::vector<LostExchange> exchanges = outstanding();
-  LostAnswer answer = answer_for(exchanges);
+  const LostAnswer answer = answer_for(exchanges);
   const bool cannot_commit = client_.standby_only && is_still_standby(client_, backend);
-  if (cannot_commit && answer.sqlstate == sqlstate::kStatementCompletionUnknown)
-    answer.sqlstate = sqlstate::kSerializationFailure;
+  const bool is_in_doubt = answer.in_doubt && !cannot_commit;
   const bool single = exchanges.size() == 1 && exchanges[0].ended;
   if (single && defer_lost_begin(exchanges[0])) return {Action::Completed};
   client_.write_log(log::Level::Log,
                     "connection to node {} was lost in the middle of a request: {}", backend.node(),
                     cause_of_loss(backend, error));
-  Error lost = lost_error(answer.sqlstate, backend, error);
-  const bool is_in_doubt = answer.sqlstate == sqlstate::kStatementCompletionUnknown;
+  Error lost = lost_error(is_in_doubt, backend, error);
   if (single && is_in_doubt && !core_.transaction.idle() && commit_.begin(backend.node(), lost))
     return {Action::ResolveCommit};
-  const bool would_notice =
-      answer.reply == Reply::Error && answer.sqlstate != sqlstate::kInFailedTransaction;
-  if (answer.reply == Reply::Disconnect || (would_notice && client_.disconnects_on_loss()))
+  if (answer.reply == Reply::Disconnect)
     return {Action::Disconnect, as_broken_connection(std::move(lost))};
   std::string out;
-  if (answer.reply == Reply::Error) wire::encode_error(out, lost);
+  if (answer.reply == Reply::InFailedTransaction) wire::encode_error(out, in_failed_transaction());
   if (answer.reply == Reply::Rollback) {
     for (const Sent message : exchanges[0].unanswered) encode_empty_reply(out, message, "ROLLBACK");
   }
@@ -495,7 +479,7 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
   const Batch& batch = core_.reader.batch();
   const bool has_no_server =
       error.sqlstate == sqlstate::kCannotConnectNow || error.sqlstate.starts_with("080");
-  if (has_no_server && client_.disconnects_on_loss()) return {Action::Disconnect, std::move(error)};
+  if (has_no_server) return {Action::Disconnect, std::move(error)};
   error.severity = Severity::Error;
   if (core_.attempt.aside()) {
     core_.output.error(error);

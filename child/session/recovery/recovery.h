@@ -1,5 +1,5 @@
 // Decides what follows a refused read, a lost connection or a batch that gets no server, and
-// answers the client accordingly (rules 8 and 17). Nothing that may write ever runs twice.
+// answers the client accordingly (rules 8 and 68). Nothing that may write ever runs twice.
 #pragma once
 
 #include "child/protocol/lost_exchange.h"

@@ -264,7 +264,7 @@ TEST_F(ConsoleShowTest, clients_and_config) {
   for (const Row& parameter : console_rows(ConsoleShow::Config, view_).rows)
     config[*parameter[0]] = parameter;
   EXPECT_EQ(config["default_pool_size"][1], "20");
-  EXPECT_EQ(config["default_pool_size"][2], "0");
+  EXPECT_EQ(config["default_pool_size"][2], "20");
   EXPECT_EQ(config["default_pool_size"][3], "yes");
   EXPECT_EQ(config["num_init_children"][3], "no");
 }

@@ -16,53 +16,53 @@ namespace {
 struct Row {
   char status;
   std::vector<std::string> exchanges;
-  const char* told; // SQLSTATE and status, or "closed" and SQLSTATE
+  const char* told; // the reply and its status, or how the connection is closed
   bool same_block = false;
   bool has_savepoints = false;
 };
 
 const Row kRows[] = {
     // One alone.
-    {'I', {"INSERT INTO t VALUES (1)"}, "40003I"},
-    {'I', {"SHOW work_mem"}, "40001I"},
-    {'I', {"VACUUM ..."}, "closed 40003"},
-    {'I', {"INSERT INTO t VALUES (1) ..."}, "closed 40001"},
-    {'I', {"BEGIN"}, "40001E"},
-    {'I', {"BEGIN; INSERT INTO t VALUES (1)"}, "40001E"},
-    {'I', {"BEGIN; INSERT INTO t VALUES (1); COMMIT"}, "40003I"},
-    {'I', {"this cannot be parsed"}, "40003I"},
-    {'T', {"INSERT INTO t VALUES (1)"}, "40001E", true},
-    {'T', {"COMMIT"}, "40003I"},
-    {'T', {"PREPARE TRANSACTION 'x'"}, "40003I"},
+    {'I', {"INSERT INTO t VALUES (1)"}, "closed in doubt"},
+    {'I', {"SHOW work_mem"}, "closed"},
+    {'I', {"VACUUM ..."}, "closed in doubt"},
+    {'I', {"INSERT INTO t VALUES (1) ..."}, "closed"},
+    {'I', {"BEGIN"}, "closed"},
+    {'I', {"BEGIN; INSERT INTO t VALUES (1)"}, "closed"},
+    {'I', {"BEGIN; INSERT INTO t VALUES (1); COMMIT"}, "closed in doubt"},
+    {'I', {"this cannot be parsed"}, "closed in doubt"},
+    {'T', {"INSERT INTO t VALUES (1)"}, "closed", true},
+    {'T', {"COMMIT"}, "closed in doubt"},
+    {'T', {"PREPARE TRANSACTION 'x'"}, "closed in doubt"},
     {'T', {"ROLLBACK"}, "doneI"},
-    {'T', {"SHOW work_mem; ROLLBACK"}, "40001I"},
-    {'T', {"COMMIT AND CHAIN"}, "40003E"},
-    {'T', {"ROLLBACK AND CHAIN"}, "40001E"},
-    {'T', {"this cannot be parsed"}, "40003E", true},
+    {'T', {"SHOW work_mem; ROLLBACK"}, "closed"},
+    {'T', {"COMMIT AND CHAIN"}, "closed in doubt"},
+    {'T', {"ROLLBACK AND CHAIN"}, "closed"},
+    {'T', {"this cannot be parsed"}, "closed in doubt", true},
     {'E', {"SELECT 1"}, "25P02E", true},
-    {'E', {"COMMIT"}, "40001I"},
+    {'E', {"COMMIT"}, "closed"},
     // Savepoints count only if their transaction would stay open.
-    {'T', {"INSERT INTO t VALUES (1)"}, "closed 40001", true, true},
-    {'T', {"SAVEPOINT a"}, "closed 40001", true},
-    {'E', {"ROLLBACK TO a"}, "closed 40001", true, true},
-    {'E', {"ROLLBACK TO a; COMMIT"}, "40003I", false, true},
-    {'T', {"COMMIT"}, "40003I", false, true},
+    {'T', {"INSERT INTO t VALUES (1)"}, "closed", true, true},
+    {'T', {"SAVEPOINT a"}, "closed", true},
+    {'E', {"ROLLBACK TO a"}, "closed", true, true},
+    {'E', {"ROLLBACK TO a; COMMIT"}, "closed in doubt", false, true},
+    {'T', {"COMMIT"}, "closed in doubt", false, true},
     {'T', {"ROLLBACK"}, "doneI", false, true},
     // A pipeline is in doubt if any part of it is.
-    {'I', {"SHOW work_mem", "INSERT INTO t VALUES (2)", "SHOW work_mem"}, "closed 40003"},
-    {'I', {"BEGIN", "INSERT INTO t VALUES (1)"}, "closed 40001"},
-    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "closed 40003"},
-    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "ROLLBACK", "SHOW work_mem"}, "closed 40001"},
-    {'T', {"INSERT INTO t VALUES (1)", "COMMIT", "BEGIN"}, "closed 40003"},
-    {'E', {"COMMIT", "BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "closed 40003"},
-    {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2) ..."}, "closed 40001", true},
+    {'I', {"SHOW work_mem", "INSERT INTO t VALUES (2)", "SHOW work_mem"}, "closed in doubt"},
+    {'I', {"BEGIN", "INSERT INTO t VALUES (1)"}, "closed"},
+    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "closed in doubt"},
+    {'I', {"BEGIN", "INSERT INTO t VALUES (1)", "ROLLBACK", "SHOW work_mem"}, "closed"},
+    {'T', {"INSERT INTO t VALUES (1)", "COMMIT", "BEGIN"}, "closed in doubt"},
+    {'E', {"COMMIT", "BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"}, "closed in doubt"},
+    {'T', {"INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2) ..."}, "closed", true},
 };
 
 std::string text_of(const LostAnswer& answer) {
   using Reply = LostAnswer::Reply;
-  if (answer.reply == Reply::Disconnect) return "closed " + std::string(answer.sqlstate);
+  if (answer.reply == Reply::Disconnect) return answer.in_doubt ? "closed in doubt" : "closed";
   if (answer.reply == Reply::Ready) return {answer.status};
-  return std::string(answer.reply == Reply::Rollback ? "done" : answer.sqlstate) + answer.status;
+  return std::string(answer.reply == Reply::Rollback ? "done" : "25P02") + answer.status;
 }
 
 TEST(LostExchange, what_each_is_told) {
@@ -89,8 +89,8 @@ TEST(LostExchange, a_sync_alone_has_no_error) {
   LostExchange sync;
   sync.asks = false;
   EXPECT_EQ(text_of(answer_lost({sync}, {'T'})), "E");
-  EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .has_savepoints = true})), "closed 40001");
-  EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .is_pipeline = true})), "closed 40001");
+  EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .has_savepoints = true})), "closed");
+  EXPECT_EQ(text_of(answer_lost({sync}, {.status = 'T', .is_pipeline = true})), "closed");
 }
 
 TEST(LostExchange, a_rollback_gets_its_tag_once) {

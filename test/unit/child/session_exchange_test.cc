@@ -75,16 +75,16 @@ TEST_F(RecoveryTest, RetriesAReadElsewhere) {
 }
 
 TEST_F(RecoveryTest, NeverRetriesAWrite) {
-  const std::tuple<const char*, std::string, char> cases[] = {
-      {"DELETE FROM t", "40003", 'I'},
-      {"BEGIN; DELETE FROM t; COMMIT", "40003", 'I'},
-      {"BEGIN; DELETE FROM t", "40001", 'E'}};
-  for (const auto& [sql, code, status] : cases) {
+  const std::pair<const char*, bool> cases[] = {{"DELETE FROM t", true},
+                                                {"BEGIN; DELETE FROM t; COMMIT", true},
+                                                {"BEGIN; DELETE FROM t", false}};
+  for (const auto& [sql, is_in_doubt] : cases) {
     send(primary, msg::query(sql));
-    EXPECT_EQ(recovery.may_commit(primary), code == "40003") << sql;
-    EXPECT_EQ(recovery.on_lost(primary, true, kLost).action, Answered) << sql;
-    EXPECT_TRUE(has(drain(to_client), code)) << sql;
-    EXPECT_EQ(transaction.status(), status) << sql;
+    EXPECT_EQ(recovery.may_commit(primary), is_in_doubt) << sql;
+    const Recovery::Verdict verdict = recovery.on_lost(primary, true, kLost);
+    EXPECT_EQ(verdict.action, Disconnect) << sql;
+    EXPECT_EQ(verdict.error.sqlstate, "08006") << sql;
+    EXPECT_EQ(has(verdict.error.message, "unknown"), is_in_doubt) << sql;
     exchange.drop_replies();
     exchange.finish();
   }

@@ -47,12 +47,5 @@ TEST(DoctorAdviceTest, strict_reads_stay_on_the_primary_without_wal_positions) {
           .starts_with("With causal_reads = strict, all reads of tables stay on the primary"));
 }
 
-TEST(DoctorAdviceTest, the_default_mode_is_explained_until_one_is_chosen) {
-  config::Config config = one_proxy("session");
-  EXPECT_TRUE(stale_reads_warning(config).starts_with("causal_reads has its default"));
-  config.sources["causal_reads"] = "environment";
-  EXPECT_EQ(stale_reads_warning(config), "");
-}
-
 } // namespace
 } // namespace weir::tools

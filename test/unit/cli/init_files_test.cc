@@ -44,12 +44,14 @@ TEST(InitFilesTest, a_superusers_lookup_serves_a_role_that_could_not_install_it)
   EXPECT_TRUE(plan.has_lookup());
 }
 
-TEST(InitFilesTest, strict_is_offered_only_with_wal_positions) {
+TEST(InitFilesTest, without_wal_positions_it_states_the_choices_and_makes_none) {
   InitPlan plan = plan_without(nullptr);
-  EXPECT_NE(init_config(plan).find("\ncausal_reads = global "), std::string::npos);
-  EXPECT_NE(init_config(plan).find("\n#causal_reads = strict "), std::string::npos);
+  EXPECT_EQ(init_config(plan).find("causal_reads"), std::string::npos);
   plan.has_wal_positions = false;
-  EXPECT_EQ(init_config(plan).find("strict"), std::string::npos);
+  EXPECT_EQ(init_config(plan).find("causal_reads"), std::string::npos);
+  EXPECT_TRUE(std::ranges::any_of(init_notes(plan), [](const std::string& note) {
+    return note.find("choose one of these") != std::string::npos;
+  }));
 }
 
 TEST(InitFilesTest, the_option_chooses_the_mode_of_causal_reads) {

@@ -111,7 +111,7 @@ TEST(describe, values_and_sources) {
       {"max_pool", "8", "", "environment"},
       {"authentication_timeout", "60s", "s", "default"},
       {"sr_check_password", "*****", "", "main.conf:2"},
-      {"pool_mode", "session", "", "default"},
+      {"pool_mode", "transaction", "", "default"},
       {"backend_hostname1", "db", "", "main.conf:4"},
       {"backend_weight1", "0.5", "", "main.conf:6"},
       {"backend_flag1", "ALLOW_TO_FAILOVER", "", "default"},

@@ -39,7 +39,7 @@ TEST(diff, parameters) {
 }
 
 TEST(diff, nodes) {
-  const std::string one = "backend_hostname0 = 'a'\nbackend_port0 = 1\n";
+  const std::string one = "backend_hostname0 = 'a'\nbackend_port0 = 1\nbackend_weight0 = 1\n";
   const char* const others[] = {"backend_weight0 = 2\n",
                                 "backend_flag0 = 'DISALLOW_TO_FAILOVER'\n",
                                 "backend_flag0 = 'ALWAYS_PRIMARY'\n",

@@ -53,8 +53,8 @@ TEST(Differences, depend_on_the_file) {
       {kPgpool + "pcp_listen_addresses = ''\npcp_socket_dir = ''", pcp, false},
       {kPgpool + "num_init_children = 7", "default_pool_size = 7", true},
       {kPgpool + "max_client_conn = 50", "default_pool_size = 32", false},
-      {kPgpool + "load_balance_mode = off", "causal_reads = global", false},
-      {kPgpool, "causal_reads = global", true},
+      {kPgpool + "load_balance_mode = off", "causal_reads = off", false},
+      {kPgpool, "causal_reads = off", true},
       {kPgpool + "statement_level_load_balance = off", "load_balance_algorithm = weighted", false},
       {kPgpool, "shared_listen = on", false},
       {kPgpool + "pool_mode = transaction\ndefault_pool_size = 2", "shared_listen = on", true},
@@ -85,15 +85,6 @@ TEST(Differences, each_restoring_line_is_valid_and_ends_its_difference) {
       EXPECT_EQ(restoring_lines(file + line), others);
     }
   }
-}
-
-TEST(Differences, volatility_matters_only_without_function_lists) {
-  const auto names_volatile = [](const std::string& line) {
-    return differences_report(loaded(kPgpool + line)).find("VOLATILE") != std::string::npos;
-  };
-  EXPECT_TRUE(names_volatile(""));
-  EXPECT_FALSE(names_volatile("write_function_list = 'nextval'"));
-  EXPECT_FALSE(names_volatile("white_function_list = 'count'"));
 }
 
 TEST(Differences, a_pair_with_half_votes_learns_that_one_member_does_not_fail_over) {

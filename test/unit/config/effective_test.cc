@@ -25,9 +25,11 @@ EffectivePool pool(const std::string& text, const char* database = "d", const ch
 TEST(effective, without_a_word_the_native_defaults) {
   const EffectivePool plain = pool("");
   EffectivePool expected;
+  expected.pool_mode = PoolMode::Transaction;
+  expected.pool_size = 20;
   expected.reserve_pool_timeout = 5;
   expected.server_lifetime = 3600;
-  EXPECT_EQ(plain, expected) << "no limit but the node's";
+  EXPECT_EQ(plain, expected);
   const EffectiveClient client = effective_client(*load(""), "d", "u");
   EXPECT_EQ(client, (EffectiveClient{120, 0, kNoLimit, kNoLimit}));
 }
@@ -41,7 +43,8 @@ TEST(effective, an_explicit_choice_for_each_session_selects_weighted) {
 
 TEST(effective, the_smallest_pool) {
   const std::pair<const char*, std::int32_t> cases[] = {
-      {"", kNoLimit},
+      {"", 20},
+      {"default_pool_size = 0\n", kNoLimit},
       {"default_pool_size = 20\nmax_db_connections = 7\n", 7},
       {"default_pool_size = 20\n[databases]\na = pool_size=3\nb = pool_size=0\n", 3},
       {"default_pool_size = 20\n[users]\nu = max_user_connections=2\nv = pool_size=0\n", 2},
@@ -77,14 +80,14 @@ TEST(effective, somebody_is_lent_connections) {
     const char* text;
     bool lends;
   } const cases[] = {
-      {"", false},
+      {"", true},
       {"pool_mode = 'session'\n[databases]\nd = pool_mode=session\n", false},
       {"pool_mode = 'transaction'\n", true},
       {"pool_mode = 'statement'\n", true},
-      {"[databases]\nd = pool_mode=transaction\n", true},
-      {"[users]\nu = pool_mode=statement\n", true},
-      {"[pools]\nu.d = pool_mode=transaction\n", true},
-      {"[users]\nu = pool_size=3\n", false},
+      {"pool_mode = session\n[databases]\nd = pool_mode=transaction\n", true},
+      {"pool_mode = session\n[users]\nu = pool_mode=statement\n", true},
+      {"pool_mode = session\n[pools]\nu.d = pool_mode=transaction\n", true},
+      {"pool_mode = session\n[users]\nu = pool_size=3\n", false},
   };
   for (const auto& c : cases) EXPECT_EQ(lends_connections(*load(c.text)), c.lends) << c.text;
 }

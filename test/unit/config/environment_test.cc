@@ -129,7 +129,7 @@ TEST(Environment, server_tls_without_a_file) {
   const std::vector<std::pair<Variables, std::string>> cases{
       {{}, "prefer"},
       {{{"PGWEIR_SERVER_TLS_SSLMODE", "disable"}}, "disable"},
-      {{{"PGWEIR_SERVER_TLS_CA_FILE", "system"}}, ""}}; // which means verify-full
+      {{{"PGWEIR_SERVER_TLS_CA_FILE", "system"}}, "verify-full"}};
   for (const auto& [variables, mode] : cases)
     EXPECT_EQ(without_file(variables).config->server_tls_sslmode, mode);
 }
@@ -153,7 +153,7 @@ TEST(Environment, only_an_entry_for_the_first_backend_uses_the_nodes) {
   EXPECT_TRUE(database_route(*config, "reports")->direct());
 }
 
-TEST(Environment, a_cpu_quota_lowers_the_default_only_if_the_capacity_stays) {
+TEST(Environment, a_cpu_quota_lowers_pgpools_default_only_if_the_capacity_stays) {
   const std::vector<std::tuple<std::string, std::optional<int>, int>> cases{
       {"", {}, 32},
       {"", 2, 2},
@@ -165,7 +165,9 @@ TEST(Environment, a_cpu_quota_lowers_the_default_only_if_the_capacity_stays) {
   for (const auto& [text, quota, children] : cases) {
     LoadRequest request{"/f", {}, {}};
     request.cpu_quota = quota;
-    EXPECT_EQ(load_files(request, {{"/f", text}}).config->num_init_children, children) << text;
+    EXPECT_EQ(load_files(request, {{"/f", "dialect = pgpool\n" + text}}).config->num_init_children,
+              children)
+        << text;
   }
 }
 

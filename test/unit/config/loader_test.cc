@@ -82,7 +82,7 @@ TEST(loader, the_configuration_of_the_readme) {
   const LoadOutcome outcome = load_text(readme.substr(start, readme.find("```", start) - start));
   ASSERT_NE(outcome.config, nullptr) << errors_of(outcome);
   EXPECT_EQ(outcome.config->backends.size(), 3U);
-  EXPECT_EQ(outcome.config->causal_reads, "global");
+  EXPECT_EQ(outcome.config->causal_reads, "strict");
   EXPECT_TRUE(outcome.notices.empty());
 }
 

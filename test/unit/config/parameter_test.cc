@@ -204,10 +204,10 @@ TEST(parameter, defaults_that_are_promised) {
   EXPECT_EQ(config.connection_max_age, 3600);
   EXPECT_EQ(config.query_wait_timeout, 120);
   EXPECT_EQ(config.max_client_conn, 1000);
-  EXPECT_EQ(config.default_pool_size, 0);
-  EXPECT_EQ(config.num_init_children, 32);
+  EXPECT_EQ(config.default_pool_size, 20);
+  EXPECT_EQ(config.num_init_children, 8);
   EXPECT_EQ(config.port, 9999);
-  EXPECT_EQ(config.pool_mode, "session");
+  EXPECT_EQ(config.pool_mode, "transaction");
   EXPECT_EQ(config.reset_query_list, (std::vector<std::string>{"ABORT", "DISCARD ALL"}));
   EXPECT_EQ(config.unix_socket_permissions, 0777);
   EXPECT_EQ(config.connect_timeout, 10000);

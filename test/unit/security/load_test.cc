@@ -76,8 +76,8 @@ TEST_F(SecurityLoadTest, stock_files_load) {
   EXPECT_TRUE(loaded("").warnings.empty());
 }
 
-TEST_F(SecurityLoadTest, the_server_mode_follows_the_other_settings) {
-  EXPECT_EQ(loaded("").server_tls.mode, SslMode::Disable);
+TEST_F(SecurityLoadTest, servers_are_asked_for_tls_unless_that_is_disabled) {
+  EXPECT_EQ(loaded("").server_tls.mode, SslMode::Prefer);
   EXPECT_EQ(loaded(tls).server_tls.mode, SslMode::Prefer);
   EXPECT_EQ(loaded("server_tls_ca_file = ca").server_tls.mode, SslMode::Prefer);
   EXPECT_EQ(loaded(tls + "server_tls_sslmode = disable").server_tls.context, nullptr);

@@ -17,7 +17,7 @@ TEST(ServerCaTest, the_source_depends_on_dialect_mode_and_file) {
                           Case{Dialect::Native, "require", "ca", CaSource::File},
                           Case{Dialect::Native, "require", "system", CaSource::System},
                           Case{Dialect::Native, "disable", "system", CaSource::None},
-                          Case{Dialect::Native, "", "system", CaSource::System},
+                          Case{Dialect::Native, "verify-full", "system", CaSource::System},
                           Case{Dialect::Native, "verify-ca", "", CaSource::System},
                           Case{Dialect::Native, "verify-full", "./system", CaSource::File},
                           Case{Dialect::PgBouncer, "prefer", "ca", CaSource::None},
@@ -30,12 +30,6 @@ TEST(ServerCaTest, the_source_depends_on_dialect_mode_and_file) {
     config.server_tls_ca_file = one.file;
     EXPECT_EQ(server_ca_source(config), one.source) << one.mode << " " << one.file;
   }
-}
-
-TEST(ServerCaTest, system_implies_verify_full) {
-  config::Config config;
-  config.server_tls_ca_file = "system";
-  EXPECT_EQ(server_ssl_mode(config), SslMode::VerifyFull);
 }
 
 } // namespace

@@ -8,5 +8,4 @@ parameters:
   # Discovered servers are reached by IP address, which their certificates do not name.
   server_tls_sslmode: verify-ca
   # The reader port keeps answering during a failover and while replay stalls, like HAProxy's reader port.
-  # In exchange, a read there can miss other clients' recent writes. Remove this line if it must see them.
-  standby_port_causal_reads: session
+  # In exchange, a read there can miss other clients' recent writes. Set causal_reads: strict if it must see them.

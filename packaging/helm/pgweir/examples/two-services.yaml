@@ -9,5 +9,4 @@ parameters:
   backend_flag0: ALWAYS_PRIMARY|DISALLOW_TO_FAILOVER
   backend_flag1: DISALLOW_TO_FAILOVER
   # The reader port keeps answering during a failover and while replay stalls, like HAProxy's reader port.
-  # In exchange, a read there can miss other clients' recent writes. Remove this line if it must see them.
-  standby_port_causal_reads: session
+  # In exchange, a read there can miss other clients' recent writes. Set causal_reads: strict if it must see them.

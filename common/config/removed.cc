@@ -1,0 +1,42 @@
+#include "common/config/removed.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/ascii.h"
+#include "common/config/units.h"
+
+namespace weir::config {
+namespace {
+
+struct RemovedValue {
+  std::string_view name;
+  std::string_view value;
+  std::string_view replacement; // empty: pgweir always behaves like this now
+};
+
+constexpr RemovedValue kRemovedValues[] = {
+    {"server_loss_action", "disconnect", ""},
+    {"server_loss_action", "error",
+     "a client that loses work with its server is now always disconnected, so delete this setting"},
+    {"transaction_routing", "move",
+     "use split, the default, and BEGIN READ ONLY for a transaction that needs no primary"}};
+
+} // namespace
+
+bool has_removed_values(std::string_view name) {
+  return std::ranges::any_of(kRemovedValues,
+                             [name](auto& row) { return is_same_word(name, row.name); });
+}
+
+std::optional<Status> check_removed(std::string_view name, std::string_view value) {
+  for (const RemovedValue& row : kRemovedValues) {
+    if (!is_same_word(name, row.name) || !is_same_word(value, row.value)) continue;
+    if (row.replacement.empty()) return Status();
+    return invalid_setting(fmt::format("the value {} was removed; {}", row.value, row.replacement));
+  }
+  return std::nullopt;
+}
+
+} // namespace weir::config
