@@ -6,6 +6,20 @@
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
+namespace {
+
+// The protocol does not tell trust from peer or cert, so a login that may have used one has.
+LoginOrigin origin_of(const Backend& backend, const config::Config& config) {
+  const std::string& address = backend.server.address;
+  const bool uses_socket = address.starts_with('/') || address.starts_with('@');
+  const bool may_use_certificate =
+      !config.server_tls_cert_file.empty() && config.server_tls_sslmode != "disable";
+  if (uses_socket || may_use_certificate) return LoginOrigin::OwnUser;
+  const bool is_loopback = address.starts_with("127.") || address == "::1";
+  return is_loopback ? LoginOrigin::Loopback : LoginOrigin::OwnAddress;
+}
+
+} // namespace
 
 AccessCache::AccessCache(Runtime& runtime, const Cluster& cluster)
     : runtime_(runtime), cluster_(cluster), table_(runtime.context().mapping->login_verdicts()) {}
@@ -44,8 +58,9 @@ std::optional<AccessVerdict> AccessCache::find(Id id, Monotonic arrival) const {
   const Monotonic now = runtime_.loop().now();
   const bool is_recent = now - found->began < Milliseconds(runtime_.config().login_cache_ttl);
   if (found->began < arrival && !(is_recent && table_.is_current(*found, now))) return std::nullopt;
-  return AccessVerdict{found->accepted, static_cast<auth::AskedMethod>(found->method), found->began,
-                       false, found->was_slow};
+  return AccessVerdict{found->accepted, static_cast<auth::AskedMethod>(found->method),
+                       found->began,    false,
+                       found->was_slow, static_cast<LoginOrigin>(found->origin)};
 }
 
 std::optional<AccessVerdict> AccessCache::find_expired(Id id) const {
@@ -77,10 +92,16 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
   }
   const auto method = static_cast<std::uint8_t>(backend.auth_method);
   const bool was_slow = runtime_.loop().now() - backend.connected_at >= kSlowVerdict;
+  const LoginOrigin origin = origin_of(backend, runtime_.config());
+  const auto seen_as = static_cast<std::uint8_t>(origin);
   if (failure == nullptr || !key.fixed.empty())
-    table_.store(id(key, secret), {backend.connected_at, method, failure == nullptr, was_slow});
-  table_.store(anonymous, {backend.connected_at, method, trusted, was_slow});
-  return AccessVerdict{failure == nullptr, backend.auth_method, backend.connected_at};
+    table_.store(id(key, secret),
+                 {backend.connected_at, method, failure == nullptr, was_slow, seen_as});
+  table_.store(anonymous, {backend.connected_at, method, trusted, was_slow, seen_as});
+  return AccessVerdict{.accepted = failure == nullptr,
+                       .method = backend.auth_method,
+                       .began = backend.connected_at,
+                       .origin = origin};
 }
 
 } // namespace weir::child

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "child/backend/backend_login.h"
+#include "child/backend/login_origin.h"
 #include "common/shmem/login_verdicts.h"
 
 namespace weir::child {
@@ -13,8 +14,9 @@ struct AccessVerdict {
   bool accepted = false; // otherwise no secret was offered, and the server requests one
   auth::AskedMethod method = auth::AskedMethod::Unknown;
   Monotonic began{};
-  bool waived = false;   // accepted although the server's login has failed
-  bool was_slow = false; // the login took kSlowVerdict or longer
+  bool waived = false;                       // accepted although the server's login has failed
+  bool was_slow = false;                     // the login took kSlowVerdict or longer
+  LoginOrigin origin = LoginOrigin::OwnUser; // of pgweir's login
 };
 
 inline constexpr Milliseconds kSlowVerdict{500};

@@ -1,6 +1,7 @@
 #include "child/login/authenticator.h"
 
 #include <fmt/format.h>
+#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include "child/login/client_log.h"
 #include "common/auth/pam.h"
 #include "common/base/sqlstate.h"
+#include "common/security/proxy_networks.h"
 #include "common/security/token_source.h"
 #include "common/wire/encode.h"
 
@@ -24,6 +26,46 @@ std::optional<uid_t> peer_uid(const ClientIdentity& client, int fd) {
   if (!client.is_local() || ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0)
     return std::nullopt;
   return peer.uid;
+}
+
+struct SocketEnd {
+  std::string address; // numeric; empty if unknown
+  std::string port;
+};
+
+// `get_name` is getsockname() or getpeername().
+SocketEnd socket_end(int fd, decltype(::getsockname) get_name) {
+  sockaddr_storage storage{};
+  auto* address = reinterpret_cast<sockaddr*>(&storage);
+  socklen_t size = sizeof storage;
+  std::array<char, NI_MAXHOST> host{};
+  std::array<char, NI_MAXSERV> port{};
+  if (get_name(fd, address, &size) != 0 ||
+      ::getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+    return {};
+  return {host.data(), port.data()};
+}
+
+LoginOrigin client_origin(const ClientIdentity& client, int fd, const config::Config& config) {
+  if (client.is_local()) {
+    const std::optional<uid_t> uid = peer_uid(client, fd);
+    const bool can_act_as_pgweir = uid == ::geteuid() || uid == 0U;
+    return can_act_as_pgweir ? LoginOrigin::OwnUser : LoginOrigin::Loopback;
+  }
+  const auto origin_at = [fd](const std::string& address) {
+    if (address == "127.0.0.1" || address == "::1") return LoginOrigin::Loopback;
+    const bool is_own = !address.empty() && address == socket_end(fd, ::getsockname).address;
+    return is_own ? LoginOrigin::OwnAddress : LoginOrigin::Elsewhere;
+  };
+  if (config.proxy_protocol_networks.empty()) return origin_at(client.peer);
+  const SocketEnd sender = socket_end(fd, ::getpeername);
+  const bool header_names_no_client = security::sends_proxy_header(config, sender.address) &&
+                                      client.peer == sender.address &&
+                                      std::to_string(client.peer_port) == sender.port;
+  if (header_names_no_client) return LoginOrigin::Elsewhere;
+  // The loopback address in a header is that of the load balancer's machine.
+  return std::max(origin_at(client.peer), origin_at(sender.address));
 }
 
 Error method_failed(std::string_view method, const std::string& user) {
@@ -189,6 +231,7 @@ void Authenticator::run_method(StoredUser stored) {
 void Authenticator::run_server_method() {
   if (stored_.secret)
     return prompt(auth::method_for(server_method_, stored_.secret), stored_.secret);
+  if (server_method_ == auth::AskedMethod::Trust) return refuse_unchecked();
   if (server_method_ == auth::AskedMethod::Cleartext ||
       services_.runtime.config().allow_clear_text_frontend_auth)
     return prompt(auth::Method::Cleartext, std::nullopt);
@@ -345,9 +388,30 @@ void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
   if (verdict->method != auth::AskedMethod::Trust) {
     services_.credentials.accepted(client_.key.target(), *result_.secret, verdict->began);
   } else if (!rule_ && !stored_.secret) {
-    result_.secret.reset(); // neither pgweir nor the server has checked it
+    return on_passwordless_verdict(verdict->origin);
   }
   accept();
+}
+
+// Neither pgweir nor the server has checked the client so far.
+void Authenticator::on_passwordless_verdict(LoginOrigin pgweir) {
+  // The server may have stopped asking for a password while the client was sending one.
+  const bool has_sent_password = std::exchange(result_.secret, std::nullopt).has_value();
+  if (shares_origin(client_origin(client_, stream_.fd(), services_.runtime.config()), pgweir))
+    return accept();
+  if (has_sent_password) return refuse_unchecked();
+  server_method_ = auth::AskedMethod::Trust;
+  look_up_secret();
+}
+
+void Authenticator::refuse_unchecked() {
+  refuse(make_fatal(sqlstate::kInvalidPassword,
+                    fmt::format("password authentication failed for user \"{}\"", client_.user),
+                    "pgweir cannot check a password for this user.",
+                    "See the pgweir log for the cause."),
+         "the server admits pgweir without a password, which does not extend to this client. "
+         "Require a password from pgweir's address in pg_hba.conf, add the user to pool_passwd, "
+         "or set auth_user, auth_type or enable_pool_hba");
 }
 
 void Authenticator::accept() {

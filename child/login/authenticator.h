@@ -3,8 +3,9 @@
 //   select the rule -> check the certificate -> look up the secret -> run the method -> ask the
 //   server
 //
-// Without a rule, a server login without a password comes first and selects the method. A stored
-// secret reaches a server only after the client has passed the method.
+// Without a rule, a server login without a password comes first and selects the method. If it
+// succeeds, only a client with pgweir's LoginOrigin needs no password either. A stored secret
+// reaches a server only after the client has passed the method.
 #pragma once
 
 #include "child/login/access_check.h"
@@ -57,6 +58,8 @@ private:
   bool may_use_token() const;
   void ask_server();
   void on_verdict(const Result<AccessVerdict>& verdict);
+  void on_passwordless_verdict(LoginOrigin pgweir);
+  void refuse_unchecked();
   void accept();
   void refuse(Error error, std::string_view cause = {});
 

@@ -18,14 +18,16 @@ std::optional<LoginVerdicts::Verdict> LoginVerdicts::find(Key key) const {
     if ((value ^ entry.check) == key.tag) newest = std::max(newest, value);
   }
   if (newest == 0) return std::nullopt;
-  return Verdict{Monotonic(std::chrono::microseconds(newest >> 5U)),
-                 static_cast<std::uint8_t>(newest & 7U), (newest & 8U) != 0, (newest & 16U) != 0};
+  return Verdict{Monotonic(std::chrono::microseconds(newest >> 7U)),
+                 static_cast<std::uint8_t>(newest & 7U), (newest & 8U) != 0, (newest & 16U) != 0,
+                 static_cast<std::uint8_t>((newest >> 5U) & 3U)};
 }
 
 void LoginVerdicts::store(Key key, Verdict verdict) {
-  const std::uint64_t value =
-      static_cast<std::uint64_t>(monotonic_microseconds(verdict.began)) << 5U |
-      (verdict.was_slow ? 16U : 0U) | (verdict.accepted ? 8U : 0U) | (verdict.method & 7U);
+  const std::uint64_t value = static_cast<std::uint64_t>(monotonic_microseconds(verdict.began))
+                                  << 7U |
+                              (verdict.origin & 3U) << 5U | (verdict.was_slow ? 16U : 0U) |
+                              (verdict.accepted ? 8U : 0U) | (verdict.method & 7U);
   auto& entries = buckets_[key.bucket % buckets_.size()].entries;
   Entry* target = entries.data();
   for (Entry& entry : entries) {

@@ -23,6 +23,7 @@ public:
     std::uint8_t method = 0; // what the server requested, 0 to 7
     bool accepted = false;
     bool was_slow = false;
+    std::uint8_t origin = 0; // how the server saw pgweir, 0 to 3
   };
 
   std::optional<Verdict> find(Key key) const;
