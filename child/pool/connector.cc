@@ -93,27 +93,31 @@ void Connector::refuse_other_server(Attempt& attempt) {
   finish(attempt, Outcome::LoginFailed, failure);
 }
 
-// An error is only logged, unless there is another host to try. A transaction that the query leaves
-// open is rolled back.
+// The query may restrict the connection, as SET ROLE does, so no client may use one without it.
 void Connector::run_connect_query(Attempt& attempt) {
   const std::string& sql = attempt.backend->home->route->connect_query;
   if (sql.empty() || !attempt.backend->key().replication.empty()) return compare_defaults(attempt);
   query(attempt, sql, [this, &attempt](const InternalResult& result) {
     if (result.lost) return query_lost(attempt, result, "connect_query");
-    if (result.error) {
-      log::warning("connect_query of database \"{}\" failed on node {}: {}",
-                   attempt.backend->key().database, attempt.backend->node(),
-                   result.error->one_line());
-      if (skip_host(*attempt.backend)) return finish(attempt, Outcome::HostSkipped);
-    } else {
-      attempt.backend->home->failing_hosts.clear();
-    }
-    if (result.status == 'I') return read_baseline(attempt);
-    query(attempt, "ROLLBACK", [this, &attempt](const InternalResult& end) {
-      if (end.lost || end.status != 'I') return query_lost(attempt, end, "connect_query");
-      read_baseline(attempt);
-    });
+    if (result.error) return connect_query_failed(attempt, *result.error);
+    if (result.status != 'I')
+      return connect_query_failed(attempt, make_error(sqlstate::kObjectNotInPrerequisiteState,
+                                                      "it has left a transaction open"));
+    attempt.backend->home->failing_hosts.clear();
+    read_baseline(attempt);
   });
+}
+
+void Connector::connect_query_failed(Attempt& attempt, const Error& cause) {
+  Backend& backend = *attempt.backend;
+  log::warning("connect_query of database \"{}\" failed on node {}: {}", backend.key().database,
+               backend.node(), cause.one_line());
+  if (skip_host(backend)) return finish(attempt, Outcome::HostSkipped);
+  finish(attempt, Outcome::LoginFailed,
+         {.kind = LoginFailure::Kind::Refused,
+          .error = make_error(cause.sqlstate, "connect_query failed: " + cause.message,
+                              cause.detail, cause.hint),
+          .authenticated = true});
 }
 
 void Connector::read_baseline(Attempt& attempt) {
@@ -123,7 +127,7 @@ void Connector::read_baseline(Attempt& attempt) {
   });
 }
 
-// Once connect_query has failed on every host, a connection is used in spite of the error.
+// False once connect_query has failed on every host.
 bool Connector::skip_host(Backend& backend) {
   const auto& route = backend.home->route->server;
   if (!route || route->hosts.size() < 2) return false;

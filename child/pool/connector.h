@@ -92,6 +92,7 @@ private:
   void identify(Attempt& attempt);
   void refuse_other_server(Attempt& attempt);
   void run_connect_query(Attempt& attempt);
+  void connect_query_failed(Attempt& attempt, const Error& cause);
   void read_baseline(Attempt& attempt);
   bool skip_host(Backend& backend);
   void compare_defaults(Attempt& attempt);

@@ -27,7 +27,8 @@ TEST(ServerFallbackTest, a_host_list_moves_on_when_connect_query_fails) {
     ASSERT_TRUE(client.ok()) << entry << ": " << client.error();
     EXPECT_EQ(client.value("SELECT inet_client_addr() IS NULL"), "t") << entry;
   }
-  EXPECT_EQ(Connection(weir.conninfo("app", "always")).value("SELECT 1"), "1");
+  EXPECT_TRUE(contains(Connection(weir.conninfo("app", "always")).error(),
+                       "connect_query failed: division by zero"));
 }
 
 TEST(ServerFallbackTest, a_missing_socket_does_not_use_up_the_pool) {

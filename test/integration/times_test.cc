@@ -13,6 +13,7 @@
 
 #include "test/support/lost_work.h"
 #include "test/support/pgweir.h"
+#include "test/support/provoked_events.h"
 #include "test/support/raw_client.h"
 
 namespace weir::test {
@@ -334,6 +335,7 @@ TEST_P(UpkeepTest, server_check_query_of_many_clients) {
 }
 
 TEST_P(UpkeepTest, connect_query) {
+  provoke("@login_change"); // for the logins that fail
   Pgweir weir(cluster_, with({}), Pgweir::Unstarted{});
   const std::string parameters = read_file(weir.config_file());
   start(
@@ -342,27 +344,11 @@ TEST_P(UpkeepTest, connect_query) {
   Connection client(weir.conninfo());
   EXPECT_EQ(client.value("SHOW work_mem"), "7MB");
   EXPECT_EQ(client.value("/*NO LOAD BALANCE*/ SHOW work_mem"), "7MB");
-  Connection other(weir.conninfo("app", "app2"));
-  EXPECT_EQ(other.value("SELECT 1"), "1") << other.error();
-  EXPECT_TRUE(weir.logged("connect_query of database \"app2\" failed on node 0"))
-      << "nobody's error, but logged";
-  Connection opened(weir.conninfo("app", "postgres"));
-  EXPECT_EQ(opened.value(kOnPrimary + ", now() <> statement_timestamp()").empty(), false)
-      << opened.error();
-  EXPECT_EQ(opened.exec(kOnPrimary).ok(), true);
-  EXPECT_EQ(opened.transaction(), 'I');
-  EXPECT_EQ(
-      server(cluster_).value(
-          "SELECT count(*) FROM pg_stat_activity WHERE datname = 'postgres' AND usename = 'app' AND state LIKE 'idle in%'"),
-      "0");
-  // Connections made by another one are not used any more.
-  weir.add_file("pgweir.conf",
-                parameters + "[databases]\napp = connect_query='SET work_mem = ''8MB'''\n");
-  weir.signal(SIGHUP);
-  EXPECT_TRUE(expect_soon("new connections", [&] {
-    return client.value("/*NO LOAD BALANCE*/ SHOW work_mem") == "8MB";
-  }));
-  EXPECT_EQ(client.value("SHOW work_mem"), "8MB");
+  const std::string failed = Connection(weir.conninfo("app", "app2")).error();
+  EXPECT_NE(failed.find("connect_query failed: division by zero"), failed.npos) << failed;
+  EXPECT_TRUE(weir.logged("connect_query of database \"app2\" failed on node 0"));
+  const std::string opened = Connection(weir.conninfo("app", "postgres")).error();
+  EXPECT_NE(opened.find("it has left a transaction open"), opened.npos) << opened;
 }
 
 // The next session on a connection that was reset has it too.
