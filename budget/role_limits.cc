@@ -10,7 +10,7 @@ namespace {
 
 // Takes a list of HEX:LIMIT, so that no name is ever part of the SQL.
 constexpr const char* kSetLimits =
-    R"sql(SET synchronous_commit = local; SET lock_timeout = 1000;
+    R"sql(SET LOCAL synchronous_commit = local; SET LOCAL lock_timeout = 1000;
 DO $$DECLARE r record; BEGIN FOR r IN
   SELECT rolname, rolconnlimit, wanted, saved FROM pg_roles a
   LEFT JOIN (SELECT convert_from(decode(split_part(x, ':', 1), 'hex'), 'UTF8') AS name, split_part(x, ':', 2)::int AS wanted

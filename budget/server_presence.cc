@@ -66,9 +66,10 @@ void ServerPresence::look(const ServerLogin& login, std::int32_t held, ServiceNe
     query_ = std::make_unique<ServerQuery>(loop_, login);
   }
   sent_ms_ = now;
-  query_->ask(fmt::format(fmt::runtime(kLookQuery), application_name(claim_.announce(held, need)),
-                          claim_.needs_sessions()),
-              kLimit, [this, cap](const Result<SqlRows>& rows) { on_answer(rows, cap); });
+  query_->ask_in_session(
+      fmt::format(fmt::runtime(kLookQuery), application_name(claim_.announce(held, need)),
+                  claim_.needs_sessions()),
+      kLimit, [this, cap](const Result<SqlRows>& rows) { on_answer(rows, cap); });
 }
 
 void ServerPresence::on_answer(const Result<SqlRows>& rows, std::int32_t cap) {

@@ -9,7 +9,6 @@
 
 #include "common/base/log.h"
 #include "common/base/server_identity.h"
-#include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 #include "common/base/unique_fd.h"
 #include "common/process/socket_options.h"
@@ -216,7 +215,7 @@ void Probe::set_up() {
   survey_ = {};
   state_ = State::SettingUp;
   deadline_.arm(target_.query_timeout);
-  send(service_settings_sql({.server_version = PQserverVersion(connection_.get())}));
+  if (!connection_.open_session()) query_failed();
 }
 
 void Probe::query() {
@@ -236,8 +235,7 @@ void Probe::on_results() {
   if (state_ == State::Identifying) return logged_in();
   if (connection_.results().empty()) return query_failed();
   if (state_ == State::Asking) return pending_.empty() ? role_answered() : details_answered();
-  const auto is_set = [](auto& one) { return PQresultStatus(one.get()) == PGRES_COMMAND_OK; };
-  std::ranges::all_of(connection_.results(), is_set) ? query() : query_failed();
+  result_rows(connection_.last_result()) ? query() : query_failed();
 }
 
 void Probe::role_answered() {

@@ -8,12 +8,12 @@ SetupConnection::SetupConnection(const std::string& conninfo,
     : SetupConnection(BlockingConnection(conninfo, overrides), search_path) {}
 
 SetupConnection::SetupConnection(BlockingConnection connection, ServiceSearchPath search_path)
-    : BlockingConnection(std::move(connection)), search_path_(search_path) {
+    : BlockingConnection(std::move(connection)), session_(search_path) {
   if (!is_connected()) return;
-  const std::string settings = service_settings_sql({.server_version = PQserverVersion(get()),
-                                                     .statement_timeout = std::chrono::seconds(10),
-                                                     .search_path = search_path});
-  set_up_ = rows_in(execute(settings)).has_value();
+  const Result<std::string> settings = open_session(
+      session_, {.statement_timeout = std::chrono::seconds(10), .search_path = search_path}, get(),
+      execute(std::string(ServiceSession::kOpeningQuery)).get());
+  set_up_ = settings && (settings->empty() || rows_in(execute(*settings)));
 }
 
 Result<SqlRows> SetupConnection::rows_in(const LibpqResult& result) const {
@@ -30,10 +30,9 @@ Status SetupConnection::run(const std::string& sql) const {
 }
 
 Result<SqlRows> SetupConnection::rows(const std::string& sql, const char* parameter) const {
-  // An open transaction has the path already.
+  // An open transaction has the settings already.
   const bool is_idle = PQtransactionStatus(get()) == PQTRANS_IDLE;
-  if (parameter == nullptr)
-    return rows_in(execute(is_idle ? with_safe_path(sql, search_path_) : sql));
+  if (parameter == nullptr) return rows_in(execute(is_idle ? session_.query(sql) : sql));
   if (is_idle) WEIR_TRY(run("BEGIN"));
   Result<SqlRows> found = rows_in(
       LibpqResult(PQexecParams(get(), sql.c_str(), 1, nullptr, &parameter, nullptr, nullptr, 0)));

@@ -33,8 +33,8 @@ public:
 private:
   Result<SqlRows> rows_in(const LibpqResult& result) const;
 
-  ServiceSearchPath search_path_;
-  bool set_up_ = false; // service_settings_sql() has succeeded
+  ServiceSession session_;
+  bool set_up_ = false; // the session is open
 };
 
 } // namespace weir::tools

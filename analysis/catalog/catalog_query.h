@@ -66,7 +66,8 @@ struct CatalogObject {
 const std::string& catalog_preparation();
 // Names must be valid in the connection's encoding, or the whole query fails.
 std::string catalog_query(std::span<const CatalogRequest> requests);
-// The same without preparation, for a client's connection: two statements for one transaction.
+// The same without preparation, for a client's connection or a pooler: two statements for one
+// transaction.
 std::string_view local_catalog_settings();
 std::string unprepared_catalog_query(std::span<const CatalogRequest> requests);
 

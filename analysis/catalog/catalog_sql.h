@@ -169,7 +169,7 @@ UNION SELECT 'text', m[1] FROM pg_proc,
 
 // Which rows there are, and by which transaction each was written.
 inline constexpr std::string_view kFingerprint =
-    R"(SET jit = off; SET statement_timeout = '10s';
+    R"(SET LOCAL jit = off; SET LOCAL statement_timeout = '10s';
 WITH temp (relid) AS (SELECT oid FROM pg_class WHERE relpersistence = 't'),
 lines (kind, id, written) AS (
   SELECT 1, oid, xmin FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND relpersistence <> 't' AND oid >= 16384

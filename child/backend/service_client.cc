@@ -160,7 +160,6 @@ void ServiceClient::connect(Channel& channel, int node) {
   const ServiceSettings settings{
       .statement_timeout = Milliseconds(services_.runtime.config().internal_query_timeout),
       .search_path = channel.search_path};
-  // Behind another pooler, the settings would stay on a connection of the client's application.
   const auto applied = channel.as_client.one_query ? std::nullopt : std::optional(settings);
   auto logged_in = [this, &channel, node](const LoginFailure* failure) {
     if (failure == nullptr) return schedule();
@@ -181,6 +180,8 @@ void ServiceClient::send(Channel& channel) {
   channel.used = channel.queue.front().sent = true;
   auto answered = [this, &channel](InternalResult& result) { on_answer(channel, result); };
   const ServiceQuery& query = channel.queue.front().query;
+  if (!query.setup.empty() && !channel.connection->has_own_session())
+    return channel.connection->query(query.behind_pooler, query.parameters, answered);
   const bool sets_up = !query.setup.empty() && !std::exchange(channel.set_up, true);
   channel.connection->query(sets_up ? fmt::format("{};\n{}", query.setup, query.sql) : query.sql,
                             query.parameters, answered);

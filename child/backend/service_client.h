@@ -34,7 +34,8 @@ struct ServiceQuery {
   // with the search path of its role.
   bool may_need_role_path = false;
   ClientLoginUse as_client = {};
-  std::string if_empty = {}; // runs in place of `sql` if that returns no rows
+  std::string if_empty = {};      // runs in place of `sql` if that returns no rows
+  std::string behind_pooler = {}; // runs there in place of `setup` and `sql`; needed with a `setup`
 };
 
 class ServiceClient {

@@ -24,7 +24,7 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
                                        std::optional<auth::Secret> secret,
                                        std::optional<ServiceSettings> settings,
                                        BackendLogin::Done logged_in, ServerAddress server)
-    : services_(services), search_path_(settings.value_or(ServiceSettings{}).search_path) {
+    : services_(services), session_(settings.value_or(ServiceSettings{}).search_path) {
   key.fixed.emplace_back("application_name", "pgweir service");
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
   backend_->server = std::move(server);
@@ -45,12 +45,21 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
 
 void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done) {
   settings.server_version = major_version_of(*backend_);
-  query_qualified(service_settings_sql(settings), [done = std::move(done)](InternalResult& result) {
+  auto applied = [done = std::move(done)](InternalResult& result) {
     if (!result.error) return done(nullptr);
     const LoginFailure failure{.kind = result.lost ? LoginFailure::Kind::Unreachable
                                                    : LoginFailure::Kind::Refused,
                                .error = *result.error};
     done(&failure);
+  };
+  query_qualified(ServiceSession::kOpeningQuery, [this, settings, applied](InternalResult& result) {
+    if (result.error) return applied(result);
+    result.rows.resize(1);
+    auto& row = result.rows.front();
+    row.resize(2);
+    const std::string sql =
+        session_.open(settings, backend_->pid, row[0].value_or(""), row[1].value_or(""));
+    sql.empty() ? applied(result) : query_qualified(sql, applied);
   });
 }
 
@@ -90,18 +99,18 @@ bool UnpooledConnection::serves(int node) const {
 
 void UnpooledConnection::query(std::string_view sql, const std::vector<std::string>& parameters,
                                InternalQuery::Done done) {
+  if (parameters.empty()) return query_qualified(session_.query(sql), std::move(done));
+  // The extended protocol has SET LOCAL only in a transaction block. If a setting fails, so does
+  // the statement. COMMIT also ends a failed block.
   std::string messages;
-  if (parameters.empty()) {
-    wire::encode_query(messages, with_safe_path(sql, search_path_));
-  } else {
-    wire::encode_run(messages, safe_path_statement(search_path_));
-    wire::encode_parse(messages, "", sql);
-    wire::encode_bind(messages, "", "",
-                      std::vector<wire::TextValue>(parameters.begin(), parameters.end()));
-    wire::encode_execute(messages, "", 0);
-    wire::encode_sync(messages);
-  }
-  send(std::move(messages), std::move(done));
+  wire::encode_query(messages, "BEGIN; " + session_.query(""));
+  wire::encode_parse(messages, "", sql);
+  wire::encode_bind(messages, "", "",
+                    std::vector<wire::TextValue>(parameters.begin(), parameters.end()));
+  wire::encode_execute(messages, "", 0);
+  wire::encode_sync(messages);
+  wire::encode_query(messages, "COMMIT");
+  send(std::move(messages), std::move(done), 3);
 }
 
 void UnpooledConnection::query_qualified(std::string_view sql, InternalQuery::Done done) {
@@ -110,13 +119,14 @@ void UnpooledConnection::query_qualified(std::string_view sql, InternalQuery::Do
   send(std::move(messages), std::move(done));
 }
 
-void UnpooledConnection::send(std::string messages, InternalQuery::Done done) {
+void UnpooledConnection::send(std::string messages, InternalQuery::Done done, int ready_expected) {
   auto finished = [this, done = std::move(done)](InternalResult& result) {
     query_ = nullptr;
     backend_->set_user(this);
     done(result);
   };
-  query_ = InternalQuery::start(services_, *backend_, std::move(messages), 1, std::move(finished));
+  query_ = InternalQuery::start(services_, *backend_, std::move(messages), ready_expected,
+                                std::move(finished));
 }
 
 void UnpooledConnection::terminate(std::function<void()> closed) {

@@ -27,7 +27,10 @@ public:
   // It leads to this node, with the current address and TLS settings.
   bool serves(int node) const;
 
-  // Runs one statement with text parameters, or several statements without, with_safe_path().
+  // False behind a pooler, and without `settings`.
+  bool has_own_session() const { return session_.is_own(); }
+
+  // Runs one statement with text parameters, or several statements without: see ServiceSession.
   void query(std::string_view sql, const std::vector<std::string>& parameters,
              InternalQuery::Done done);
   // With the connection's own search_path, for SQL that qualifies every name and operator.
@@ -37,14 +40,14 @@ public:
   void terminate(std::function<void()> closed);
 
 private:
-  void send(std::string messages, InternalQuery::Done done);
+  void send(std::string messages, InternalQuery::Done done, int ready_expected = 1);
   void apply(ServiceSettings settings, BackendLogin::Done done);
   void identify(const std::optional<auth::Secret>& secret, BackendLogin::Done done);
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
   void on_backend_lost(Backend&, const Error&) override;
 
   const BackendServices& services_;
-  const ServiceSearchPath search_path_;
+  ServiceSession session_;
   std::unique_ptr<Backend> backend_;
   std::unique_ptr<BackendLogin> login_;
   InternalQuery* query_ = nullptr;

@@ -197,6 +197,10 @@ private:
       close();
       return refuse("the server is a standby");
     }
+    if (!connection_->has_own_session()) {
+      close();
+      return refuse("the server is a connection pooler");
+    }
     refused_ = false;
     connection_->backend().set_user(this);
     heard_at_ = services_.runtime.loop().now();

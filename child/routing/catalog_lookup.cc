@@ -171,7 +171,7 @@ void CatalogLookup::run(Database& database) {
   if (!compares) return ask(database);
   database.checks_suspicion = std::exchange(database.suspect, false);
   std::atomic<std::int64_t>& until = suspicion_of(services_.runtime, database.name);
-  send(database, std::string(lb::catalog_fingerprint_query()), {},
+  send(database, lookup(database, std::string(lb::catalog_fingerprint_query())),
        [this, &database, &until, seen = until.load()](const Result<QueryRows>& rows) mutable {
          compared(database, rows);
          if (rows) until.compare_exchange_strong(seen, 0);
@@ -255,7 +255,7 @@ bool CatalogLookup::ask_quickly(Database& database) {
       database.doubted.erase(id_of(name));
     }
   };
-  send(database, std::move(*query), {}, done);
+  send(database, lookup(database, std::move(*query)), done);
   return true;
 }
 
@@ -267,18 +267,31 @@ void CatalogLookup::ask(Database& database) {
   if (database.graph == nullptr) return;
   // The server gives up before the deadline, so that answered() can isolate a slow name. The
   // versions are read first, so that DDL between the two statements shows as a change later.
+  const auto& requests = database.graph->requests();
+  const std::string versions = fmt::format(
+      "SET LOCAL statement_timeout = {}; {}; ",
+      services_.runtime.config().internal_query_timeout * 9 / 10, lb::version_query(requests));
   send(database,
-       fmt::format("SET statement_timeout = {}; {}; {}",
-                   services_.runtime.config().internal_query_timeout * 9 / 10,
-                   lb::version_query(database.graph->requests()),
-                   lb::catalog_query(database.graph->requests())),
-       lb::catalog_preparation(),
+       prepared_lookup(database, versions + lb::catalog_query(requests),
+                       versions + lb::unprepared_catalog_query(requests)),
        [this, &database](const Result<QueryRows>& rows) { answered(database, rows); });
 }
 
-void CatalogLookup::send(Database& database, std::string sql, std::string_view setup,
-                         ServiceClient::Done done) {
-  auto before_send = [this, &database] {
+ServiceQuery CatalogLookup::lookup(const Database& database, std::string sql) const {
+  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}, true};
+  return {login, std::move(sql), {}, ledger::ServiceUse::Lookup};
+}
+
+ServiceQuery CatalogLookup::prepared_lookup(const Database& database, std::string sql,
+                                            std::string_view unprepared) const {
+  ServiceQuery query = lookup(database, std::move(sql));
+  query.setup = lb::catalog_preparation();
+  query.behind_pooler = fmt::format("{}; {}", lb::local_catalog_settings(), unprepared);
+  return query;
+}
+
+void CatalogLookup::send(Database& database, ServiceQuery query, ServiceClient::Done done) {
+  query.still_needed = [this, &database] {
     database.sent_at = services_.runtime.loop().now();
     database.skipped = !still_needed(database);
     return !database.skipped;
@@ -295,9 +308,7 @@ void CatalogLookup::send(Database& database, std::string sql, std::string_view s
     waiters_.wake_soon();
   };
   database.busy = true;
-  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}, true};
-  client_.run({login, std::move(sql), {}, ledger::ServiceUse::Lookup, setup, before_send}, guard_,
-              finished);
+  client_.run(std::move(query), guard_, finished);
 }
 
 bool CatalogLookup::is_known(const Database& database, const lb::Missing& name) const {
@@ -432,9 +443,8 @@ void CatalogLookup::check_versions(Monotonic now) {
         log::warning("cannot check database \"{}\" for DDL on a service connection: {}",
                      database.name, rows ? "unexpected rows" : rows.error().one_line());
     };
-    const BackendKey login{name, services_.credentials.service_user(), {}, {}, true};
-    client_.run({login, check.query(), {}, ledger::ServiceUse::Lookup, lb::catalog_preparation()},
-                guard_, done);
+    const std::string sql = check.query();
+    client_.run(prepared_lookup(database, sql, sql), guard_, done);
   }
 }
 
@@ -446,15 +456,13 @@ void CatalogLookup::retry_service(Database& database, Monotonic now) {
   if (!is_due || services_.credentials.service_user().empty()) return;
   if (services_.control.state().paused(database.name)) return;
   database.sent_at = now;
-  const BackendKey login{database.name, services_.credentials.service_user(), {}, {}, true};
-  client_.run({login, "SELECT 1", {}, ledger::ServiceUse::Lookup}, guard_,
-              [&database](const Result<QueryRows>& rows) {
-                // A dropped database is not tried again until a client uses it.
-                if (!rows && rows.error().sqlstate == sqlstate::kInvalidCatalogName)
-                  database.has_answered = false;
-                if (rows && std::exchange(database.failing, false))
-                  log::warning("the catalog of database \"{}\" can be read again", database.name);
-              });
+  client_.run(lookup(database, "SELECT 1"), guard_, [&database](const Result<QueryRows>& rows) {
+    // A dropped database is not tried again until a client uses it.
+    if (!rows && rows.error().sqlstate == sqlstate::kInvalidCatalogName)
+      database.has_answered = false;
+    if (rows && std::exchange(database.failing, false))
+      log::warning("the catalog of database \"{}\" can be read again", database.name);
+  });
 }
 
 void CatalogLookup::sweep(Monotonic now) {

@@ -98,7 +98,11 @@ private:
   void retry_service(Database& database, Monotonic now);
   void run(Database& database);
   void resume_postponed(Database& database, Monotonic now);
-  void send(Database& database, std::string sql, std::string_view setup, ServiceClient::Done done);
+  ServiceQuery lookup(const Database& database, std::string sql) const;
+  // `sql` needs lb::catalog_preparation(), and `unprepared` does the same without.
+  ServiceQuery prepared_lookup(const Database& database, std::string sql,
+                               std::string_view unprepared) const;
+  void send(Database& database, ServiceQuery query, ServiceClient::Done done);
   bool is_known(const Database& database, const lb::Missing& name) const;
   bool still_needed(const Database& database) const;
   void admit(Database& database);

@@ -64,23 +64,21 @@ void SwitchoverServers::again(std::function<void()> what) {
 
 void SwitchoverServers::greet(Done done) {
   begin(std::move(done));
-  ask(source_, "SET synchronous_commit = local; SELECT pg_catalog.pg_is_in_recovery()",
-      [this](const SqlRow& source) {
-        if (cell_text(source) != "f") return finish("the primary is in recovery");
-        ask(target_,
-            "SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'EXECUTE'), "
-            "(SELECT w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w) IS FALSE OR NOT EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver)",
-            [this](const SqlRow& target) {
-              if (cell_text(target) != "t") return finish("the target is not a standby");
-              if (target.at(1).value_or("") != "t")
-                return finish(
-                    "pgweir's role lacks the EXECUTE privilege on pg_promote() on the target");
-              if (target.at(2).value_or("") == "t")
-                return finish(
-                    "the target is not streaming from the primary, so it cannot catch up");
-              finish({});
-            });
-      });
+  ask(source_, "SELECT pg_catalog.pg_is_in_recovery()", [this](const SqlRow& source) {
+    if (cell_text(source) != "f") return finish("the primary is in recovery");
+    ask(target_,
+        "SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'EXECUTE'), "
+        "(SELECT w.status = 'streaming' FROM pg_catalog.pg_stat_wal_receiver w) IS FALSE OR NOT EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver)",
+        [this](const SqlRow& target) {
+          if (cell_text(target) != "t") return finish("the target is not a standby");
+          if (target.at(1).value_or("") != "t")
+            return finish(
+                "pgweir's role lacks the EXECUTE privilege on pg_promote() on the target");
+          if (target.at(2).value_or("") == "t")
+            return finish("the target is not streaming from the primary, so it cannot catch up");
+          finish({});
+        });
+  });
 }
 
 void SwitchoverServers::close_source(Done done) {
@@ -120,7 +118,8 @@ void SwitchoverServers::end_others(const std::string& before) {
 // Commits that nobody has waited for may not be on the disk yet, and only what is there is sent to
 // standbys. One that is waited for takes all before it along.
 void SwitchoverServers::flush_source() {
-  ask(source_, "SELECT pg_catalog.pg_logical_emit_message(true, 'pgweir', 'switchover')",
+  ask(source_,
+      "SET LOCAL synchronous_commit = local; SELECT pg_catalog.pg_logical_emit_message(true, 'pgweir', 'switchover')",
       [this](const SqlRow&) {
         ask(source_, "SELECT pg_catalog.pg_current_wal_flush_lsn() - '0/0'::pg_catalog.pg_lsn",
             [this](const SqlRow& answer) {

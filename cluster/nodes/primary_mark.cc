@@ -144,7 +144,7 @@ void PrimaryMarker::finish(Task& task, const Result<SqlRows>& rows) {
 
 void PrimaryMarker::hold_by_session(Task& task) {
   task.query->on_idle_close([&task] { task.retry.arm(Milliseconds(1000)); });
-  task.query->ask(
+  task.query->ask_in_session(
       fmt::format("SET application_name = '{}{}'", mark_prefix(task.mark), task.mark.timeline),
       kMarkTimeout, [](const Result<SqlRows>&) {});
 }

@@ -51,10 +51,11 @@ void RejoinRequests::connect(int node, Request& request) {
   request.connect_at = Monotonic::max();
   request.session = cluster_.new_query(node, security::ServiceRole::Monitor);
   request.session->on_idle_close(retry);
-  request.session->ask(fmt::format("SET application_name = 'pgweir_follow_{}'", request.timeline),
-                       kStatementLimit, [retry](const Result<SqlRows>& rows) {
-                         if (!rows) retry();
-                       });
+  request.session->ask_in_session(
+      fmt::format("SET application_name = 'pgweir_follow_{}'", request.timeline), kStatementLimit,
+      [retry](const Result<SqlRows>& rows) {
+        if (!rows) retry();
+      });
 }
 
 } // namespace weir::cluster

@@ -75,7 +75,7 @@ std::string stage_statement(const RecoveryExtension& extension, const std::strin
                             const RecoveryOrder& order) {
   const auto values = arguments(script, order);
   std::string sql =
-      fmt::format("SET statement_timeout TO 0; SELECT {}.pgpool_recovery(", extension.schema);
+      fmt::format("SET LOCAL statement_timeout TO 0; SELECT {}.pgpool_recovery(", extension.schema);
   for (std::size_t i = 0;
        i < std::min(values.size(), static_cast<std::size_t>(extension.arguments)); ++i) {
     const bool number = i == 4; // the node's id
@@ -85,7 +85,7 @@ std::string stage_statement(const RecoveryExtension& extension, const std::strin
 }
 
 std::string start_statement(const RecoveryExtension& extension, const RecoveryOrder& order) {
-  return fmt::format("SET statement_timeout TO 0; SELECT {}.pgpool_remote_start({}, {})",
+  return fmt::format("SET LOCAL statement_timeout TO 0; SELECT {}.pgpool_remote_start({}, {})",
                      extension.schema, sql_literal(order.target.host),
                      sql_literal(order.target.folder));
 }

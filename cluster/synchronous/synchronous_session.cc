@@ -73,7 +73,7 @@ SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary, std
 }
 
 void SynchronousSession::lock() {
-  server_.ask(kTakeListLock, kStatementLimit, [this](const Result<SqlRows>& rows) {
+  server_.ask_in_session(kTakeListLock, kStatementLimit, [this](const Result<SqlRows>& rows) {
     if (!rows) return end(rows.error());
     if (first_row_text(rows, 1) != "t")
       return end(make_error(sqlstate::kInsufficientPrivilege,

@@ -1,6 +1,5 @@
 #include "common/pgclient/async_connection.h"
 
-#include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 #include "common/security/password_request.h"
 
@@ -19,7 +18,8 @@ void AsyncConnection::close() {
   results_.clear();
   read_on_.disarm();
   pipelined_ = 0;
-  awaits_results_ = has_reported_results_ = false;
+  session_ = ServiceSession();
+  awaits_results_ = has_reported_results_ = opens_session_ = false;
 }
 
 void AsyncConnection::connect(PGVerbosity verbosity) {
@@ -60,16 +60,27 @@ void AsyncConnection::poll() {
 }
 
 bool AsyncConnection::send(const std::string& sql) {
-  // An open transaction has the path already.
-  const std::string text = PQtransactionStatus(get()) == PQTRANS_IDLE ? with_safe_path(sql) : sql;
+  // An open transaction has the settings already.
+  const std::string text = PQtransactionStatus(get()) == PQTRANS_IDLE ? session_.query(sql) : sql;
   const bool is_sent = await_results(PQsendQuery(get(), text.c_str()));
-  awaits_path_result_ = text != sql;
+  if (text != sql) leading_results_ = session_.leading_statements();
   return is_sent;
+}
+
+bool AsyncConnection::open_session() {
+  opens_session_ = true;
+  return send(std::string(ServiceSession::kOpeningQuery));
+}
+
+void AsyncConnection::on_opened() {
+  const Result<std::string> settings = weir::open_session(session_, {}, get(), last_result());
+  if (!settings || settings->empty()) return handler_(Outcome::Answered);
+  if (!send(*settings)) handler_(Outcome::Lost);
 }
 
 bool AsyncConnection::await_results(int sent) {
   results_.clear();
-  awaits_path_result_ = false;
+  leading_results_ = 0;
   // A few kilobytes always fit into an idle socket, unless the peer has gone.
   awaits_results_ = sent != 0 && PQflush(get()) == 0;
   return awaits_results_;
@@ -121,10 +132,13 @@ void AsyncConnection::read() {
   while (awaits_results_ && PQisBusy(get()) == 0) {
     LibpqResult result(PQgetResult(get()));
     awaits_results_ = result != nullptr;
-    if (!awaits_results_) return handler_(Outcome::Answered);
-    const bool has_set_path = std::exchange(awaits_path_result_, false) &&
-                              PQresultStatus(result.get()) == PGRES_COMMAND_OK;
-    if (!has_set_path) results_.push_back(std::move(result));
+    if (!awaits_results_)
+      return std::exchange(opens_session_, false) ? on_opened() : handler_(Outcome::Answered);
+    if (leading_results_ > 0 && PQresultStatus(result.get()) == PGRES_COMMAND_OK) {
+      --leading_results_;
+    } else {
+      results_.push_back(std::move(result));
+    }
   }
 }
 

@@ -27,9 +27,12 @@ public:
   // May report LoginFailed before it returns.
   void connect(PGVerbosity verbosity);
   void close();
-  // Sends `sql` with_safe_path(), whose own result is dropped. False if the connection is lost; no
-  // Answered follows then.
+  // Sends `sql` as ServiceSession::query(), whose own results are dropped. False if the connection
+  // is lost; no Answered follows then.
   bool send(const std::string& sql);
+  // The same for opening the ServiceSession. That has failed if last_result() is an error.
+  bool open_session();
+  bool has_own_session() const { return session_.is_own(); }
   // The same after another of libpq's PQsend functions, which has returned `sent`.
   bool await_results(int sent);
   // The same for a prepared statement. Further calls may follow before it is answered, and each
@@ -49,18 +52,21 @@ private:
   void poll();
   void read();
   void read_pipeline();
+  void on_opened();
 
   EventLoop& loop_;
   const security::ServiceLogin& login_;
   std::function<void(Outcome)> handler_;
   std::unique_ptr<PGconn, LibpqDeleter> connection_;
   std::vector<LibpqResult> results_;
+  ServiceSession session_;
+  std::size_t leading_results_ = 0; // still to be dropped
   FdEvent socket_;
   Timer read_on_;     // libpq may have read the next reply of a pipeline already
   int pipelined_ = 0; // unanswered calls of send_pipelined()
   bool has_reported_results_ = false;
   bool awaits_results_ = false;
-  bool awaits_path_result_ = false;
+  bool opens_session_ = false;
   bool was_accepted_ = false;
   bool began_tls_ = false;
   bool has_crash_warning_ = false;

@@ -61,6 +61,15 @@ std::string first_row_text(const Result<SqlRows>& rows, std::size_t column) {
   return rows && !rows->empty() ? cell_text(rows->front(), column) : "";
 }
 
+Result<std::string> open_session(ServiceSession& session, ServiceSettings settings,
+                                 const PGconn* connection, const PGresult* result) {
+  const Result<SqlRows> rows = result_rows(result);
+  if (!rows) return fail(rows.error());
+  settings.server_version = PQserverVersion(connection);
+  return session.open(settings, PQbackendPID(connection), first_row_text(rows),
+                      first_row_text(rows, 1));
+}
+
 BlockingConnection::BlockingConnection(const std::string& conninfo,
                                        const std::map<std::string, std::string>& overrides) {
   std::vector<const char*> keywords{"connect_timeout", "dbname"};

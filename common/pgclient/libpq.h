@@ -12,6 +12,7 @@
 
 #include "common/base/number.h"
 #include "common/base/result.h"
+#include "common/base/service_settings.h"
 #include "common/base/sql_literal.h"
 
 namespace weir {
@@ -41,6 +42,10 @@ template <typename Number = std::uint64_t>
 Number cell_number(const SqlRow& row, std::size_t column = 0) {
   return parse_number<Number>(cell_text(row, column)).value_or(0);
 }
+
+// ServiceSession::open() with the result of its opening query, and the connection's server version.
+Result<std::string> open_session(ServiceSession& session, ServiceSettings settings,
+                                 const PGconn* connection, const PGresult* result);
 
 class BlockingConnection {
 public:

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 #include "common/security/password_request.h"
 
@@ -45,7 +44,7 @@ void ServerQuery::close() {
   token_.cancel();
   connection_.close();
   stage_ = Stage::Closed;
-  if (statement_ != Statement::Lost) statement_ = Statement::None;
+  statement_ = Statement::None;
   done_ = nullptr;
   followers_.clear();
 }
@@ -54,19 +53,25 @@ void ServerQuery::ask(std::string sql, Milliseconds limit, Done done) {
   WEIR_CHECK(!busy());
   sql_ = std::move(sql);
   done_ = std::move(done);
-  uses_statement_ = false;
+  question_ = Question::Plain;
   deadline_.arm(limit);
   start_.arm(Milliseconds::zero());
+}
+
+void ServerQuery::ask_in_session(std::string sql, Milliseconds limit, Done done) {
+  ask(std::move(sql), limit, std::move(done));
+  question_ = Question::InSession;
 }
 
 void ServerQuery::ask_prepared(const std::string& sql, Milliseconds limit, Done done) {
   WEIR_CHECK(!busy());
   constexpr int kFirstLibpqWithPipelines = 140000;
-  if (statement_ == Statement::Lost || PQlibVersion() < kFirstLibpqWithPipelines)
+  const bool is_pooled = stage_ == Stage::Ready && !connection_.has_own_session();
+  if (is_pooled || PQlibVersion() < kFirstLibpqWithPipelines)
     return ask(sql, limit, std::move(done));
   sql_ = sql;
   done_ = std::move(done);
-  uses_statement_ = true;
+  question_ = Question::Prepared;
   deadline_.arm(limit_ = limit);
   // If sending fails here, it fails again from the loop, where `done` may be called.
   if (stage_ != Stage::Ready || !send_statement()) start_.arm(Milliseconds::zero());
@@ -86,7 +91,13 @@ bool ServerQuery::send_statement() {
 }
 
 void ServerQuery::send_question() {
-  const bool sent = uses_statement_ ? send_statement() : connection_.send(sql_);
+  if (!connection_.has_own_session() &&
+      std::exchange(question_, Question::Plain) == Question::InSession)
+    return close_with(
+        make_error(sqlstate::kFeatureNotSupported,
+                   "this needs a session of its own, but the node is a connection pooler", {},
+                   "Give the node the address and port of the server itself."));
+  const bool sent = question_ == Question::Prepared ? send_statement() : connection_.send(sql_);
   if (!sent) failed("the connection was lost");
 }
 
@@ -96,17 +107,9 @@ void ServerQuery::on_results() {
     stage_ = Stage::Ready;
     return answer ? send_question() : close_with(answer.error());
   }
-  if (!uses_statement_) return finish(std::move(answer));
-  const bool was_preparing = statement_ == Statement::Preparing;
-  if (was_preparing) statement_ = answer ? Statement::Prepared : Statement::None;
-  const std::string_view state = answer ? std::string_view() : answer.error().sqlstate;
-  const bool lost = state == "26000" || state == "42P05"; // it is missing, or it is another's
-  if (lost) {
-    statement_ = Statement::Lost;
-    uses_statement_ = false;
-    if (!followers_.empty()) return failed("the connection has lost a prepared statement");
-  }
-  lost || (was_preparing && answer) ? send_question() : finish(std::move(answer));
+  if (statement_ != Statement::Preparing) return finish(std::move(answer));
+  statement_ = answer ? Statement::Prepared : Statement::None;
+  answer ? send_question() : finish(std::move(answer));
 }
 
 void ServerQuery::log_in() {
@@ -138,7 +141,7 @@ void ServerQuery::on_outcome(AsyncConnection::Outcome outcome) {
   case LoggedIn:
     token_.accepted();
     stage_ = Stage::SettingUp;
-    if (connection_.send(service_settings_sql({.server_version = server_version()}))) return;
+    if (connection_.open_session()) return;
     return failed("the connection was lost");
   case Lost:
     if (busy()) return failed("the connection was lost");

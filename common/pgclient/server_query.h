@@ -29,16 +29,20 @@ public:
   ServerQuery(const ServerQuery&) = delete;
   ServerQuery& operator=(const ServerQuery&) = delete;
 
-  // SQL: what a simple Query may be. If there is no connection, it first logs in and applies
-  // service_settings_sql(); LIMIT is for all of it. One at a time.
+  // SQL: what a simple Query may be. If there is no connection, it first logs in and opens
+  // its ServiceSession; LIMIT is for all of it. One at a time.
   void ask(std::string sql, Milliseconds limit, Done done);
-  // The same for one statement that is asked often, and that stays prepared on the connection. A
+  // The same for SQL whose locks or settings must outlast its transaction. Behind a pooler it is
+  // not sent, and the error is 0A000.
+  void ask_in_session(std::string sql, Milliseconds limit, Done done);
+  // As ask(), for one statement that is asked often. It stays prepared unless there is a pooler. A
   // ServerQuery keeps only one. It may be sent before this returns.
   void ask_prepared(const std::string& sql, Milliseconds limit, Done done);
   // While that statement is unanswered, ask_again() sends it once more on the same connection. The
   // answers come in order. If the connection ends, only the first `done` is called.
   bool can_ask_again() const {
-    return busy() && uses_statement_ && statement_ == Statement::Prepared && !start_.armed();
+    return busy() && question_ == Question::Prepared && statement_ == Statement::Prepared &&
+           !start_.armed();
   }
   void ask_again(Done done);
   // As server_version_num; 0 without a connection.
@@ -53,8 +57,8 @@ public:
 
 private:
   enum class Stage { Closed, SettingUp, Ready }; // Closed includes the login
-  // Lost: a pooler in front of the server does not keep prepared statements.
-  enum class Statement { None, Preparing, Prepared, Lost };
+  enum class Statement { None, Preparing, Prepared };
+  enum class Question { Plain, InSession, Prepared };
   void log_in();
   void connect();
   void login_failed();
@@ -78,7 +82,7 @@ private:
   std::function<void()> closed_;
   Stage stage_ = Stage::Closed;
   Statement statement_ = Statement::None;
-  bool uses_statement_ = false; // the current question does
+  Question question_ = Question::Plain; // the current one
 };
 
 } // namespace weir

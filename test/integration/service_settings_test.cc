@@ -104,6 +104,62 @@ TEST_F(ServiceSettingsTest, the_path_is_safe_behind_a_transaction_pooler) {
     EXPECT_FALSE(mentions(cluster.log(node), "is only a shell")) << "node " << node;
 }
 
+// The pooler has one server connection, so its next client meets whatever pgweir has left there.
+TEST_F(ServiceSettingsTest, nothing_stays_behind_in_a_transaction_pooler) {
+  admin.must("GRANT pg_monitor TO app; ALTER ROLE app SET statement_timeout = '1h'");
+  admin.must(read_file(source_dir() + "/etc/auth_query.sql"));
+  admin.must("GRANT USAGE ON SCHEMA pgweir_auth TO app; "
+             "GRANT EXECUTE ON FUNCTION pgweir_auth.lookup TO app");
+  cluster.wait_replayed();
+  const auto pooler = [&](int node) {
+    return Bouncer("* = host=127.0.0.1 port=" + std::to_string(cluster.port(node)),
+                   "default_pool_size = 1");
+  };
+  const Bouncer primary = pooler(0);
+  const Bouncer standby = pooler(1);
+  start({{"backend_port0", primary.port()},
+         {"backend_port1", standby.port()},
+         {"backend_weight2", "0"},
+         {"sr_check_user", "app"},
+         {"sr_check_database", "app"},
+         {"transaction_routing", "primary"},
+         {"auth_type", "trust"},
+         {"auth_user", "app"},
+         {"auth_query", "'SELECT * FROM pgweir_auth.lookup($1)'"}},
+        {});
+  Connection client(weir->conninfo());
+  for (int i = 0; i < 5; ++i) {
+    client.must("INSERT INTO written (v) VALUES ('sampled')");
+    EXPECT_TRUE(weir->reaches_standby(client, "SELECT f_stable(1), count(*) FROM written"));
+  }
+  EXPECT_TRUE(mentions(run_tool({"-f", weir->config_file(), "doctor"}).out, "streams WAL"));
+  for (const Bouncer* node : {&primary, &standby}) {
+    Connection next("host=127.0.0.1 user=app dbname=app port=" + node->port());
+    EXPECT_EQ(next.value("SELECT string_agg(name, ' ') FROM (SELECT name FROM pg_settings "
+                         "WHERE source = 'session' AND name <> 'application_name' "
+                         "UNION ALL SELECT name FROM pg_prepared_statements) leftovers"),
+              "");
+  }
+}
+
+TEST_F(ServiceSettingsTest, defaults_of_the_service_role_do_not_matter_behind_a_pooler) {
+  admin.must("ALTER ROLE weir_check SET default_transaction_isolation = serializable; "
+             "ALTER ROLE weir_check SET default_transaction_read_only = on; "
+             "ALTER ROLE weir_check SET standard_conforming_strings = off; "
+             "ALTER ROLE weir_check SET quote_all_identifiers = on");
+  cluster.wait_replayed();
+  const Bouncer primary("* = host=127.0.0.1 port=" + std::to_string(cluster.port(0)));
+  const Bouncer standby("* = host=127.0.0.1 port=" + std::to_string(cluster.port(1)));
+  start({{"backend_port0", primary.port()},
+         {"backend_port1", standby.port()},
+         {"backend_weight2", "0"}},
+        {});
+  Connection client(weir->conninfo());
+  client.must("INSERT INTO written (v) VALUES ('sampled')");
+  EXPECT_TRUE(weir->reaches_standby(client, "SELECT f_stable(1), count(*) FROM written"));
+  EXPECT_FALSE(weir->logged("the health check cannot"));
+}
+
 // A superuser who qualifies every name can work in a hostile database, and so also through pgweir.
 TEST_F(ServiceSettingsTest, queries_on_a_clients_connection_do_not_use_its_path) {
   admin.must("ALTER DATABASE app SET search_path = trap, pg_catalog");

@@ -83,7 +83,7 @@ void PrimaryLock::beat() {
                          query_limit(), on_answer);
   // A new login picks up a changed address or password.
   session_ = std::make_unique<ServerQuery>(loop_, login_(node_));
-  session_->ask("SELECT", query_limit(), [this, on_answer](const Result<SqlRows>& rows) {
+  session_->ask_in_session("SELECT", query_limit(), [this, on_answer](const Result<SqlRows>& rows) {
     rows ? next_.arm(Milliseconds::zero()) : on_answer(rows);
   });
 }

@@ -75,12 +75,13 @@ TEST(RecoveryOrder, GivesScriptsTheArgumentsOfPgpool) {
   const RecoveryOrder order = recovery_order(cluster(), nodes(), 1);
   EXPECT_EQ(
       stage_statement({"public", 7}, "first", order),
-      "SET statement_timeout TO 0; SELECT public.pgpool_recovery(E'first', E'db1', E'/data1', E'5432', 1, E'5433', E'localhost')");
+      "SET LOCAL statement_timeout TO 0; SELECT public.pgpool_recovery(E'first', E'db1', E'/data1', E'5432', 1, E'5433', E'localhost')");
   EXPECT_EQ(
       stage_statement({"public", 4}, "it's", order),
-      "SET statement_timeout TO 0; SELECT public.pgpool_recovery(E'it''s', E'db1', E'/data1', E'5432')");
-  EXPECT_EQ(start_statement({"\"a b\"", 7}, order),
-            "SET statement_timeout TO 0; SELECT \"a b\".pgpool_remote_start(E'db1', E'/data1')");
+      "SET LOCAL statement_timeout TO 0; SELECT public.pgpool_recovery(E'it''s', E'db1', E'/data1', E'5432')");
+  EXPECT_EQ(
+      start_statement({"\"a b\"", 7}, order),
+      "SET LOCAL statement_timeout TO 0; SELECT \"a b\".pgpool_remote_start(E'db1', E'/data1')");
   EXPECT_EQ(stage_command("/etc/my first", order),
             "'/etc/my first' '/data0' 'db1' '/data1' '5432' '1' '5433' 'localhost'");
   EXPECT_EQ(start_command("/etc/start", order), "'/etc/start' 'db1' '/data1'");
