@@ -184,13 +184,28 @@ constexpr std::array kQueryTexts{
           answer.has_lazy_logins = row.is_true(3);
           answer.replay_waits = row.is_true(4);
         }},
-    // The connection has set some of them itself.
+    // The connection has set some of them itself. Custom parameters are not in pg_settings, so only
+    // the files have their names. query_to_xml() postpones the check of that privilege.
     QueryText{
         CheckQuery::Defaults, "read the server's defaults from pg_settings",
-        "SELECT pg_catalog.string_agg(reset_val, pg_catalog.chr(10) ORDER BY place) "
+        "SELECT pg_catalog.string_agg(COALESCE(reset_val, '') || chr(10), '' ORDER BY place), "
+        "CASE WHEN has_table_privilege('pg_file_settings', 'SELECT') "
+        "AND has_function_privilege('pg_show_all_file_settings()', 'EXECUTE') THEN ("
+        "SELECT concat(left(md5(concat(string_agg(line, '' ORDER BY line))), 16), chr(10), "
+        "string_agg(line, '' ORDER BY line)) FROM ("
+        "SELECT (m[1] || '=' || left(md5(current_setting(m[1], true)), 8) || chr(10)) COLLATE \"C\" AS line "
+        "FROM regexp_matches(query_to_xml('SELECT lower(name) AS n FROM pg_file_settings "
+        "WHERE name ~ ''[.]'' EXCEPT SELECT lower(name) FROM pg_settings', false, true, '')::text, "
+        "'<n>([^<]+)</n>', 'g') m) custom) END, "
+        "(SELECT md5(concat(string_agg(setconfig::text, '' ORDER BY setdatabase, setrole))) "
+        "FROM pg_db_role_setting WHERE setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user)) "
+        "AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))) "
         "FROM pg_catalog.unnest('{{{}}}'::pg_catalog.text[]) WITH ORDINALITY AS wanted (name, place) "
-        "JOIN pg_catalog.pg_settings USING (name)",
-        [](ResultRow row, ProbeAnswer& answer) { answer.facts.defaults.assign(row.text(0)); }},
+        "LEFT JOIN pg_catalog.pg_settings USING (name)",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.defaults.assign(fmt::format("{}{}", row.text(0), row.text(1)));
+          answer.own_role_settings = row.text(2);
+        }},
     QueryText{CheckQuery::Archive, "read restore_command",
               "SELECT pg_catalog.current_setting('restore_command', true) <> '', "
               "pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))",

@@ -213,6 +213,7 @@ void Probe::set_up() {
   }
   queries_.connected();
   survey_ = {};
+  role_settings_at_login_.clear();
   state_ = State::SettingUp;
   deadline_.arm(target_.query_timeout);
   if (!connection_.open_session()) query_failed();
@@ -285,6 +286,13 @@ void Probe::ask_details() {
   answer_.answered = monotonic_now();
   state_ = State::Idle;
   deadline_.disarm();
+  // A session keeps the defaults of its login, so it cannot be compared with a newer one elsewhere.
+  const std::string& role_settings = answer_.own_role_settings;
+  if (role_settings_at_login_.empty()) role_settings_at_login_ = role_settings;
+  if (!role_settings.empty() && role_settings != role_settings_at_login_) {
+    answer_.facts.defaults = {};
+    close();
+  }
   finish(std::move(answer_));
 }
 

@@ -84,6 +84,7 @@ struct ProbeAnswer {
   shmem::BlockedReplay blocked_replay; // without `active`
   std::string settings_version;        // see SettingsSurvey
   std::string role_settings_version;   // the part of it that covers pg_db_role_setting
+  std::string own_role_settings;       // a hash of those that a new check connection would get
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;
@@ -158,8 +159,9 @@ private:
   SightingLimit sighting_limit_;
   bool may_extend_login_ = false; // once for each connect
   SettingsSurvey survey_;
-  std::vector<CheckQuery> pending_; // of the running check; empty while it asks for the role
-  ProbeAnswer answer_;              // of the running check, so far
+  std::string role_settings_at_login_; // see ProbeAnswer::own_role_settings
+  std::vector<CheckQuery> pending_;    // of the running check; empty while it asks for the role
+  ProbeAnswer answer_;                 // of the running check, so far
   UniqueFd bare_;
   FdEvent bare_writable_;
   Timer deadline_;

@@ -9,7 +9,7 @@ bool has_role(const shmem::NodeView& view, int id, Candidates candidates) {
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   if (node.port == 0) return false;
   if (id == view.primary) return candidates == Candidates::Readable;
-  return node.role == shmem::NodeRole::Standby && !node.not_following();
+  return node.role == shmem::NodeRole::Standby && !node.not_following() && !node.defaults_differ;
 }
 
 bool any_is_well(const shmem::NodeView& view) {

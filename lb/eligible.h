@@ -14,8 +14,8 @@ enum class Candidates { Readable, Standbys };
 
 // True if node ID of VIEW may take a new read: up, ready (a draining or detached node takes none)
 // and known to be the primary or a standby. A second writable server, or one whose role is not
-// known, is never read. While no node at all is up, those that are in doubt but serve who is
-// connected to them: better than none.
+// known, is never read, and neither is a standby with other defaults than the primary. While no
+// node at all is up, those that are in doubt but serve who is connected to them: better than none.
 bool eligible_node(const shmem::NodeView& view, int id,
                    Candidates candidates = Candidates::Readable);
 

@@ -1,5 +1,7 @@
 #include "parent/warning_reporter.h"
 
+#include <fmt/ranges.h>
+
 #include <filesystem>
 #include <memory>
 
@@ -28,9 +30,9 @@ std::optional<findings::Finding> test_defaults(const WarningFacts& facts) {
   if (facts.primary < 0) return {};
   const std::string& primary = facts.defaults.at(static_cast<std::size_t>(facts.primary));
   for (std::size_t node = 0; node < facts.defaults.size(); ++node) {
-    if (const auto found = find_different_default(facts.defaults[node], primary))
-      return finding<findings::Kind::DefaultsDiffer>(found->parameter, found->first, node,
-                                                     found->second);
+    if (const auto names = different_defaults(facts.defaults[node], primary); !names.empty())
+      return finding<findings::Kind::DefaultsDiffer>(node,
+                                                     fmt::format("{}", fmt::join(names, ", ")));
   }
   return {};
 }

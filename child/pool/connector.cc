@@ -9,7 +9,9 @@
 #include "child/pool/baseline_query.h"
 #include "child/protocol/retry.h"
 #include "child/state/login_defaults.h"
+#include "common/base/ascii.h"
 #include "common/base/log.h"
+#include "common/base/server_defaults.h"
 #include "common/base/service_settings.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
@@ -23,6 +25,14 @@ bool is_ahead_of_health(const Backend& backend) {
   const KnownEndpoint& known = *backend.endpoint();
   return known.by_health &&
          standing_of(known.server, {backend.sighting}, known.purpose) == Standing::Superseded;
+}
+
+// Its startup packet hides one of the server's defaults.
+bool overrides_results(const BackendKey& key) {
+  return std::ranges::any_of(key.fixed, [](const auto& parameter) {
+    return std::ranges::count(kResultParameters, parameter.first,
+                              [](std::string_view name) { return lower(name); }) > 0;
+  });
 }
 
 } // namespace
@@ -172,7 +182,14 @@ Connector::Outcome Connector::judge_defaults(Backend& backend, LoginInfo& info,
     return Outcome::Outdated;
   }
   if (services_.cluster.nodes().primary < 0) return Outcome::Opened; // nothing can settle a doubt
-  if (differs) {
+  const bool has_other_results = !differs && !overrides_results(backend.key()) &&
+                                 results_differ(fingerprint, info.fingerprint);
+  if (has_other_results && !other_results_.test(static_cast<std::size_t>(backend.node())))
+    log::warning(
+        "node {} gets no reads of user \"{}\" while its settings differ from the primary's. Compare postgresql.conf and postgresql.auto.conf",
+        backend.node(), backend.key().user);
+  other_results_.set(static_cast<std::size_t>(backend.node()), has_other_results);
+  if (differs || has_other_results) {
     info.check_again = true; // the change may have been made directly on the primary
     info.refresh_is_due = now() >= info.no_refresh_before;
     return Outcome::DefaultsDiffer;

@@ -105,6 +105,7 @@ private:
   Done done_;
   std::function<void()> on_capacity_;
   std::list<Attempt> attempts_;
+  NodeMask other_results_;            // the last comparison there was logged
   std::map<Server, LoginGate> gates_; // of the servers that are failing
 };
 

@@ -27,7 +27,8 @@ std::string fingerprint_of_defaults(std::string_view user) {
          "WHERE (s.setrole OPERATOR(pg_catalog.=) 0 OR s.setrole OPERATOR(pg_catalog.=) r.oid) "
          "AND (s.setdatabase OPERATOR(pg_catalog.=) 0 OR s.setdatabase OPERATOR(pg_catalog.=) d.oid)), "
          "'|', pg_catalog.hashtextextended(" +
-         server_defaults_sql() +
+         current_values_sql(kResultParameters) + ", 0), '|', pg_catalog.hashtextextended(" +
+         current_values_sql(kSessionTimeouts) +
          ", 0)) "
          "FROM pg_catalog.pg_roles r, pg_catalog.pg_database d "
          "WHERE d.datname OPERATOR(pg_catalog.=) pg_catalog.current_database() AND r.rolname OPERATOR(pg_catalog.=) " +
@@ -38,6 +39,12 @@ std::string fingerprint_of_defaults(std::string_view user) {
 
 std::string_view role_part(std::string_view fingerprint) {
   return fingerprint.substr(0, fingerprint.find('|'));
+}
+
+bool results_differ(std::string_view first, std::string_view second) {
+  take_until(first, '|');
+  take_until(second, '|');
+  return !first.empty() && !second.empty() && take_until(first, '|') != take_until(second, '|');
 }
 
 DefaultsId defaults_id(std::string_view fingerprint) {

@@ -6,7 +6,8 @@
 //   login or DefaultsRefresh then reads the fingerprint on the primary.
 // - Each new pooled connection to a streaming cluster reads it too (Connector).
 // - If the primary has another one than before, the pool replaces all of its connections. A standby
-//   gets new ones only when it has replayed the change.
+//   gets new ones only when it has replayed the change, and while its own defaults give the
+//   primary's results.
 // - Sessions hold older connections for a while, so each uses only those that agree (PoolingPart).
 #pragma once
 
@@ -32,6 +33,8 @@ LoginChange login_change_of(std::string_view command_tag);
 // same. The rest covers the server's own defaults, and needs a connection without other settings.
 std::string ask_fingerprint(std::string_view user);
 std::string_view role_part(std::string_view fingerprint);
+// Whether the values of kResultParameters differ. A role_part() alone differs from nothing.
+bool results_differ(std::string_view first, std::string_view second);
 
 // A hash of a role_part(). 0: unknown.
 using DefaultsId = std::uint64_t;

@@ -1,6 +1,7 @@
 #include "cluster/nodes/node_table_writer.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <memory>
@@ -11,6 +12,7 @@
 #include "cluster/nodes/next_view.h"
 #include "common/base/ascii.h"
 #include "common/base/log.h"
+#include "common/base/server_defaults.h"
 #include "common/config/modes.h"
 
 namespace weir::cluster {
@@ -26,7 +28,7 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
                     n.detached_by.chars, n.port, n.weight, n.status, n.admin, n.exclusion, n.role,
                     n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
                     n.saturated, n.was_away, n.frozen, n.seen_connected, n.in_transition,
-                    n.storage_stalled, n.replay_blocked, n.endpoint);
+                    n.storage_stalled, n.replay_blocked, n.defaults_differ, n.endpoint);
   };
   return a.count == b.count && a.primary == b.primary &&
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);
@@ -52,6 +54,25 @@ void mark_blocked_standbys(shmem::NodeView& view, const std::vector<shmem::Obser
     if (node.replay_blocked)
       node.reason.assign(
           fmt::format("it gets no new reads while its replay waits for {}", replay.cause()));
+  }
+}
+
+// While either server's defaults are unknown, the last comparison stands.
+void mark_other_defaults(shmem::NodeView& view, const shmem::NodeView& old,
+                         const std::vector<shmem::Observation>& seen) {
+  const auto defaults_of = [&](int id) {
+    return view.has(id) ? seen.at(static_cast<std::size_t>(id)).replication.defaults.view() : "";
+  };
+  for (int id = 0; id < view.count; ++id) {
+    shmem::Node& node = view.at(id);
+    const bool is_known = !defaults_of(id).empty() && !defaults_of(view.primary).empty();
+    const auto names = different_defaults(defaults_of(id), defaults_of(view.primary));
+    const bool differs = is_known ? !names.empty() : old.has(id) && old.at(id).defaults_differ;
+    node.defaults_differ = differs && id != view.primary;
+    if (node.defaults_differ && node.usable())
+      node.reason.assign(
+          fmt::format("it gets no reads while its settings differ from the primary's{}{}",
+                      is_known ? ": " : "", fmt::join(names, ", ")));
   }
 }
 
@@ -111,6 +132,7 @@ bool NodeTableWriter::update(const config::Config& config) {
     progress_.apply(*next, seen, incumbent_.awaits_checks);
   if (clustering == Clustering::Streaming && config.avoid_blocked_standbys)
     mark_blocked_standbys(*next, seen);
+  if (clustering == Clustering::Streaming) mark_other_defaults(*next, view_, seen);
   if (next->primary >= 0) {
     shmem::Node& primary = next->at(next->primary);
     if (config.primary_weight >= 0) primary.weight = config.primary_weight;

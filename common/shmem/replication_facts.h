@@ -27,7 +27,7 @@ struct ReplicationFacts {
   bool has_loss_mark = false; // see cluster/failover/fork_check.h
   // Separated by spaces. Of a primary: all. Of a standby: the usable copies of failover slots.
   FixedText<512> logical_slots;
-  FixedText<512> defaults;           // see server_defaults.h
+  FixedText<1024> defaults;          // see server_defaults.h
   bool has_patroni = false;          // a superuser's session has Patroni's name
   std::int64_t patroni_idle_ms = -1; // since its last statement; -1: unknown
   std::array<std::int32_t, kReplayParameters.size()> replay_parameters{};
