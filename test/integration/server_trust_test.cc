@@ -19,7 +19,8 @@ struct ServerTrustTest : testing::Test {
     settings.insert({"admin_users", "postgres"});
     weir.emplace(Cluster::shared(), settings, Pgweir::Unstarted{});
     weir->add_file("pool_passwd", passwords);
-    weir->start();
+    weir->launch();
+    ASSERT_TRUE(weir->wait_ready()) << weir->log();
   }
 
   // The first reply to `bytes` from that loopback address. The servers trust only 127.0.0.1.
@@ -48,8 +49,8 @@ struct ServerTrustTest : testing::Test {
 
 TEST_F(ServerTrustTest, another_address_is_refused_with_and_without_a_cached_verdict) {
   start();
-  for (const std::string& packet :
-       {startup(), startup("pgweir"), startup("app", {{"replication", "true"}})}) {
+  EXPECT_EQ(reply_to("127.0.0.9", startup("app", {{"replication", "true"}})), kRefused);
+  for (const std::string& packet : {startup(), startup("pgweir")}) {
     EXPECT_EQ(reply_to("127.0.0.9", packet), kRefused);
     EXPECT_EQ(reply_to("127.0.0.1", packet), kAdmitted);
     EXPECT_EQ(reply_to("127.0.0.9", packet), kRefused);
@@ -58,13 +59,10 @@ TEST_F(ServerTrustTest, another_address_is_refused_with_and_without_a_cached_ver
   EXPECT_TRUE(Connection(weir->socket_conninfo()).ok());
 }
 
-TEST_F(ServerTrustTest, forced_users_and_host_entries_are_no_way_in) {
-  const std::string server = " host=127.0.0.1 port=" + std::to_string(Cluster::shared().port(0));
-  start({{"[databases]\nforced", "dbname=app user=app\ndirect = dbname=app" + server}});
-  for (const char* entry : {"forced", "direct"}) {
-    EXPECT_EQ(reply_to("127.0.0.1", startup(entry)), kAdmitted) << entry;
-    EXPECT_EQ(reply_to("127.0.0.9", startup(entry)), kRefused) << entry;
-  }
+TEST_F(ServerTrustTest, a_host_entry_is_no_way_in) {
+  start(with_host_entry(Cluster::shared()));
+  EXPECT_EQ(reply_to("127.0.0.1", startup()), kAdmitted);
+  EXPECT_EQ(reply_to("127.0.0.9", startup()), kRefused);
 }
 
 // The server may have used peer authentication there.

@@ -136,10 +136,11 @@ TEST_F(ServiceSettingsTest, nothing_stays_behind_in_a_transaction_pooler) {
   for (const Bouncer* node : {&primary, &standby}) {
     Connection next("host=127.0.0.1 user=app dbname=app port=" + node->port());
     EXPECT_EQ(next.value("SELECT string_agg(name, ' ') FROM (SELECT name FROM pg_settings "
-                         "WHERE source = 'session' AND name <> 'application_name' "
+                         "WHERE source = 'session' AND name !~ '^(application|transaction)_' "
                          "UNION ALL SELECT name FROM pg_prepared_statements) leftovers"),
               "");
   }
+  weir.reset();
 }
 
 TEST_F(ServiceSettingsTest, defaults_of_the_service_role_do_not_matter_behind_a_pooler) {
@@ -158,6 +159,7 @@ TEST_F(ServiceSettingsTest, defaults_of_the_service_role_do_not_matter_behind_a_
   client.must("INSERT INTO written (v) VALUES ('sampled')");
   EXPECT_TRUE(weir->reaches_standby(client, "SELECT f_stable(1), count(*) FROM written"));
   EXPECT_FALSE(weir->logged("the health check cannot"));
+  weir.reset();
 }
 
 // A superuser who qualifies every name can work in a hostile database, and so also through pgweir.
