@@ -7,6 +7,7 @@
 #include "child/login/startup_request.h"
 #include "common/base/invariant.h"
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
 #include "parser/pg_version.h"
@@ -67,6 +68,7 @@ void LoginCompletion::proceed() {
   if (!replicates && must_check_defaults()) return check_defaults();
   services_.logins.load_reported(*info_, result_.verified_at);
   clean_name();
+  if (std::string* value = partial_date_style()) return complete_date_style(*value);
   if (!startup_checked_ && !replicates) return check_startup_set();
   welcome();
 }
@@ -272,6 +274,45 @@ void LoginCompletion::clean_name() {
       value =
           clean_application_name(value, version != info_->parameters.end() ? version->second : "");
   }
+}
+
+// A startup value such as ISO takes the order of day and month from the server's configuration, but
+// SET would take it from the role or database. Null if those agree.
+std::string* LoginCompletion::partial_date_style() {
+  const auto found =
+      std::ranges::find(result_.startup, "datestyle", &ParameterList::value_type::first);
+  const bool is_partial =
+      found != result_.startup.end() && found->second.find(',') == std::string::npos;
+  return is_partial && sets_date_style(info_->fingerprint) ? &found->second : nullptr;
+}
+
+// Only a login with that value shows the result. It is remembered like a startup set.
+void LoginCompletion::complete_date_style(std::string& value) {
+  const auto use = [this, &value](const std::string& complete) {
+    value = complete;
+    startup_set_ = startup_set_key(result_.startup);
+    proceed();
+  };
+  const std::string name = "DateStyle=" + value;
+  const auto known = info_->startup_sets.find(name);
+  if (known != info_->startup_sets.end()) return use(known->second.at(0).second);
+  if (backend_ != nullptr) give_backend_back(); // the pool may have room for only one
+  date_style_key_ = {identity_.key.database, identity_.key.user, {}, {{"datestyle", value}}};
+  auto done = [this, name, use](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
+    request_.reset();
+    if (backend == nullptr) return fail(failure.error);
+    const auto reported = backend->parameters.find("DateStyle");
+    const std::string complete = reported != backend->parameters.end() ? reported->second : "";
+    services_.backends.discard(std::move(backend), CloseCause::Service);
+    if (complete.find(',') == std::string::npos)
+      return fail(
+          make_fatal(sqlstate::kProtocolViolation, "the server has not reported DateStyle"));
+    if (info_->startup_sets.size() < kMaxStartupSets)
+      info_->startup_sets.emplace(name, ParameterList{{"DateStyle", complete}});
+    use(complete);
+  };
+  request_ = std::make_unique<PoolRequest>(services_, date_style_key_, result_.secret, true, done);
+  request_->start();
 }
 
 void LoginCompletion::welcome() {

@@ -53,6 +53,8 @@ private:
   void check_defaults();
   void defaults_have_changed(std::string_view fingerprint, std::uint64_t changes);
   void clean_name();
+  std::string* partial_date_style();
+  void complete_date_style(std::string& value);
   void welcome();
   bool must_check_defaults() const;
   bool lacks_facts() const;
@@ -74,6 +76,7 @@ private:
   std::string startup_set_; // their key in LoginInfo::startup_sets; empty if they need no check
   SessionState state_;      // the same, while a server checks them
   LoginInfoPtr info_;
+  BackendKey date_style_key_; // of complete_date_style()
   std::unique_ptr<PoolRequest> request_;
   std::unique_ptr<Backend> backend_;
   InternalQuery* internal_ = nullptr;

@@ -21,8 +21,9 @@ LoginChange login_change_of(std::string_view tag) {
 namespace {
 
 std::string fingerprint_of_defaults(std::string_view user) {
-  return "(SELECT pg_catalog.concat(r.oid, r.rolsuper, '/', (SELECT pg_catalog.hashtextextended(pg_catalog.string_agg("
-         "pg_catalog.concat_ws('/', s.setdatabase, s.setrole, s.setconfig), ',' ORDER BY s.setdatabase, s.setrole), 0) "
+  return "(SELECT pg_catalog.concat(r.oid, r.rolsuper, '/', (SELECT pg_catalog.concat(pg_catalog.hashtextextended(pg_catalog.string_agg("
+         "pg_catalog.concat_ws('/', s.setdatabase, s.setrole, s.setconfig), ',' ORDER BY s.setdatabase, s.setrole), 0), "
+         "CASE WHEN pg_catalog.bool_or(pg_catalog.strpos(s.setconfig::pg_catalog.text, 'DateStyle=')::pg_catalog.bool) THEN 'D' END) "
          "FROM pg_catalog.pg_db_role_setting s "
          "WHERE (s.setrole OPERATOR(pg_catalog.=) 0 OR s.setrole OPERATOR(pg_catalog.=) r.oid) "
          "AND (s.setdatabase OPERATOR(pg_catalog.=) 0 OR s.setdatabase OPERATOR(pg_catalog.=) d.oid)), "
@@ -39,6 +40,10 @@ std::string fingerprint_of_defaults(std::string_view user) {
 
 std::string_view role_part(std::string_view fingerprint) {
   return fingerprint.substr(0, fingerprint.find('|'));
+}
+
+bool sets_date_style(std::string_view fingerprint) {
+  return role_part(fingerprint).ends_with('D');
 }
 
 bool results_differ(std::string_view first, std::string_view second) {

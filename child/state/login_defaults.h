@@ -33,6 +33,8 @@ LoginChange login_change_of(std::string_view command_tag);
 // same. The rest covers the server's own defaults, and needs a connection without other settings.
 std::string ask_fingerprint(std::string_view user);
 std::string_view role_part(std::string_view fingerprint);
+// Whether the role or database has its own DateStyle.
+bool sets_date_style(std::string_view fingerprint);
 // Whether the values of kResultParameters differ. A role_part() alone differs from nothing.
 bool results_differ(std::string_view first, std::string_view second);
 

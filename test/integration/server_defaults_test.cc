@@ -86,5 +86,23 @@ TEST_F(ServerDefaultsTest, without_a_check_user_a_new_connection_is_compared) {
   EXPECT_TRUE(weir->reaches_standby(client, read));
 }
 
+TEST_F(ServerDefaultsTest, a_startup_date_style_has_the_order_of_a_direct_connection) {
+  admin.must("ALTER DATABASE app SET DateStyle = 'SQL, DMY'");
+  cluster.wait_replayed();
+  start({{"num_init_children", "1"}});
+  const std::string read = "SELECT '01/02/2020'::date::text";
+  for (const std::string value : {"ISO", "DMY", "ISO,DMY", "ISO"}) {
+    const std::string options = " options=-cDateStyle=" + value;
+    Connection direct(cluster.conninfo(0) + options);
+    Connection client(weir->conninfo() + options);
+    EXPECT_EQ(client.parameter("DateStyle"), direct.parameter("DateStyle")) << value;
+    EXPECT_EQ(client.value(read), direct.value(read)) << value;
+    client.must("RESET DateStyle");
+    EXPECT_EQ(client.value(read), direct.value(read)) << value;
+  }
+  EXPECT_EQ(Connection(weir->conninfo()).value(read), "01/02/2020");
+  EXPECT_TRUE(mentions(login(weir->conninfo() + " options=-cDateStyle=odd"), "invalid value"));
+}
+
 } // namespace
 } // namespace weir::test
