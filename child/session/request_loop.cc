@@ -34,6 +34,9 @@ Step RequestLoop::serve(Batch& batch) {
   core.timers.on_query(client_.now());
   if (client_.check_deferred && awaits_login_check(batch)) return Step::Wait;
   if (Step step = on_batch(); step != Step::Next) return step;
+  if (client_.standby_only) [[unlikely]] {
+    if (Step step = keep_read_only(core, batch); step != Step::Next) return step;
+  }
   if (Step step = reads.start(batch); step != Step::Next) return step;
   const bool is_plain = reads.active();
   if (Step step = is_plain ? Step::Next : route(batch, plan); step != Step::Next) return step;

@@ -101,6 +101,10 @@ bool SessionLogin::begin_session(LoginResult& login, std::string& out) {
   const auto allowed = config::effective_client(
       client_.config(), database, user, services.backends.leases().overrides_for(database, user));
   if (!may_continue(beyond_limits(allowed))) return false;
+  if (client_.standby_only) { // see standby_writes.h
+    std::erase_if(login.reported, [](const auto& one) { return one.first == kReadOnlyDefault; });
+    login.reported.emplace_back(kReadOnlyDefault, "on");
+  }
   parts.core.on_login(login, out);
   if (client_.modes().pgbouncer.reports_pooler_parameters)
     encode_pgbouncer_parameters(out, client_.config(), client_.pool_mode);

@@ -3,6 +3,7 @@
 
 #include "child/session/admission/admission_part.h"
 #include "child/session/local/local_part.h"
+#include "child/session/routing/standby_writes.h"
 
 namespace weir::child {
 
@@ -25,8 +26,11 @@ public:
 
   // A batch is about to be routed.
   Step on_batch() {
-    if (client_.standby_only != client_.wants_standby()) [[unlikely]]
+    if (client_.standby_only != client_.wants_standby()) [[unlikely]] {
+      const bool was_on_standby = client_.standby_only;
       pooling.change_route();
+      if (was_on_standby && !client_.standby_only) end_read_only(core);
+    }
     if (core.transaction.has_unread_locals()) [[unlikely]]
       return setup.capture_locals();
     if (pooling.has_mixed_defaults() && core.transaction.idle()) [[unlikely]]

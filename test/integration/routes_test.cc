@@ -255,6 +255,47 @@ TEST_P(RoutesTest, only_standby_fallback_leads_to_the_primary) {
   expect_soon("its return", [&] { return node_of(fallen_back) == 1; });
 }
 
+TEST_P(RoutesTest, the_fallback_cannot_write_and_leaves_the_primary_writable) {
+  start_routes({{"standby_fallback", "on"}, {"num_init_children", "1"}});
+  for (const int node : {1, 2}) ASSERT_TRUE(console(fmt::format("DETACH NODE {}", node)).ok());
+  Connection client = reader();
+  expect_soon("the primary", [&] { return node_of(client) == 0; });
+  const std::string write = "DELETE FROM written WHERE false";
+  for (const std::string change :
+       {"SELECT", "SET default_transaction_read_only = off", "RESET ALL", "DISCARD ALL",
+        "SET SESSION CHARACTERISTICS AS TRANSACTION READ WRITE",
+        "SELECT set_config('default_transaction_read_only', 'off', false)",
+        "DO $$BEGIN EXECUTE 'SET default_transaction_read' || '_only = off'; END$$"}) {
+    client.must(change);
+    EXPECT_EQ(client.exec(write).sqlstate, "25006") << change;
+    client.must(change);
+    client.must("BEGIN");
+    EXPECT_EQ(client.exec(write).sqlstate, "25006") << change;
+    client.must("ROLLBACK");
+    Connection(weir_->conninfo()).must(write);
+  }
+  for (const std::string lead :
+       {"BEGIN READ WRITE; ", "SET TRANSACTION READ WRITE; ", "SET transaction_read_only = off; ",
+        "SET default_transaction_read_only = off; COMMIT; ", "RESET ALL; COMMIT; "}) {
+    EXPECT_EQ(client.exec(lead + write).sqlstate, "0A000") << lead;
+    client.must("ROLLBACK");
+  }
+  client.must("BEGIN");
+  EXPECT_EQ(client.exec("SET TRANSACTION READ WRITE").sqlstate, "0A000");
+  EXPECT_EQ(client.transaction(), 'E');
+  client.must("ROLLBACK");
+  EXPECT_EQ(reader("options=-cdefault_transaction_read_only=off").exec(write).sqlstate, "25006");
+}
+
+TEST_P(RoutesTest, an_outside_promotion_never_lets_a_standby_client_write) {
+  start_routes({{"standby_fallback", "on"}, {"backend_weight2", "0"}});
+  Connection client = reader();
+  ASSERT_EQ(node_of(client), 1);
+  cluster_.promote(1);
+  for (int i = 0; i < 20; ++i) EXPECT_FALSE(client.exec(kWrite).ok());
+  EXPECT_EQ(reader().exec(kWrite).sqlstate, "25006");
+}
+
 TEST_P(RoutesTest, a_promotion_never_lets_a_standby_client_write) {
   start_routes({{"app_name_redirect_preference_list", "'report:1'"}});
   for (const int node : {1, 2}) expect_reads_on(node);
