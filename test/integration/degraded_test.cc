@@ -131,7 +131,7 @@ TEST_F(DegradedTest, only_a_standby_at_start) {
   if (client.ok()) {
     const Answer write = client.exec("INSERT INTO written(v) VALUES ('nowhere')");
     EXPECT_FALSE(write.ok());
-    EXPECT_NE(write.sqlstate, "");
+    EXPECT_NE(client.error().find("no primary"), std::string::npos) << client.error();
   } else {
     EXPECT_NE(client.error(), "");
   }
@@ -205,7 +205,9 @@ TEST_F(DegradedTest, a_server_that_dies_in_the_middle_of_a_row) {
 }
 
 TEST_F(DegradedTest, the_primary_dies_and_comes_back) {
-  Pgweir weir(cluster_, kQuick);
+  Settings settings = kQuick;
+  settings["causal_reads_outage_timeout"] = "0";
+  Pgweir weir(cluster_, settings);
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
   client.must("INSERT INTO written(v) VALUES ('before')");
@@ -213,7 +215,7 @@ TEST_F(DegradedTest, the_primary_dies_and_comes_back) {
   Connection in_block(weir.conninfo());
   in_block.must("BEGIN; INSERT INTO written(v) VALUES ('lost')");
   cluster_.kill_hard(0);
-  // The open transaction is lost and says so; its connection goes on.
+  // The open transaction is lost, and its connection with it.
   const Answer lost = in_block.exec("INSERT INTO written(v) VALUES ('lost too')");
   EXPECT_FALSE(lost.ok());
   // Reads go on, on the same connection.
@@ -224,7 +226,7 @@ TEST_F(DegradedTest, the_primary_dies_and_comes_back) {
   // A write waits for a primary and then is told.
   const Answer write = client.exec("INSERT INTO written(v) VALUES ('waits')");
   EXPECT_FALSE(write.ok());
-  EXPECT_NE(write.sqlstate, "");
+  EXPECT_NE(client.error().find("no primary"), std::string::npos) << client.error();
   cluster_.start(0);
   expect_soon("writes again", [&] {
     Connection again(weir.conninfo());

@@ -32,6 +32,11 @@ TEST(IsolatedReadsTest, standbys_serve_new_tables_even_without_weights) {
 
   Connection client(weir.conninfo());
   EXPECT_GT(weir.node_of(client, "SELECT 1"), 0);
+  // Another member may have a new primary, whose commits these standbys lack.
+  const Answer strict = client.exec("SELECT count(*) FROM written");
+  EXPECT_EQ(strict.sqlstate, "25006");
+  EXPECT_NE(strict.detail.find("causal_reads = session"), std::string::npos) << strict.detail;
+  client.must("PGPOOL SET causal_reads = session");
   // Each of these is the first use of its table.
   EXPECT_GT(weir.node_of(client, "SELECT count(*) FROM plain"), 0);
   const Answer extended = client.exec_params("SELECT v FROM wide WHERE id = $1", {"1"});

@@ -79,7 +79,13 @@ inline std::string outage_reads_hint(const ClientContext& client) {
 
 // Why a batch must not wait for admission any longer.
 inline std::optional<Error> admission_error(const ClientContext& client, Monotonic deadline) {
-  if (client.services.cluster.isolation().refuses_writes()) return is_isolated();
+  if (client.services.cluster.isolation().refuses_writes()) {
+    Error error = is_isolated();
+    if (client.effective_causal_mode() == config::CausalMode::Strict)
+      error.detail = "Strict reads of tables need the primary too. With causal_reads = session, "
+                     "standbys serve them, possibly without the latest commits.";
+    return error;
+  }
   if (client.services.cluster.nothing_reachable() &&
       !client.services.control.state().paused(client.identity.database))
     return nothing_is_reachable();
