@@ -1,5 +1,5 @@
 -- All that scripts may change, in one row.
-SELECT (SELECT string_agg(x::text, ' ' ORDER BY x::text) FROM public.wr x) AS wr,
+SELECT (SELECT string_agg(w::text, ' ' ORDER BY w::text) FROM public.wr w) AS wr,
        (SELECT string_agg(x::text, ' ' ORDER BY x::text) FROM public.audit x) AS audit,
        (SELECT string_agg(x::text, ' ' ORDER BY x::text) FROM public.ser x) AS ser,
        (SELECT string_agg(x::text, ' ' ORDER BY x::text) FROM public.triggered x) AS triggered,

@@ -105,9 +105,10 @@ const Names kNature = {"now()",
 } // namespace
 
 std::string plain_names() {
-  std::string sql = "SELECT 1 %%= 2, f_imm(1), f_stb(1), f_plr(1), f_raise(1), f_atomic(1), "
-                    "f_variadic(1, 2), f_reads_wr(), f_path(), f_own_path(), f_secdef(), "
-                    "id + 3, id * 2, v || 'z', f_notice('x'), other.by_schema(), agg_good(1)";
+  std::string sql =
+      "SELECT 1 %%= 2, f_imm(1), f_stb(1), f_plr(1), f_raise(1), f_atomic(1), "
+      "f_variadic(1, 2), f_reads_wr(), f_path(), f_own_path(), f_secdef(), "
+      "id + 3, id * 2, v || 'z', f_notice('x'), other.by_schema(), (SELECT agg_good(1))";
   for (const std::string& each : kPlainRelations)
     sql += ", (SELECT 1 FROM " + each + " WHERE false)";
   return sql + " FROM t1 WHERE false";

@@ -267,6 +267,24 @@ Heard Speaker::say(const Step& step, std::chrono::seconds patience) {
   return heard;
 }
 
+void Speaker::start(const std::string& sql) {
+  PQsendQuery(connection_.raw(), sql.c_str()); // hear() reports a lost connection
+}
+
+bool Speaker::has_answer(std::chrono::milliseconds patience) {
+  PGconn* raw = connection_.raw();
+  pollfd waited{PQsocket(raw), POLLIN, 0};
+  if (PQisBusy(raw) != 0) ::poll(&waited, 1, static_cast<int>(patience.count()));
+  return PQconsumeInput(raw) == 0 || PQisBusy(raw) == 0;
+}
+
+Heard Speaker::hear() {
+  Heard heard;
+  collect(heard, Clock::now() + std::chrono::seconds(20), 1);
+  finish(heard);
+  return heard;
+}
+
 std::string difference(const Heard& one, const Heard& other, bool shape_only) {
   if (one.stuck || one.lost) return one.stuck ? "stuck" : "connection lost";
   if (one.answers.size() != other.answers.size()) return "numbers of answers differ";

@@ -49,6 +49,10 @@ public:
   test::Connection& connection() { return connection_; }
 
   Heard say(const Step& step, std::chrono::seconds patience = std::chrono::seconds(20));
+  // The same in parts, for a simple query that may wait for a lock.
+  void start(const std::string& sql);
+  bool has_answer(std::chrono::milliseconds patience);
+  Heard hear();
 
 private:
   bool send(const Step& step);

@@ -90,7 +90,8 @@ std::string marked(const std::string& sql, const std::string& mark) {
 class Statements {
 public:
   explicit Statements(test::Cluster& cluster)
-      : world_(cluster, "cmpset" + std::to_string(::getpid()), {}) {
+      : world_(cluster, "cmpset" + std::to_string(::getpid())) {
+    world_.start(File::Init);
     test::Connection super(cluster.conninfo(0, "postgres", "postgres"));
     for (const char* side : {"_a", "_b"})
       super.must("ALTER DATABASE cmpset" + std::to_string(::getpid()) + side +

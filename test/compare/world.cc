@@ -54,8 +54,7 @@ std::vector<std::string> LogTail::lines() {
   return found;
 }
 
-World::World(test::Cluster& cluster, const std::string& name, const test::Settings& settings,
-             std::uint64_t seed)
+World::World(test::Cluster& cluster, const std::string& name)
     : cluster_(cluster), databases_{name + "_a", name + "_b"} {
   drop();
   Connection super(cluster.conninfo(0, "postgres", "postgres"));
@@ -79,13 +78,17 @@ World::World(test::Cluster& cluster, const std::string& name, const test::Settin
       must(super, "ALTER DATABASE " + each + " SET " + setting + " = ''");
   }
   cluster.wait_replayed();
-  pgweir_ = std::make_unique<test::CutPgweir>(cluster, settings, seed);
-  log_ = std::make_unique<LogTail>(pgweir().folder() + "/log");
   for (std::size_t i = 0; i < 2; ++i)
     owners_[i] = std::make_unique<Connection>(cluster.conninfo(0, "app", databases_[i]));
   clean_ = digest(*owners_[0]);
   if (clean_ != digest(*owners_[1]))
     throw std::runtime_error("the databases do not begin alike: " + clean_);
+}
+
+void World::start(File file, const test::Settings& settings, std::uint64_t seed) {
+  pgweir_.reset();
+  pgweir_ = std::make_unique<Proxy>(cluster_, file, settings, seed);
+  log_ = std::make_unique<LogTail>(pgweir_->log_file());
 }
 
 World::~World() {
@@ -108,6 +111,10 @@ Speaker World::directly(const std::string& user) const {
   return Speaker(cluster_.conninfo(0, user, databases_[1]));
 }
 
+std::string World::on_primary(std::size_t database, const std::string& user) const {
+  return cluster_.conninfo(0, user, databases_.at(database)) + " options=''";
+}
+
 std::string World::digest(Connection& connection) {
   static const std::string sql = source("digest.sql");
   const test::Answer answer = connection.exec(sql);
@@ -117,8 +124,13 @@ std::string World::digest(Connection& connection) {
   return out;
 }
 
-std::string World::restore() {
+std::string World::restore(const std::string& undo) {
   static const std::string sql = source("restore.sql");
+  if (!undo.empty()) {
+    Connection first(pgweir_->conninfo("app", databases_[0]));
+    must(first, undo);
+    must(*owners_[1], undo);
+  }
   const std::string a = digest(*owners_[0]);
   const std::string b = digest(*owners_[1]);
   if (a == clean_ && b == clean_) return "";
