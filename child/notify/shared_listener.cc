@@ -24,17 +24,6 @@ constexpr std::chrono::seconds kUnused{3}; // DROP DATABASE waits 5 s for other 
 // A server that says nothing for so long is asked whether it is there.
 constexpr std::chrono::seconds kSilence{10};
 
-NotificationPtr gap_notice(std::string_view state) {
-  Error notice =
-      make_error(sqlstate::kWarning, "notifications may have been lost",
-                 "The shared LISTEN connection to the server was lost. " + std::string(state),
-                 "Check the data for changes that the lost notifications would have reported.");
-  notice.severity = Severity::Warning;
-  auto told = std::make_shared<Notification>();
-  wire::encode_notice(told->message, notice);
-  return told;
-}
-
 } // namespace
 
 class SharedListener::Connection final : public BackendUser {
@@ -79,7 +68,8 @@ public:
     was_paused_ |= is_paused();
     if (connection_ == nullptr) return;
     const Backend& backend = connection_->backend();
-    // Reconnecting may lose notifications, so an encrypted connection outlives a new certificate.
+    // Reconnecting ends the clients' sessions, so an encrypted connection outlives a new
+    // certificate.
     if (backend.tls() == nullptr && backend.has_old_tls_settings())
       return lose(make_error(sqlstate::kConnectionFailure, "the server TLS settings changed"));
     if (listens() && is_superseded(backend))
@@ -176,7 +166,6 @@ private:
       log::warning(
           "cannot open a shared LISTEN connection to database \"{}\", so clients that run LISTEN stay pinned: {}",
           place_.database, why);
-      if (gap_) tell_of_gap("None arrives until pgweir can reconnect; see its log.");
       waiters_.wake_soon();
     }
   }
@@ -184,11 +173,6 @@ private:
   void logged_in(const LoginFailure* failure) {
     if (failure != nullptr) {
       const bool server_is_away = failure->is_outage();
-      const bool has_clients_login = !place_.user.empty();
-      if (has_clients_login && failure->rejects_credentials()) {
-        for (Subscriber* subscriber : subscriptions_.everybody())
-          subscriber->on_login_rejected(failure->error);
-      }
       close();
       if (!server_is_away) refuse(failure->error.one_line());
       return;
@@ -206,7 +190,6 @@ private:
     heard_at_ = services_.runtime.loop().now();
     subscriptions_.start_again();
     tell();
-    if (asked_.empty()) gap_ = false; // nobody is left who could miss anything
   }
 
   // Once for all who come or go in this turn.
@@ -282,15 +265,8 @@ private:
       subscriptions_.confirm(answered.changes);
       if (!answered.changes.listen.empty()) waiters_.wake_soon();
       if (answered.done) services_.runtime.loop().defer(answered.done);
-      if (std::exchange(gap_, false))
-        tell_of_gap("pgweir has reconnected and listens on all channels again.");
     }
     return std::nullopt;
-  }
-
-  void tell_of_gap(std::string_view state) {
-    const NotificationPtr notice = gap_notice(state);
-    for (Subscriber* subscriber : subscriptions_.everybody()) subscriber->on_notification(notice);
   }
 
   void on_backend_lost(Backend&, const Error& error) override { lose(error); }
@@ -300,7 +276,11 @@ private:
     if (worked && !subscriptions_.empty()) {
       log::warning("lost the shared LISTEN connection of this child process to database \"{}\": {}",
                    place_.database, error.one_line());
-      gap_ = true;
+      const Error fatal = make_fatal(
+          sqlstate::kAdminShutdown, "the shared LISTEN connection to the server was lost",
+          "The session would miss notifications.",
+          "Connect and run LISTEN again, and then check the data for changes.");
+      for (Subscriber* subscriber : subscriptions_.everybody()) subscriber->on_listener_lost(fatal);
     }
     close();
     if (!worked) return;
@@ -336,7 +316,6 @@ private:
   Monotonic retry_at_{};
   bool worked_ = false;  // the connection has answered a question
   bool refused_ = false; // the last login was, or could not be tried
-  bool gap_ = false;     // notifications may have been lost, and nobody was told yet
   bool will_tell_ = false;
 };
 

@@ -17,12 +17,11 @@ namespace weir::child {
 // A client that listens.
 class Subscriber {
 public:
-  // On a channel that it has subscribed to; or, with an empty channel, a notice to all that listen.
+  // On a channel that it has subscribed to.
   // Must not subscribe, or give anything up, before it returns.
   virtual void on_notification(const NotificationPtr& notification) = 0;
-  // The server rejects the credentials that the subscribers have logged in with, so nothing more
-  // will arrive. The same restriction applies.
-  virtual void on_login_rejected(const Error& /*error*/) {}
+  // The connection is lost, so notifications may be missing. The same restriction applies.
+  virtual void on_listener_lost(const Error& /*error*/) {}
 
 protected:
   ~Subscriber() = default;

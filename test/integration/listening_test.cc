@@ -55,7 +55,13 @@ std::string warning(RawClient& client) {
   return "none";
 }
 
-const std::string kLost = "notifications may have been lost";
+// The messages up to the end of the connection.
+std::string last_words(RawClient& client) {
+  std::vector<Message> messages;
+  while (auto message = client.read()) messages.push_back(std::move(*message));
+  return outline(messages);
+}
+
 // Ends the connections that listen for clients of pgweir.
 const std::string kEndListeners =
     "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name = 'pgweir service' AND (query LIKE '%LISTEN%' OR query = '')";
@@ -398,7 +404,7 @@ TEST_F(ListeningTest, many_channels_and_clients_that_leave) {
   }));
 }
 
-TEST_F(ListeningTest, a_lost_listening_connection_is_told_and_replaced) {
+TEST_F(ListeningTest, a_lost_listening_connection_disconnects_its_clients) {
   RawClient listener(weir_.port());
   listener.login();
   listener.ask(query("LISTEN a"));
@@ -408,15 +414,16 @@ TEST_F(ListeningTest, a_lost_listening_connection_is_told_and_replaced) {
   in_block.ask(query("BEGIN") + query("SELECT 1"));
   in_block.read_to_ready();
   EXPECT_NE(direct_.value(kEndListeners), "0");
-  EXPECT_EQ(warning(listener), kLost);
-  direct_.must("NOTIFY a, 'x'");
-  EXPECT_EQ(listener.read_to('A').size(), 1U);
+  EXPECT_EQ(last_words(listener), "E:57P01");
   EXPECT_TRUE(in_block.silent(std::chrono::milliseconds(50)));
-  EXPECT_EQ(outline(in_block.ask(query("COMMIT"))), "C:COMMIT N A Z:I");
+  EXPECT_EQ(outline(in_block.ask(query("COMMIT"))), "C:COMMIT Z:I");
+  EXPECT_EQ(last_words(in_block), "E:57P01");
   RawClient new_one(weir_.port());
   new_one.login();
   EXPECT_EQ(outline(new_one.ask(query("LISTEN a"))), "C:LISTEN Z:I")
       << "who comes later has lost nothing";
+  direct_.must("NOTIFY a, 'x'");
+  EXPECT_EQ(new_one.read_to('A').size(), 1U);
 }
 
 TEST_F(ListeningTest, a_client_that_does_not_take_them) {
@@ -527,7 +534,7 @@ TEST_F(ListeningTest, two_children) {
   for (auto& client : clients) EXPECT_EQ(heard_until(*client, "=end"), "a=end");
 }
 
-TEST(ListeningRestartTest, clients_outlive_a_restart_of_the_primary) {
+TEST(ListeningRestartTest, a_restart_of_the_primary_disconnects_the_clients) {
   Cluster cluster;
   Pgweir weir(cluster, kSettings);
   RawClient listener(weir.port());
@@ -536,11 +543,7 @@ TEST(ListeningRestartTest, clients_outlive_a_restart_of_the_primary) {
   listener.read_to_ready();
   cluster.stop(0);
   cluster.start(0);
-  EXPECT_EQ(warning(listener), kLost);
-  Connection direct(cluster.conninfo(0));
-  direct.must("NOTIFY b, 'x'");
-  EXPECT_EQ(listener.read_to('A').size(), 1U);
-  EXPECT_EQ(outline(listener.ask(query("SELECT 7"))), "T D:7 C:SELECT 1 Z:I");
+  EXPECT_EQ(last_words(listener), "E:57P01");
 }
 
 TEST(ListeningRestartTest, no_notification_is_lost_while_the_primary_is_silent) {
@@ -558,7 +561,7 @@ TEST(ListeningRestartTest, no_notification_is_lost_while_the_primary_is_silent) 
   EXPECT_EQ(listener.read_to('A').size(), 1U);
 }
 
-TEST(ListeningRestartTest, clients_follow_to_another_primary) {
+TEST(ListeningRestartTest, clients_listen_again_on_another_primary) {
   Cluster cluster;
   Pgweir weir(cluster, kSettings);
   RawClient listener(weir.port());
@@ -566,10 +569,13 @@ TEST(ListeningRestartTest, clients_follow_to_another_primary) {
   listener.ask(query("LISTEN a"));
   cluster.kill_hard(0);
   cluster.promote(1);
-  EXPECT_EQ(warning(listener), kLost);
+  EXPECT_EQ(last_words(listener), "E:57P01");
+  RawClient again(weir.port());
+  again.login();
+  EXPECT_EQ(outline(again.ask(query("LISTEN a"))), "C:LISTEN Z:I");
   Connection direct(cluster.conninfo(1));
   direct.must("NOTIFY a, 'x'");
-  EXPECT_EQ(listener.read_to('A').size(), 1U);
+  EXPECT_EQ(again.read_to('A').size(), 1U);
 }
 
 } // namespace

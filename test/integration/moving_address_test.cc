@@ -291,10 +291,13 @@ TEST_F(MovingAddressTest, a_shared_listener_follows_without_a_pooled_connection)
 
   cluster_.promote(1);
   writer_.lead_to(cluster_.port(1));
+  expect_soon("the disconnect", [&] { return PQconsumeInput(client.raw()) == 0; });
+  Connection again(weir_->conninfo());
+  again.must("LISTEN jobs");
   expect_soon("a notification from the new primary", [&] {
     sql(1, "NOTIFY jobs");
-    PQconsumeInput(client.raw());
-    return std::unique_ptr<PGnotify, void (*)(void*)>(PQnotifies(client.raw()), PQfreemem) !=
+    PQconsumeInput(again.raw());
+    return std::unique_ptr<PGnotify, void (*)(void*)>(PQnotifies(again.raw()), PQfreemem) !=
            nullptr;
   });
 }

@@ -204,15 +204,14 @@ void ListenState::on_notification(const NotificationPtr& notification) {
       !core_.exchange.idle() &&
       (state_->continues || (own != nullptr && sender_of(*notification) == own->pid));
   const std::string& channel = notification->channel;
-  if (channel.empty() ? !listens() : !state_->channels.listens(channel) && !may_listen) return;
+  if (!state_->channels.listens(channel) && !may_listen) return;
   note_notification(client_);
   constexpr std::size_t kBinaryBytes = 9; // the type, the length and the sender's process ID
   const bool readable = state_->place.encoding == core_.parameters.value("client_encoding") ||
                         is_ascii(std::string_view(notification->message).substr(kBinaryBytes));
   if (!readable) {
     state_->queue.add(unreadable(*notification));
-  } else if (state_->claim.settled && !channel.empty() &&
-             sender_of(*notification) == state_->claim.pid) {
+  } else if (state_->claim.settled && sender_of(*notification) == state_->claim.pid) {
     state_->queue.add(std::make_shared<Notification>(
         Notification{channel, with_sender(notification->message, client_.cancel_key.pid)}));
   } else {
@@ -221,10 +220,8 @@ void ListenState::on_notification(const NotificationPtr& notification) {
   on_event_();
 }
 
-// A client that is only about to listen uses its own connection instead.
-void ListenState::on_login_rejected(const Error& error) {
-  if (!listens()) return;
-  state_->login_error = error;
+void ListenState::on_listener_lost(const Error& error) {
+  state_->loss = error;
   on_event_();
 }
 

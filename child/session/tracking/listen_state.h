@@ -64,8 +64,8 @@ public:
   // Removes the channels from the pooled connection.
   SetupQueryPtr unlisten();
   bool overflowed() const { return state_->queue.overflowed(); }
-  // The shared connection cannot be opened again with the client's credentials.
-  const std::optional<Error>& login_error() const { return state_->login_error; }
+  // The shared connection was lost, which ends the session after its transaction.
+  const std::optional<Error>& loss() const { return state_->loss; }
   // Writes queued notifications. Call only between transactions.
   void deliver();
 
@@ -82,7 +82,7 @@ private:
       std::int32_t pid = 0;
       bool settled = false; // the notifications of earlier users have arrived
     } claim{};
-    std::optional<Error> login_error{};
+    std::optional<Error> loss{};
     bool release_due = false;
     bool continues = false; // the batch runs more statements after its COMMIT
     bool notifies = false;  // the transaction may notify its own client
@@ -91,7 +91,7 @@ private:
   };
 
   void on_notification(const NotificationPtr& notification) override;
-  void on_login_rejected(const Error& error) override;
+  void on_listener_lost(const Error& error) override;
   bool needs_idle_connection(const RoutePlan& plan) const;
   bool needs_catch_up(const RoutePlan& plan) const;
   bool subscribe(std::string_view channel);
