@@ -35,6 +35,7 @@ enum class Effect : std::uint8_t {
   Excused,         // an operator's list stands in for a part of the analysis
   FoldsSetting,    // an IMMUTABLE function reads a setting, so a cached plan contains its value
   CreatesTemp,     // a temporary relation, which may hide a permanent one
+  AttachesCode,    // it creates a trigger, rule or policy
 };
 
 // In dynamic SQL, words with this prefix stand for the parts that are computed. The suffix marks an

@@ -45,6 +45,11 @@ bool affects_only_empty_schemas(const Message& statement) {
          drop->behavior != PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
 }
 
+// A function with such an argument can be called as t.f, for every table.
+bool accepts_any_row(const Name& type) {
+  return type.name == "record" || type.name.starts_with("any");
+}
+
 std::optional<Objects> changed_objects(const Message& statement, const Statement& facts) {
   // Operators can use this one to make pgweir read the catalog again.
   const auto* comment = as<PgQuery__CommentStmt>(statement);
@@ -70,6 +75,7 @@ std::optional<Objects> changed_objects(const Message& statement, const Statement
       drop && is_named_object(drop->remove_type)) {
     add_names_in(statement, objects);
   } else if (const auto* function = as<PgQuery__CreateFunctionStmt>(statement)) {
+    if (std::ranges::any_of(facts.types, accepts_any_row)) return std::nullopt;
     objects.emplace_back(string_of(function->funcname[function->n_funcname - 1]));
     for (const Name& type : facts.types) objects.push_back(type.name); // it may take a table's row
   } else if (const auto* alter = as<PgQuery__AlterFunctionStmt>(statement)) {
@@ -169,6 +175,8 @@ void read_ddl(const Message& statement, Statement& out) {
   out.on_commit_drop = drops_on_commit(statement);
   if (out.kind != StatementKind::Ddl && !out.select_into) return;
   out.changed_objects = changed_objects(statement, out);
+  if (is_any_of(statement, {"CreateTrigStmt", "RuleStmt", "CreatePolicyStmt"}))
+    out.code.add(Effect::AttachesCode);
   if (const std::string_view database = unused_database(statement, out); !database.empty()) {
     out.needs_unused_database = true;
     out.identifier = database;

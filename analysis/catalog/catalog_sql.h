@@ -5,6 +5,11 @@
 
 #include <string_view>
 
+// A condition on pg_proc: the function can be called as t.f for every table t, and is not written
+// in C. The types are record, "any", anyelement, anynonarray, and the last two as anycompatible.
+#define WEIR_TAKES_ANY_ROW                                                                         \
+  "oid >= 16384 AND proargtypes[0] IN (2249, 2276, 2283, 2776, 5077, 5079) AND pronargs - pronargdefaults <= 1 AND prolang NOT IN (12, 13)"
+
 namespace weir::lb::sql {
 
 // Follows "WITH want (kind, name, obj) AS (...)". Returns one row for each object with a wanted OID
@@ -36,6 +41,8 @@ inline constexpr std::string_view kObjects = R"(, bound (kind, obj, type) AS (
       AND EXISTS (SELECT FROM pg_depend WHERE classid = 1255 AND objid = p.oid AND deptype = 'e')
       AND EXISTS (SELECT FROM pg_proc s WHERE s.proname = p.proname AND s.proargtypes[0] <> t.oid
         AND (s.proargtypes::oid[])[1:] = (p.proargtypes::oid[])[1:])
+), any_row AS MATERIALIZED (
+  SELECT proname FROM pg_proc WHERE )" WEIR_TAKES_ANY_ROW R"(
 ), object (kind, obj, asked) AS (
   SELECT kind, obj, NULL::text FROM want WHERE obj <> 0
   UNION ALL SELECT w.kind, c.oid, w.name FROM want w JOIN pg_class c ON c.relname = w.name::name
@@ -118,6 +125,7 @@ SELECT o.kind, o.obj, o.asked, d.name, n.nspname, d.class, (
       JOIN pg_depend x ON x.refclassid = 'pg_type'::regclass AND x.refobjid = c.reltype AND x.classid = 'pg_proc'::regclass
       JOIN pg_proc p ON p.oid = x.objid
       WHERE o.kind IN ('r', 'w', 'p') AND c.oid = o.obj AND p.proargtypes[0] = c.reltype AND p.pronargs - p.pronargdefaults <= 1
+    UNION ALL SELECT 'K' || replace(proname, chr(10), ' ') FROM any_row WHERE o.kind IN ('r', 'w')
     UNION SELECT 'S' || m[1] FROM tree, regexp_matches(text, ':funcid 2078 [^{]*[{]CONST [^[}]*[[] (?:-?[0-9]+ ){4}([-0-9 ]*)', 'g') m
     UNION SELECT 'C' || m[1] FROM tree, regexp_matches(text, ':funcid (?:2077|3294) [^{]*[{]CONST [^[}]*[[] (?:-?[0-9]+ ){4}([-0-9 ]*)', 'g') m
     UNION SELECT '!clock' FROM tree WHERE text ~ 'SQLVALUEFUNCTION :op [0-8] '

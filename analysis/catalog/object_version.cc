@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "analysis/catalog/catalog_sql.h"
 #include "common/base/ascii.h"
 #include "common/base/number.h"
 #include "common/base/sql_literal.h"
@@ -40,11 +41,13 @@ constexpr std::string_view kWrittenColumns = R"((SELECT sum(hashtext(v::text)) F
   UNION ALL SELECT xmin FROM pg_index WHERE indrelid = x.oid
   UNION ALL SELECT xmin FROM pg_inherits WHERE inhrelid = x.oid
   UNION ALL SELECT xmin FROM pg_attribute WHERE attrelid = x.oid AND attnum > 0 AND (atttypid >= 16384 OR attidentity <> '')
+  UNION ALL SELECT unnest(ARRAY(SELECT xmin FROM pg_proc WHERE )" WEIR_TAKES_ANY_ROW R"())
   UNION ALL SELECT xmin FROM pg_depend WHERE refclassid = 1247 AND refobjid = x.reltype AND classid = 1255) s (v)))";
 
 // With kReadColumns: the changes for which a full lookup relies on kWrittenColumns.
 constexpr std::string_view kPlainTableColumns = R"(
   (SELECT count(*) FROM pg_inherits WHERE inhrelid = x.oid),
+  (SELECT count(*) FROM pg_proc WHERE )" WEIR_TAKES_ANY_ROW R"(),
   (SELECT count(*) FROM pg_depend WHERE refclassid = 1247 AND refobjid = x.reltype AND classid = 1255))";
 
 constexpr std::string_view kParentColumns =

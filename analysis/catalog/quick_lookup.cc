@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "analysis/catalog/catalog_sql.h"
 #include "analysis/catalog/object_version.h"
 #include "common/base/number.h"
 #include "common/base/sql_literal.h"
@@ -29,6 +30,7 @@ SELECT 'T', relname, (SELECT nspname FROM pg_namespace WHERE oid = relnamespace)
     AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = x.oid AND attnum > 0 AND atttypid >= 16384 OFFSET 0)
     AND NOT EXISTS (SELECT FROM pg_depend WHERE refclassid = 1247 AND refobjid = x.reltype AND classid = 1255 OFFSET 0)
     AND NOT EXISTS (SELECT FROM pg_cast WHERE oid >= 16384 AND castsource < 16384 AND casttarget < 16384)
+    AND NOT EXISTS (SELECT FROM pg_proc WHERE )" WEIR_TAKES_ANY_ROW R"()
   THEN {0} END
 FROM pg_class x WHERE relpersistence <> 't' AND relname = ANY ((
   SELECT array_agg(relname) FROM (
