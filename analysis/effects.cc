@@ -167,6 +167,20 @@ bool writes(const Statement& statement, StatementKind kind) {
   }
 }
 
+// Casts between built-in types, and functions that are called as x.f, are found through a table.
+bool may_call_unnamed_code(const Statement& statement) {
+  return statement.relations.empty() && !(statement.types.empty() && statement.fields.empty());
+}
+
+CodeUse code_use(const parser::StatementFacts& facts, const Resolved& resolved) {
+  // A write fires the triggers that its table has by now.
+  const auto is_unverifiable = [](const Statement& statement) {
+    return writes(statement, statement.kind) || may_call_unnamed_code(statement);
+  };
+  if (std::ranges::any_of(facts.statements, is_unverifiable)) return CodeUse::Unverifiable;
+  return resolved.reads_beyond || resolved.user_functions ? CodeUse::Verifiable : CodeUse::None;
+}
+
 } // namespace
 
 Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
@@ -183,6 +197,7 @@ Effects effects(const parser::StatementFacts& facts, const Resolved& resolved) {
   out.session_locks = resolved.session_locks;
   out.only_unlocks = out.session_locks && std::ranges::all_of(facts.statements, calls_only_unlock);
   out.unverified = resolved.unverified;
+  out.code_use = code_use(facts, resolved);
   return out;
 }
 

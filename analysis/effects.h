@@ -37,6 +37,13 @@ struct NamedEffect {
   bool operator==(const NamedEffect&) const = default;
 };
 
+// Whether a text may run user-defined code, given that definitions can change outside pgweir.
+enum class CodeUse : std::uint8_t {
+  None,       // transaction control, SET, and reads of plain tables
+  Verifiable, // through a view, function, operator or type, whose versions a strict read compares
+  Unverifiable,
+};
+
 struct Effects {
   // From the moment the exchange is sent:
   bool may_have_temp = false; // a temp object may exist afterwards
@@ -73,6 +80,7 @@ struct Effects {
   bool only_named_relations = false;
   // The text itself creates, alters or drops permanent objects.
   bool defines_objects = false;
+  CodeUse code_use = CodeUse::None;
 
   // Nothing at all happens to the session, as with most statements.
   bool none() const {

@@ -238,6 +238,12 @@ public:
   static constexpr StateVersion kAsImage = ~StateVersion{0};
   StateVersion applied = 0;
   StateImagePtr image;
+  // The session, by its number, whose code may have left settings that `image` lacks; 0: none.
+  // For any other user, the connection has unknown_image().
+  std::uint64_t ran_code_for = 0;
+  bool has_unknown_settings_for(std::uint64_t session) const {
+    return ran_code_for != 0 && ran_code_for != session;
+  }
   // The only session, by its number, that may have drawn from sequences here; 0: none has.
   // kSeveral: more than one.
   static constexpr std::uint64_t kSeveral = ~std::uint64_t{0};

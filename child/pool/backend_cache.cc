@@ -109,13 +109,17 @@ BackendCache::take_out(Group& group, std::vector<std::unique_ptr<Backend>>::iter
   return backend;
 }
 
-// The one with the wanted state, else a fresh one, else the one that was not used for longest: the
-// others may find theirs again.
+// The one with the wanted state or the session's own, else a fresh one, else the one that was not
+// used for longest: the others may find theirs again.
 std::vector<std::unique_ptr<Backend>>::iterator
-BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireRequest& request) {
+BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireRequest& request,
+                        Monotonic since) {
   const auto count = static_cast<std::ptrdiff_t>(group.idle.size());
   const bool oldest_first = services_.runtime.config().server_round_robin;
   const std::int64_t now_us = monotonic_microseconds(services_.runtime.loop().now());
+  const auto is_fresh = [](const Backend& one) {
+    return one.image == nullptr && one.ran_code_for == 0;
+  };
   auto best = group.idle.end();
   auto unspoiled = group.idle.end(); // kept for the clients that need it without request.sets
   auto last_resort = group.idle.end();
@@ -127,33 +131,35 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
     if (has.fixed != key.fixed || has.replication != key.replication ||
         has.on_nodes != key.on_nodes || !(*it)->quiet() || leases_.is_evicted(**it))
       continue;
-    if (((*it)->custom_settings & request.unset) != 0) continue;
+    const SettingFit fit = setting_fit((*it)->custom_settings, request.sets, request.unset);
+    if (fit == SettingFit::Foreign) continue;
     const bool leads_elsewhere = request.server != 0 && (*it)->server_id != request.server;
     const bool lags = (*it)->replay.lags_until_us > now_us;
     if (leads_elsewhere || lags) {
       if (last_resort == group.idle.end() || !lags) last_resort = it;
       continue;
     }
-    if ((request.sets & ~(*it)->custom_settings) != 0) {
+    if (fit == SettingFit::Lacks) {
       unspoiled = it;
       continue;
     }
-    if ((*it)->image == request.image) return it;
+    const bool is_own = (*it)->ran_code_for != 0 && (*it)->ran_code_for == request.session;
+    if (is_own || ((*it)->ran_code_for == 0 && (*it)->image == request.image)) return it;
     // Of those with a state of their own the one that was not used for longest, a fresh one before
     // them.
-    const bool fresh = (*it)->image == nullptr;
-    if (best == group.idle.end() ||
-        (oldest_first ? fresh && (*best)->image != nullptr : (*best)->image != nullptr))
+    if (best == group.idle.end() || (!is_fresh(**best) && (!oldest_first || is_fresh(**it))))
       best = it;
   }
-  if (best == group.idle.end()) best = unspoiled;
+  if (best != group.idle.end()) return best;
+  if (unspoiled != group.idle.end() && may_convert(conversion(**unspoiled, request, since)))
+    best = unspoiled;
   return best != group.idle.end() ? best : last_resort;
 }
 
 std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey& key,
-                                                 const AcquireRequest& request) {
+                                                 const AcquireRequest& request, Monotonic since) {
   for (int i = 0; i < kLooks; ++i) {
-    const auto best = best_idle(group, key, request);
+    const auto best = best_idle(group, key, request, since);
     if (best == group.idle.end()) return nullptr;
     // What the server has said since must not be taken for the answer to what is asked next, and
     // its end is seen here too. One that was given back in this very turn has just been read to its
@@ -173,11 +179,21 @@ std::unique_ptr<Backend> BackendCache::take_idle(Group& group, const BackendKey&
     backend->set_user(nullptr);
     backend->set_state(BackendState::Busy, request.lent);
     leases_.note_in_use(*backend);
-    if (request.lent && backend->predates_outside_ddl()) {
+    if (backend->has_unknown_settings_for(request.session)) {
+      backend->ran_code_for = 0;
+      backend->applied = Backend::kAsImage;
+      backend->image = unknown_image();
+    }
+    // Only a session can restore the baseline after RESET ALL.
+    const bool would_lose_baseline = request.session == 0 && backend->image == unknown_image() &&
+                                     backend->baseline.kind != Baseline::Kind::Login;
+    if (would_lose_baseline || (request.lent && backend->predates_outside_ddl())) {
       backend->needs_reset = true;
       reset(std::move(backend));
       continue;
     }
+    if (request.has_converted != nullptr && (request.sets & ~backend->custom_settings) != 0)
+      *request.has_converted = true;
     ++backend->uses;
     return backend;
   }
@@ -213,7 +229,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   }
   std::unique_ptr<Backend> idle;
   if (!request.fresh && request.key->replication.empty() && is_first)
-    idle = take_idle(wanted, *request.key, request);
+    idle = take_idle(wanted, *request.key, request, now);
   if (idle != nullptr && !check_is_due(services_.runtime.config(), idle->released_at, now)) {
     idle->hold = std::move(hold);
     idle->hold.set_holder(admin::Pin::None);
@@ -246,7 +262,7 @@ BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiti
   using enum Leases::Answer;
   ledger::LeaseId lease = -1;
   const bool is_first = group.held ? waiting.request.holds_another : group.waiters.empty();
-  const auto answer = is_first ? may_open(group, waiting.request, waiting.since, lease) : Wait;
+  const auto answer = is_first ? may_open(group, waiting, lease) : Wait;
   if (answer != Granted && !waiting.request.may_wait) return {nullptr, true};
   ++waiting_;
   if (answer == Granted) {
@@ -256,6 +272,8 @@ BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiti
     waiting.hold.leave_statement();
     group.enqueue(std::move(waiting));
     arm_deadlines(group);
+    if (!is_first && !group.held && !group.idle.empty())
+      serve_later(); // those before it may need another kind
   }
   services_.rows.set_waiting(waiting_);
   return {nullptr, false, std::nullopt, answer == Wait};
@@ -325,6 +343,9 @@ void BackendCache::reset(std::unique_ptr<Backend> backend) {
   const config::Route& route = *backend->home->route;
   std::vector<std::string> list =
       backend->status == 'I' ? route.reset_queries : route.abort_queries;
+  backend->needs_reset |=
+      std::exchange(backend->ran_code_for, 0) != 0 ||
+      (backend->applied == Backend::kAsImage && backend->image == unknown_image());
   if (std::exchange(backend->needs_reset, false) && std::ranges::count(list, "DISCARD ALL") == 0)
     list.emplace_back("DISCARD ALL");
   // What it has set is gone by DISCARD ALL, or may be changed.

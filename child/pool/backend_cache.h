@@ -8,6 +8,7 @@
 
 #include "child/pool/connector.h"
 #include "child/pool/leases.h"
+#include "child/pool/setting_fit.h"
 #include "child/protocol/statement_registry.h"
 
 namespace weir::child {
@@ -109,9 +110,9 @@ private:
 
   static Waiting waiting_for(const AcquireRequest& request, BackendWaiter& waiter, Monotonic now);
   std::unique_ptr<Backend> take_idle(Group& group, const BackendKey& key,
-                                     const AcquireRequest& request);
-  std::vector<std::unique_ptr<Backend>>::iterator best_idle(Group& group, const BackendKey& key,
-                                                            const AcquireRequest& request);
+                                     const AcquireRequest& request, Monotonic since);
+  std::vector<std::unique_ptr<Backend>>::iterator
+  best_idle(Group& group, const BackendKey& key, const AcquireRequest& request, Monotonic since);
   static std::unique_ptr<Backend> take_out(Group& group,
                                            std::vector<std::unique_ptr<Backend>>::iterator which);
   // Why the connection cannot be cached; nothing if it can.
@@ -131,8 +132,14 @@ private:
   void close_idle(Group& group, CloseCause cause);
 
   // (backend_waiting.cc)
-  Leases::Answer may_open(Group& group, const AcquireRequest& request, Monotonic since,
-                          ledger::LeaseId& lease);
+  // `idle` does not suit the request, which has waited `since`.
+  Conversion conversion(const Backend& idle, const AcquireRequest& request, Monotonic since);
+  // The connection that make_room() would close, if its custom parameters do not suit the request.
+  static const Backend* setting_misfit(const Group& group, const Waiting& waiting);
+  bool may_replace_misfit(const Group& group, const Waiting& waiting);
+  bool make_room_for(Group& group, const Waiting& waiting);
+  ledger::OwnLeases own_leases(const Group& group, const Waiting& waiting) const;
+  Leases::Answer may_open(Group& group, const Waiting& waiting, ledger::LeaseId& lease);
   Acquired open_or_enqueue(Group& group, Waiting waiting);
   void open(Group& group, Waiting waiting, ledger::LeaseId lease);
   void on_connector_done(Connector::Job job, Connector::Outcome outcome,

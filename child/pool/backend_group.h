@@ -73,11 +73,15 @@ struct AcquireRequest {
   bool has_had_turn = false;
   // the state that is wanted: a connection that has it is taken before all others
   StateImagePtr image;
-  ServerId server = 0;  // preferred, if the node's address leads to several
-  Monotonic deadline{}; // of waiting
+  std::uint64_t session = 0; // its number; 0 for a login
+  ServerId server = 0;       // preferred, if the node's address leads to several
+  Monotonic deadline{};      // of waiting
   PoolStatement statement{};
   parser::SettingBits sets = 0;  // a connection that has had these custom parameters is preferred
   parser::SettingBits unset = 0; // one that has had any of these is not used
+  // The session's record that it has converted a connection (setting_fit.h), valid while it waits.
+  // Null if it may do so at any time.
+  bool* has_converted = nullptr;
 
   // It waits for this node, also if the server is out of slots.
   bool awaits_slot() const { return may_wait && !has_alternative; }
@@ -158,6 +162,7 @@ struct BackendGroup {
   ledger::Limits limits;
   std::uint64_t limits_version = 0;
   ledger::WaitId wait = -1;
+  ledger::OwnLeases own_leases = ledger::OwnLeases::Spare; // for the request that asked last
   ledger::Limit refused_by = ledger::Limit::None; // by which limit it was last told to wait
   std::int64_t gained_ms = 0;                     // when it last got a lease
   std::int64_t ask_again_ms = 0; // when the ledger will have another answer; 0: it is not known

@@ -16,6 +16,12 @@ namespace {
 constexpr Milliseconds kShortest{1};
 constexpr std::chrono::seconds kSaturatedPause{1};
 
+// It is in that pool, and has the custom parameters that the request wants.
+bool suits(const Backend& backend, const BackendGroup& group, const AcquireRequest& request) {
+  return backend.home == &group &&
+         setting_fit(backend.custom_settings, request.sets, request.unset) == SettingFit::Suits;
+}
+
 } // namespace
 
 void BackendCache::withdraw(BackendWaiter& waiter) {
@@ -122,7 +128,8 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
       continue;
     }
     // Who wants a new login has a password to be tried: no other's connection will do.
-    if (auto backend = next.request.fresh ? nullptr : take_idle(group, next.key, next.request)) {
+    if (auto backend =
+            next.request.fresh ? nullptr : take_idle(group, next.key, next.request, next.since)) {
       Waiting waiting = take_next();
       if (check_is_due(services_.runtime.config(), backend->released_at,
                        services_.runtime.loop().now())) {
@@ -135,13 +142,20 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
     ledger::LeaseId lease = -1;
     const bool diverted = group.waiters[i].request.has_alternative &&
                           services_.runtime.loop().now() < group.saturated_until;
-    if (may_ask && !group.waiters[i].no_room && !diverted) {
-      const auto answer = may_open(group, group.waiters[i].request, group.waiters[i].since, lease);
+    // In a busy pool, the connection is idle only until this loop reaches a request that it suits.
+    const bool replaces = group.ending == 0 && may_replace_misfit(group, group.waiters[i]);
+    if ((may_ask || replaces) && !group.waiters[i].no_room && !diverted) {
+      const auto answer = may_open(group, group.waiters[i], lease);
       may_ask = answer == Leases::Answer::Granted;
       if (answer == Leases::Answer::NoRoom) refuse_at_once(group.waiters[i]);
     }
     if (lease < 0) {
       if (!was_admitted) group.waiters[i].hold.leave_statement();
+      if (replaces && group.ending > 0 && i > 0) { // the place that it has freed is its own
+        Waiting waiting = take_next();
+        waiting.since = group.waiters.front().since;
+        group.waiters.push_front(std::move(waiting));
+      }
       ++i;
       continue;
     }
@@ -220,9 +234,62 @@ void BackendCache::check_deadlines() {
   for (const Expired& one : expired) one.waiter->on_backend_failed(one.node, one.failure);
 }
 
+Conversion BackendCache::conversion(const Backend& idle, const AcquireRequest& request,
+                                    Monotonic since) {
+  if (request.has_converted == nullptr || !*request.has_converted) return {};
+  Group& group = *idle.home;
+  const Monotonic now = services_.runtime.loop().now();
+  Conversion facts{.is_first = false, .waited = now - since, .unused_for = now - idle.released_at};
+  for (const Backend* other : services_.backend_rows.backends()) {
+    if (other == nullptr || other->key() != idle.key() || !suits(*other, group, request)) continue;
+    const Monotonic::duration busy_for = now - other->released_at;
+    facts.suitable_busy_for = std::min(busy_for, facts.suitable_busy_for.value_or(busy_for));
+  }
+  const auto max_pool = services_.runtime.config().max_pool;
+  const bool can_take_more = (max_pool == 0 || group.total < max_pool) &&
+                             group.total < leases_.capacity(group).value_or(config::kNoLimit);
+  facts.sibling_may_help = request.may_wait && can_take_more && idle.key().is_default() &&
+                           services_.runtime.config().num_init_children > 1 &&
+                           leases_.can_hand_over(group.key.node);
+  return facts;
+}
+
+const Backend* BackendCache::setting_misfit(const Group& group, const Waiting& waiting) {
+  const Backend* oldest = group.idle.empty() ? nullptr : group.idle.front().get();
+  const bool is_misfit =
+      oldest != nullptr && !suits(*oldest, group, waiting.request) && oldest->key() == waiting.key;
+  return is_misfit ? oldest : nullptr;
+}
+
+bool BackendCache::may_replace_misfit(const Group& group, const Waiting& waiting) {
+  const Backend* misfit = setting_misfit(group, waiting);
+  return misfit != nullptr && may_convert(conversion(*misfit, waiting.request, waiting.since));
+}
+
+// Closes an idle connection that the request cannot use, unless it should wait for another one.
+bool BackendCache::make_room_for(Group& group, const Waiting& waiting) {
+  if (setting_misfit(group, waiting) == nullptr) return make_room(group, CloseCause::OtherStartup);
+  if (!may_replace_misfit(group, waiting)) return false;
+  if (waiting.request.has_converted != nullptr) *waiting.request.has_converted = true;
+  return make_room(group, CloseCause::CustomSetting);
+}
+
+ledger::OwnLeases BackendCache::own_leases(const Group& group, const Waiting& waiting) const {
+  bool any_suits = false;
+  bool any_misfits = false;
+  for (const Backend* one : services_.backend_rows.backends()) {
+    if (one != nullptr && one->home == &group)
+      (suits(*one, group, waiting.request) ? any_suits : any_misfits) = true;
+  }
+  if (!any_misfits) return ledger::OwnLeases::Spare;
+  return any_suits || group.ending > 0 ? ledger::OwnLeases::Kept : ledger::OwnLeases::Unsuitable;
+}
+
 // Whether a connection may be opened now, with the LEASE for it.
-Leases::Answer BackendCache::may_open(Group& group, const AcquireRequest& request, Monotonic since,
+Leases::Answer BackendCache::may_open(Group& group, const Waiting& waiting,
                                       ledger::LeaseId& lease) {
+  const AcquireRequest& request = waiting.request;
+  const Monotonic since = waiting.since;
   const Monotonic now = services_.runtime.loop().now();
   // A read of a standby goes elsewhere instead of waiting (rule 12), but its pool is in the line:
   // otherwise whoever came first would keep all that a limit allows there.
@@ -233,17 +300,17 @@ Leases::Answer BackendCache::may_open(Group& group, const AcquireRequest& reques
   const bool turns_to_siblings =
       now - since >= kSaturatedPause && leases_.can_hand_over(group.key.node);
   const bool reuses_own = reuses && group.total > connector_.jobs_of(group) && !turns_to_siblings;
-  const bool has_setting =
-      !group.idle.empty() && (group.idle.front()->custom_settings & request.unset) != 0;
-  const CloseCause misfit = has_setting ? CloseCause::CustomSetting : CloseCause::OtherStartup;
   // 0: the node's own ceiling, which answers 53300
   const auto max_pool = services_.runtime.config().max_pool;
-  if (reuses_own || (max_pool > 0 && group.total >= max_pool && !make_room(group, misfit))) {
+  if (reuses_own || (max_pool > 0 && group.total >= max_pool && !make_room_for(group, waiting))) {
     group.refused_by = ledger::Limit::None;
     return Leases::Answer::Wait;
   }
   // A request to the ledger then yields a sibling's connection.
   if (!reuses && !connector_.may_login(group.key)) return Leases::Answer::Wait;
+  // A request that replaces a connection of its own child needs none from a sibling.
+  group.own_leases =
+      may_replace_misfit(group, waiting) ? ledger::OwnLeases::Kept : own_leases(group, waiting);
   const Leases::Answer answer = leases_.ask(group, since, in_line, lease);
   if (answer != Leases::Answer::Wait) return answer;
   if (group.ask_again_ms != 0) {
@@ -252,7 +319,7 @@ Leases::Answer BackendCache::may_open(Group& group, const AcquireRequest& reques
     group.ask_at = std::min(group.ask_at, now + later);
   }
   // What lies idle here does not fit: its place is free when the server has ended it.
-  if (group.ending == 0) make_room(group, misfit);
+  if (group.ending == 0) make_room_for(group, waiting);
   return answer;
 }
 
@@ -390,7 +457,7 @@ bool BackendCache::can_reuse(const AcquireRequest& request, const BackendKey& ke
 // Requests whose logins are slow return to the queue. The logins go on.
 void BackendCache::requeue_overdue(Group& group) {
   const auto has_other_way = [&](const Waiting& one) {
-    if (one.request.unset != 0) return false;
+    if (own_leases(group, one) != ledger::OwnLeases::Spare) return false;
     const bool fits_idle =
         !group.idle.empty() && !one.request.fresh && one.key == group.idle.back()->key();
     return fits_idle || (group.route->shares_connections() && can_reuse(one.request, one.key));

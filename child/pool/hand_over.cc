@@ -72,6 +72,7 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.defaults = backend->defaults;
   parcel.parameters.assign(backend->parameters.begin(), backend->parameters.end());
   if (backend->image != nullptr) parcel.image = *backend->image;
+  parcel.has_unknown_image = backend->ran_code_for != 0 || backend->image == unknown_image();
   parcel.baseline = backend->baseline;
   parcel.outside_ddl = backend->outside_ddl;
   parcel.custom_settings = backend->custom_settings;
@@ -166,7 +167,8 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->defaults = parcel.defaults;
   backend->generation = group.generation;
   backend->drawn_by = parcel.has_drawn ? Backend::kSeveral : 0;
-  backend->image = cache_.images().intern(std::move(parcel.image));
+  backend->image =
+      parcel.has_unknown_image ? unknown_image() : cache_.images().intern(std::move(parcel.image));
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
   backend->baseline = std::move(parcel.baseline);
   backend->outside_ddl = parcel.outside_ddl;

@@ -61,6 +61,7 @@ struct Parcel {
   std::uint64_t ignored_replies = 0; // see Backend::anticipate()
   Sighting sighting = {};
   std::uint64_t defaults = 0;
+  bool has_unknown_image = false; // in place of `image`
   bool operator==(const Parcel& other) const;
 };
 

@@ -117,6 +117,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     }
     request.since_ms = monotonic_milliseconds(since);
     request.demand = demand(group);
+    request.demand.own = group.own_leases;
     // who asks is in no queue yet
     request.demand.clients = is_read_only(services_, group) ? 0 : request.demand.clients + 1;
     request.wait = group.wait;

@@ -18,7 +18,8 @@ BOOST_DESCRIBE_STRUCT(Parcel, (),
                       (giver, lease, node, place, database, user, backend_pid, cancel_key,
                        has_statements, has_drawn, connected_ms, sent_ms, uses, login_change,
                        parameters, image, host, address, port, route, serial, server_id, baseline,
-                       outside_ddl, custom_settings, ignored_replies, sighting, defaults))
+                       outside_ddl, custom_settings, ignored_replies, sighting, defaults,
+                       has_unknown_image))
 
 namespace {
 

@@ -14,7 +14,7 @@ bool suits_standby(const lb::Target& target) {
 
 PlainRead::PlainRead(Batch& batch, const Resolution& text)
     : batch_(&batch), shape_(batch), is_repeatable_(text.plain && suits_standby(*text.plain)),
-      calls_user_functions_(text.resolved.user_functions) {}
+      code_use_(text.effects.code_use) {}
 
 bool PlainRead::can_run_on(const ServerStatements& server) const {
   if (form() != Form::Prepared) return true;

@@ -26,8 +26,9 @@ public:
   const FactsPtr& facts() const { return batch_->items.front().text_facts(); }
   // A standby would accept it, so running it twice is harmless.
   bool is_repeatable() const { return is_repeatable_; }
-  // Only a standby guarantees that such code does not write.
-  bool calls_user_functions() const { return calls_user_functions_; }
+  // It may, by now. Only a standby guarantees that such code does not write.
+  bool calls_user_functions() const { return code_use_ != lb::CodeUse::None; }
+  lb::CodeUse code_use() const { return code_use_; }
 
   // The connection has its prepared statement, if it needs one, with the columns that the client
   // expects.
@@ -42,7 +43,7 @@ private:
   Batch* batch_;
   ReadShape shape_;
   bool is_repeatable_;
-  bool calls_user_functions_;
+  lb::CodeUse code_use_;
 };
 
 } // namespace weir::child

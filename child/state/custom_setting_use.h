@@ -8,7 +8,10 @@ namespace weir::child {
 
 class CustomSettingUse {
 public:
-  void add(const parser::CustomSettings& statement) { so_far_.add(statement); }
+  void add(const parser::CustomSettings& statement) {
+    has_converted &= (statement.set & ~so_far_.set) == 0;
+    so_far_.add(statement);
+  }
   // Call for each batch. `may_read_more`: some of its names are still being looked up.
   void on_batch(bool may_read_more) { may_read_more_ = may_read_more; }
   const parser::CustomSettings& so_far() const { return so_far_; }
@@ -21,6 +24,9 @@ public:
     return may_read_any ? ~so_far_.set : read_but_unset();
   }
   parser::SettingBits read_but_unset() const { return so_far_.read & ~so_far_.set; }
+
+  // The pool has converted a connection for the names in so_far(): see child/pool/setting_fit.h.
+  bool has_converted = false;
 
 private:
   parser::CustomSettings so_far_;

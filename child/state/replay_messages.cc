@@ -84,12 +84,16 @@ void add_settings(std::string& out, const Replay& replay) {
   const bool limits =
       std::ranges::any_of(replay.statements, names_limit) ||
       std::ranges::any_of(replay.parameters, [](auto& one) { return is_limit(one.first); });
-  if (limits || replay.reset_all) wire::encode_run(out, kNoLimit);
+  // Either of these removes a statement_timeout that could end the statements behind it.
+  if (replay.reset_all) {
+    wire::encode_run(out, "RESET ALL");
+  } else if (limits) {
+    wire::encode_run(out, kNoLimit);
+  }
   if (replay.reset_identity) {
     wire::encode_run(out, "RESET SESSION AUTHORIZATION");
     wire::encode_run(out, "RESET ROLE");
   }
-  if (replay.reset_all) wire::encode_run(out, "RESET ALL");
   for (const std::string& statement : replay.baseline) wire::encode_run(out, statement);
   set_all(out, replay.parameters, false);
   for (const std::string& statement : replay.statements) {

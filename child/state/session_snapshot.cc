@@ -25,7 +25,8 @@ BOOST_DESCRIBE_STRUCT(SessionSnapshot, (),
                        secret, client_key, generation, transactions_kept, reads_kept,
                        asks_sequences, pair, last_write, serial, check_deferred, nextval_connection,
                        unread_tables, last_read_us, last_read_node, last_read_server, awaited_lsn,
-                       settings_read, settings_set, on_standby_port, standby_only))
+                       settings_read, settings_set, on_standby_port, standby_only, has_converted,
+                       may_lack_settings, saved_settings))
 
 namespace {
 

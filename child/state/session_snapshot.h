@@ -74,6 +74,9 @@ struct SessionSnapshot {
   std::uint64_t settings_set = 0;
   bool on_standby_port = false;
   bool standby_only = false;
+  bool has_converted = false;     // see CustomSettingUse
+  bool may_lack_settings = false; // these two: see SavedSettings
+  std::vector<std::string> saved_settings;
 
   bool operator==(const SessionSnapshot&) const = default;
 };

@@ -32,11 +32,17 @@ std::string reset_text(const std::string& parameter) {
   return "RESET " + double_quoted(parameter);
 }
 
+const StateImagePtr& unknown_image() {
+  static const StateImagePtr image = std::make_shared<const StateImage>();
+  return image;
+}
+
 Replay difference(const StateImage* from, const StateImage* to) {
   Replay replay;
   if (from == to) return replay;
-  replay.reset_identity =
-      find(from, "role") != nullptr || find(from, "session_authorization") != nullptr;
+  replay.reset_all = from == unknown_image().get();
+  replay.reset_identity = replay.reset_all || find(from, "role") != nullptr ||
+                          find(from, "session_authorization") != nullptr;
   if (from != nullptr) {
     for (const auto& setting : from->settings) {
       if (!is_identity(setting.parameter) && find(to, setting.parameter) == nullptr)

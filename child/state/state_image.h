@@ -47,6 +47,9 @@ struct StateImage {
 // Null: a fresh login.
 using StateImagePtr = std::shared_ptr<const StateImage>;
 
+// Of a connection on which code may have changed any setting, or the role. No session has it.
+const StateImagePtr& unknown_image();
+
 // What brings a connection from FROM to TO, outside any transaction block. Parameters are set with
 // the rights of the login role; those that TO does not have return to what the login gave them.
 Replay difference(const StateImage* from, const StateImage* to);

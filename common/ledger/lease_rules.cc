@@ -212,6 +212,8 @@ std::optional<std::size_t> unused(std::span<const Held> held, const Waiter& me, 
   std::optional<std::size_t> longest;
   for (std::size_t i = 0; i < held.size(); ++i) {
     if (!held[i].idle || held[i].called || !share(limit, held[i].pool, me.pool)) continue;
+    const bool is_own = held[i].child == me.child && held[i].pool == me.pool;
+    if (is_own && me.demand.own != OwnLeases::Spare) continue;
     const std::int32_t more = pools[held[i].pool].beyond_share() - me.counts.beyond_share();
     const bool spares_it =
         held[i].pool == me.pool || more > 1 || (more == 1 && me.counts.pool == 0);
@@ -320,6 +322,7 @@ Victim choose_victim(const Waiter& me, Limit limit, std::span<const Held> held,
   }
   Party mine = children[me.child];
   mine.clients = std::max(mine.clients, me.demand.clients);
+  if (me.demand.own == OwnLeases::Unsuitable) mine.held = 0;
   most = nullptr;
   for (const auto& [child, party] : children) {
     if (child == me.child || !party.lease) continue;

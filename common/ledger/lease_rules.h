@@ -129,11 +129,19 @@ struct Verdict {
 // database, user, node.
 Verdict judge(const Counts& counts, const Limits& limits, std::int64_t waited_ms);
 
+// What the leases that a child has in a pool are to the client for which it asks.
+enum class OwnLeases : std::uint8_t {
+  Spare,      // an idle one is of no use, and may make room
+  Kept,       // other clients need the idle ones
+  Unsuitable, // the same, and none of them can serve this client: the child counts as having none
+};
+
 // What a child has and wants of one pool, as it says itself.
 struct Demand {
   std::int32_t held = 0;      // leases
   std::int32_t clients = 1;   // that are served or wait
   std::int64_t gained_ms = 0; // when it last got a lease; 0: never
+  OwnLeases own = OwnLeases::Spare;
 };
 
 // One child that waits for one pool. SINCE is that of its oldest client.

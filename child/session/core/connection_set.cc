@@ -8,13 +8,14 @@ namespace {
 // Makes the image the whole description of the connection's state. False if it cannot be.
 bool reduce_to_image(Backend& backend, StateVersion version, const StateImagePtr& image) {
   auto& prepared = backend.prepared;
-  if (backend.applied != version || prepared.size() > 1) return false;
+  const bool is_unused = backend.applied == Backend::kAsImage; // by this session
+  if ((!is_unused && backend.applied != version) || prepared.size() > 1) return false;
   if (!prepared.empty()) {
     auto& [name, generation] = *prepared.begin();
     if (!name.empty()) return false;
     generation = 0; // the next session must not use this unnamed statement
   }
-  if (backend.image != image) backend.image = image;
+  if (!is_unused && backend.image != image) backend.image = image;
   backend.applied = Backend::kAsImage;
   return true;
 }
@@ -58,11 +59,14 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
        .holds_another = !empty(),
        .has_had_turn = attempt.was_declined(),
        .image = std::move(image),
+       .session = client_.number,
        .server = node == attempt.wanted().read_node ? attempt.wanted().read_server : 0,
        .deadline = deadline,
        .statement = statement,
        .sets = custom_settings_.so_far().set,
-       .unset = unset_settings()},
+       .unset = unset_settings(),
+       .has_converted =
+           client_.config().isolate_custom_settings ? &custom_settings_.has_converted : nullptr},
       waiter);
 }
 
@@ -80,6 +84,7 @@ void ConnectionSet::withdraw() {
 
 Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
   waiter_ = nullptr;
+  backend->custom_settings |= custom_settings_.so_far().set;
   if (backend->serial == unnamed_.serial) recover_unnamed(*backend);
   return *set_.emplace_back(std::move(backend));
 }
@@ -109,8 +114,8 @@ void ConnectionSet::recover_unnamed(Backend& backend) {
 std::unique_ptr<Backend> ConnectionSet::share(Backend& backend, StateVersion version,
                                               const StateImagePtr& image) {
   const bool is_idle = backend.status == 'I' && backend.alive() && backend.quiet();
-  const bool is_reusable =
-      !backend.tainted() && !backend.needs_reset && !client_.config().server_reset_query_always;
+  const bool is_reusable = !backend.tainted() && !backend.needs_reset &&
+                           backend.ran_code_for == 0 && !client_.config().server_reset_query_always;
   if (set_.size() != 1 || !is_idle || !is_reusable) return nullptr;
   if (!reduce_to_image(backend, version, image)) return nullptr;
   backend.hold.finish();

@@ -37,6 +37,17 @@ bool PoolingPart::follow_route() {
   return true;
 }
 
+Step PoolingPart::refuse_reset(std::string_view parameter) {
+  if (!core_.exchange.idle()) return core_.await_replies();
+  Error error = make_error(
+      sqlstate::kFeatureNotSupported,
+      fmt::format("cannot reset startup parameter \"{}\" in the middle of a request", parameter));
+  error.hint = "Send the RESET separately from the statements that follow it.";
+  if (core_.exchange.at_sync_point()) return core_.reject(std::move(error));
+  error.severity = Severity::Fatal; // a Sync would commit the earlier part of the request
+  return Step::disconnect(std::move(error));
+}
+
 // From now on the session uses connections that have its startup parameters in their own startup
 // packet, so that RESET finds them.
 Step PoolingPart::use_startup_packet(const Batch& batch) {
@@ -47,15 +58,7 @@ Step PoolingPart::use_startup_packet(const Batch& batch) {
                              !tracking_.effects.used_sql_prepare();
   if (!can_reconnect) {
     const std::string_view lost = tracking_.sync.startup_lost_midway(batch);
-    if (lost.empty()) return Step::Next;
-    if (!core_.exchange.idle()) return core_.await_replies();
-    Error error = make_error(
-        sqlstate::kFeatureNotSupported,
-        fmt::format("cannot reset startup parameter \"{}\" in the middle of a request", lost));
-    error.hint = "Send the RESET separately from the statements that follow it.";
-    if (core_.exchange.at_sync_point()) return core_.reject(std::move(error));
-    error.severity = Severity::Fatal; // a Sync would commit the earlier part of the request
-    return Step::disconnect(std::move(error));
+    return lost.empty() ? Step::Next : refuse_reset(lost);
   }
   core_.state.startup_is_in_packets();
   auto& fixed = client_.identity.key.fixed;
@@ -213,8 +216,24 @@ bool PoolingPart::may_release(Pin pin) const {
          WEIR_INVARIANT(pin != Pin::None || tracking_.effects.idle());
 }
 
+// After RESET ALL, the baseline's statements restore all that connect_query has set.
+bool PoolingPart::can_restore_baseline(const Backend& backend) {
+  const Baseline& baseline = backend.baseline;
+  if (baseline.kind != Baseline::Kind::Recorded || !baseline.privileged.empty()) return false;
+  const Resolution& query =
+      core_.parsing.resolve(client_.services.resolver.facts(backend.home->route->connect_query));
+  const parser::CodeEffects& code = query.effects.code;
+  const auto is_covered = [&](const std::string& name) { return baseline.covers(name); };
+  return query.effects.unverified.empty() && !code.has(parser::Effect::UnknownParameters) &&
+         std::ranges::all_of(code.parameters(), is_covered);
+}
+
 bool PoolingPart::release_unpinned(Pin pin) {
   if (!core_.connections.empty() && !may_release(pin)) return false;
+  for (const auto& held : core_.connections.all()) {
+    if (held->ran_code_for != 0 && held->baseline.kind != Baseline::Kind::Login) [[unlikely]]
+      held->needs_reset |= !can_restore_baseline(*held);
+  }
   if (core_.connections.release_unpinned(pin, core_.state.version(), tracking_.sync.image()))
     recorder_.on_pinned(pin);
   if (core_.connections.empty()) recorder_.on_released();

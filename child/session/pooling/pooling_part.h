@@ -22,8 +22,13 @@ public:
   void change_route();
   // A reload has moved the database to another server. True if the session has followed now.
   bool follow_route();
-  // For a batch that resets a startup parameter before further statements.
+  // For a batch that resets a startup parameter, or a value of connect_query, before further
+  // statements.
   Step check_startup(const Batch& batch) {
+    if (!client_.route().connect_query.empty()) {
+      if (const std::string lost = tracking_.sync.baseline_lost_midway(batch); !lost.empty())
+        return refuse_reset(lost);
+    }
     return tracking_.sync.resets_startup_midway(batch) ? use_startup_packet(batch) : Step::Next;
   }
 
@@ -61,9 +66,11 @@ public:
 
 private:
   Step use_startup_packet(const Batch& batch);
+  Step refuse_reset(std::string_view parameter);
   PoolStatement pool_statement();
   bool is_replaceable(const Backend& backend) const;
   bool may_release(Pin pin) const;
+  bool can_restore_baseline(const Backend& backend);
 
   SessionCore& core_;
   ClientContext& client_;

@@ -53,7 +53,7 @@ void PlainReader::send(Backend& backend, Retention retention) {
   core_.exchange.start(batch);
   for (const BatchItem& item : batch.items) core_.exchange.sent(item, false);
   core_.exchange.retain(retention);
-  effects_.on_exchange_start(backend);
+  effects_.on_exchange_start(backend, read().code_use());
   record(backend);
   if (!read().is_repeatable()) writes_.expect_lock_wait(read().facts());
   if (!batch.extended() && !backend.prepared.empty()) backend.prepared.erase(std::string());

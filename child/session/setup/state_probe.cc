@@ -141,6 +141,12 @@ void StateProbe::on_state(Backend& backend, const InternalResult& result) {
     return effects_.on_privileged_setting();
   backend.applied =
       core_.state.adopt(findings->parameters, core_.parameters.value("client_encoding"));
+  // Code has set these, although the analysis may not have known their names.
+  for (const SessionState::Found& found : findings->parameters) {
+    const parser::SettingBits name = found.value ? parser::setting_bit(found.parameter) : 0;
+    if (found.value != "" || (backend.custom_settings & name) == 0)
+      core_.connections.custom_settings().add({.set = name});
+  }
   statements_.on_probed(backend, findings->prepared);
   effects_.on_findings(*findings);
 }

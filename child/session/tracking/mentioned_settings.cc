@@ -28,13 +28,13 @@ void add_functions(const parser::StatementFacts& facts, std::vector<parser::Name
   }
 }
 
+} // namespace
+
 std::string_view text_to_run(const Batch& batch, const BatchItem& item) {
   if (item.what == Sent::Bind && item.statement != nullptr) return item.statement->text();
   return item.what == Sent::Query && !batch.is_oversize(item) ? batch.query(item)
                                                               : std::string_view();
 }
-
-} // namespace
 
 void MentionedSettings::Names::add(std::string name) {
   if (std::ranges::find(list, name) != list.end()) return;

@@ -11,6 +11,9 @@
 
 namespace weir::child {
 
+// The SQL of a Query or a Bind. Empty for other messages, and if it is not stored.
+std::string_view text_to_run(const Batch& batch, const BatchItem& item);
+
 class MentionedSettings {
 public:
   // True if the batch may run such code. A string that is nothing but a name then counts too.

@@ -55,7 +55,7 @@ void SideEffectTracker::describe(lb::SessionRouting& session) const {
 
 bool SideEffectTracker::allows_plain_reads() const {
   return idle() && isolation_ == IsolationDefaults{} && code_.none() && sequences_.idle() &&
-         changes_.empty();
+         changes_.empty() && saved_.has_all();
 }
 
 void SideEffectTracker::roll_back(const Checkpoint& saved) {
@@ -64,9 +64,31 @@ void SideEffectTracker::roll_back(const Checkpoint& saved) {
   isolation_ = saved.isolation;
 }
 
+// The analysis can miss code, or be out of date. So the connection's next client resets its
+// settings, whatever the analysis says.
+void SideEffectTracker::note_code_use(Backend& backend, lb::CodeUse use) const {
+  if (use == lb::CodeUse::None || !client_.shares_connections()) return;
+  const bool is_verified =
+      use == lb::CodeUse::Verifiable && client_.causal_mode() == config::CausalMode::Strict &&
+      !client_.is_primary(backend) && !client_.standby_only && !core_.attempt.tied();
+  if (!is_verified) backend.ran_code_for = client_.number;
+}
+
+bool SideEffectTracker::may_attach_to_temp(const CodeEffects& code) const {
+  return code.has(Effect::AttachesCode) &&
+         (pins_.has(Pin::Temporary) || code.has(Effect::CreatesTemp) ||
+          code_.has(Effect::CreatesTemp));
+}
+
 void SideEffectTracker::add_code(const CodeEffects& code) {
   pins_.add(Pin::Code);
   code_.add(code);
+  // No lookup finds the triggers of a temporary table, and any later write may fire them.
+  if (may_attach_to_temp(code)) {
+    code_.add(Effect::ChangesSession, Effect::UnknownParameters);
+    request_probe();
+    if (Backend* primary = core_.connections.primary()) primary->taint(CloseCause::UnknownState);
+  }
   if (code.has(Effect::RunsDdl)) changes_.add_suspect_code();
   if (hold_.state() == Hold::Justified && code.has(Effect::ChangesSession)) request_probe();
 }
@@ -83,6 +105,9 @@ void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const Rout
         !client_.is_home(backend) && attempt.target().stands_in && !attempt.primary_only();
     is_proved ? add_standby_batch(plan) : add_batch(batch, plan);
   }
+  if (batch.calls_unknown()) note_code_use(backend, lb::CodeUse::Unverifiable);
+  for (const RoutePlan::Entry& entry : plan.entries)
+    note_code_use(backend, entry.text->effects.code_use);
   path_may_change_ |= may_change_search_path(core_, plan);
   if (plan.any([](auto& one) { return one.text->resolved.outlives_reset; }))
     backend.taint(CloseCause::UnknownState);
@@ -116,6 +141,7 @@ void SideEffectTracker::add_standby_batch(const RoutePlan& plan) {
 
 std::vector<std::string> SideEffectTracker::parameters() const {
   std::vector<std::string> names = code_.parameters();
+  names.insert(names.end(), temp_parameters_.begin(), temp_parameters_.end());
   hold_.append_mentioned_settings(names);
   return names;
 }
@@ -147,7 +173,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
     pins_.add(Pin::Temporary);
     pins_.lose_temp_names();
   }
-  if (effects.opaque_state) add_code(effects.code);
+  if (effects.opaque_state || may_attach_to_temp(effects.code)) add_code(effects.code);
   if (effects.defines_objects) hold_.on_ddl();
   if (effects.session_locks && !effects.only_unlocks)
     add_lock_pin(pins_, core_, probe_ != ProbeNeed::None);
@@ -249,6 +275,7 @@ void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completio
   if (statement.kind != Commit) on_statement_end(makes_lasting_temp(statement));
   if (statement.kind == Discard) on_discard(backend, done);
   if (statement.kind == Commit) on_commit();
+  saved_.on_completed(statement);
   if (statement.kind == Commit && (statement.transaction.chain || !done.is_last()))
     changes_.on_early_commit();
   if (statement.needs_unused_database) {
@@ -482,9 +509,41 @@ void SideEffectTracker::on_findings(const Findings& findings) {
   if (findings.session_locks != core_.locked_since.has_value())
     core_.locked_since = findings.session_locks ? std::optional(client_.now()) : std::nullopt;
   sql_prepared_ |= !findings.prepared.empty(); // later probes must ask for them too
+  for (const std::string& name : code_.parameters()) parser::add_once(temp_parameters_, name);
+  if (!findings.temp_objects) temp_parameters_.clear();
   if (!hold_.ends_with_findings(!pins_.empty())) return pins_.add(Pin::Code);
+  if (hold_.state() == Hold::GivingWay) on_pin_given_up(findings.parameters);
   forget_code();
   on_settings_changed();
+}
+
+void SideEffectTracker::on_pin_given_up(std::span<const SessionState::Found> saved) {
+  if (code_.has(Effect::UnknownParameters) && client_.config().pin_computed_settings)
+    saved_.keep_only(saved);
+}
+
+std::optional<Error> SideEffectTracker::check_lost_settings(const Batch& batch,
+                                                            const RoutePlan& plan) const {
+  if (saved_.has_all()) return std::nullopt;
+  // Code that runs again may set the parameter again, on the connection that the session keeps.
+  const auto may_set_any = [](const Resolution& text) {
+    return text.effects.code.has(Effect::UnknownParameters);
+  };
+  if (code_.has(Effect::UnknownParameters) || plan.any_text(may_set_any)) return std::nullopt;
+  return saved_.check(batch, plan, core_.connections.custom_settings().so_far().set,
+                      core_.state.has_local());
+}
+
+void SideEffectTracker::save(SessionSnapshot& snapshot) const {
+  sequences_.save(snapshot);
+  saved_.save(snapshot);
+  snapshot.has_converted = core_.connections.custom_settings().has_converted;
+}
+
+void SideEffectTracker::restore(const SessionSnapshot& snapshot) {
+  sequences_.restore(snapshot);
+  saved_.restore(snapshot);
+  core_.connections.custom_settings().has_converted = snapshot.has_converted;
 }
 
 void SideEffectTracker::on_privileged_setting() {
@@ -498,6 +557,7 @@ void SideEffectTracker::on_probe_failed() {
   if (!pins_.has(Pin::Code)) return;
   code_.add(Effect::NeedsReset);
   if (!hold_.ends_without_findings()) return;
+  on_pin_given_up({});
   pins_.remove(Pin::Code, Pin::Prepared);
   forget_code();
   on_settings_changed();

@@ -8,6 +8,7 @@
 #include "child/session/tracking/catalog_changes.h"
 #include "child/session/tracking/code_hold.h"
 #include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/saved_settings.h"
 #include "child/session/tracking/sequence_tracker.h"
 #include "child/session/tracking/state_loss.h"
 #include "child/session/tracking/unverified_names.h"
@@ -68,7 +69,8 @@ public:
   // Call before the exchange records the batch. `scanned`: on_scanned() will follow.
   void on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan, bool scanned);
   // All that a batch without effects needs of on_sent().
-  void on_exchange_start(const Backend& backend) {
+  void on_exchange_start(Backend& backend, lb::CodeUse use) {
+    if (use != lb::CodeUse::None) note_code_use(backend, use);
     before_ = checkpoint();
     sequences_.on_exchange_start(backend);
   }
@@ -120,8 +122,11 @@ public:
   // The pin can end without another statement.
   bool has_timed_pin() const { return has_uncertain_pin() || sequences_.awaits_read(); }
 
-  void save(SessionSnapshot& snapshot) const { sequences_.save(snapshot); }
-  void restore(const SessionSnapshot& snapshot) { sequences_.restore(snapshot); }
+  // The batch reads a custom parameter that the session may have lost when a pin gave way.
+  std::optional<Error> check_lost_settings(const Batch& batch, const RoutePlan& plan) const;
+
+  void save(SessionSnapshot& snapshot) const;
+  void restore(const SessionSnapshot& snapshot);
 
 private:
   using Hold = CodeHold::State;
@@ -138,7 +143,10 @@ private:
   Checkpoint checkpoint() const { return {code_.bits(), pins_.checkpoint(), isolation_}; }
   void roll_back(const Checkpoint& saved);
   bool has_lookups() const { return !names_.empty(); }
+  void note_code_use(Backend& backend, lb::CodeUse use) const;
   void add_code(const parser::CodeEffects& code);
+  bool may_attach_to_temp(const parser::CodeEffects& code) const;
+  void on_pin_given_up(std::span<const SessionState::Found> saved);
   void add_batch(const Batch& batch, const RoutePlan& plan);
   void add_standby_batch(const RoutePlan& plan);
   void add_modes(const lb::Effects& effects); // the effects that count on a standby too
@@ -173,6 +181,8 @@ private:
   IsolationDefaults isolation_;
   ProbeNeed probe_ = ProbeNeed::None;
   StateLoss loss_;
+  SavedSettings saved_;
+  std::vector<std::string> temp_parameters_; // that a temporary view or default may set
   bool sql_prepared_ = false;
   bool ran_excused_code_ = false;
   bool found_write_ = false;

@@ -1,7 +1,6 @@
 #include "child/session/tracking/state_sync.h"
 
 #include "child/state/overruled_state.h"
-#include "child/state/parse_settings.h"
 #include "child/state/replay_messages.h"
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
@@ -12,8 +11,10 @@ namespace {
 Replay with_baseline(Backend& backend, Replay replay) {
   if (backend.baseline.kind == Baseline::Kind::Login) return replay;
   backend.baseline.apply_to(replay);
-  // These also remove what the baseline does not know, such as temporary tables.
-  backend.needs_reset |= replay.reset_all || replay.discard_all;
+  // These also remove what the baseline does not know, such as temporary tables. The pool keeps a
+  // connection with unknown settings only if its baseline is complete.
+  const bool is_complete = backend.applied == Backend::kAsImage && backend.image == unknown_image();
+  backend.needs_reset |= (replay.reset_all && !is_complete) || replay.discard_all;
   return replay;
 }
 
@@ -48,7 +49,7 @@ bool is_used_after_reset(const Batch& batch, const std::string& parameter) {
     if (is_reset && may_use_settings(statement)) return true;
     is_reset |= statement.kind == parser::StatementKind::Discard && statement.all;
     for (const parser::SetChange& change : statement.sets) {
-      if (change.parameter.empty() || change.parameter == parameter)
+      if (change.parameter.empty() ? !is_identity(parameter) : change.parameter == parameter)
         is_reset = change.to_default || change.action != parser::SetAction::Value;
     }
     return false;
@@ -204,10 +205,22 @@ std::string_view StateSync::startup_lost_midway(const Batch& batch) const {
       return lower(reported.first) == name &&
              lower(reported.second).starts_with(lower(startup.second));
     };
-    const bool affects_results = is_parse_setting(name) || name.find('.') != std::string::npos;
+    const bool affects_results = name != "application_name";
     if (affects_results && std::ranges::none_of(client_.login->parameters, is_default) &&
         is_used_after_reset(batch, name))
       return name;
+  }
+  return {};
+}
+
+std::string StateSync::baseline_lost_midway(const Batch& batch) const {
+  const FactsPtr query = client_.services.resolver.facts(client_.route().connect_query);
+  for (const parser::Statement& statement : query->facts.statements) {
+    for (const parser::SetChange& change : statement.sets) {
+      const bool affects_results =
+          change.action == parser::SetAction::Value && change.parameter != "application_name";
+      if (affects_results && is_used_after_reset(batch, change.parameter)) return change.parameter;
+    }
   }
   return {};
 }

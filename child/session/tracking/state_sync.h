@@ -62,6 +62,8 @@ public:
   bool resets_startup_midway(const Batch& batch) const;
   // One that the batch resets before a statement whose result may depend on it. Empty if none.
   std::string_view startup_lost_midway(const Batch& batch) const;
+  // The same for a parameter that connect_query sets.
+  std::string baseline_lost_midway(const Batch& batch) const;
   // Restores them and the baseline, then calls `done`, also if the connection is lost.
   SetupQueryPtr restore_startup(Backend& backend, std::function<void()> done);
 

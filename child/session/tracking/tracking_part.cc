@@ -27,6 +27,13 @@ Step TrackingPart::check(const Batch& batch, const RoutePlan& plan) {
         sqlstate::kFeatureNotSupported,
         "cannot restore the settings that the session had before this transaction",
         "The server rejects those settings. Send COMMIT or ROLLBACK as a separate request, without AND CHAIN."));
+  if (auto error = effects.check_lost_settings(batch, plan);
+      error && core_.transaction.status() != 'E') {
+    if (!core_.exchange.idle()) return core_.await_replies();
+    if (core_.exchange.at_sync_point()) return core_.reject(std::move(*error));
+    error->severity = Severity::Fatal; // a Sync would commit the earlier part of the request
+    return Step::disconnect(std::move(*error));
+  }
   return Step::Next;
 }
 
@@ -55,8 +62,7 @@ std::optional<Error> TrackingPart::fatal_error() const {
     return make_fatal(
         sqlstate::kProgramLimitExceeded, "too many notifications are queued for this client",
         "The queue exceeded shared_listen_buffer while the client was not reading or was in a transaction.");
-  if (listen.active() && listen.login_error() && core_.between_transactions())
-    return listen.login_error();
+  if (listen.active() && listen.loss() && core_.between_transactions()) return listen.loss();
   if (listen.is_stranded() && core_.between_transactions())
     return make_fatal(sqlstate::kAdminShutdown, "database configuration changed",
                       "The database has another server now, on which the session does not listen.");

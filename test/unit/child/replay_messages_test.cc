@@ -120,8 +120,8 @@ TEST(ReplayMessages, Table) {
                1},
            Row{"RESET ALL comes before what shall stay",
                {false, false, true, {{"a", "1"}, {"b", "2"}}, {"SET c = 3"}},
-               "PBEPBEPBEPBECS",
-               {lift, "RESET ALL", set_two, "SET c = 3"},
+               "PBEPBEPBECS",
+               {"RESET ALL", set_two, "SET c = 3"},
                1},
            Row{"statements",
                {false, false, false, {}, {"SET a = 1", "SET b = 2"}},
@@ -130,9 +130,9 @@ TEST(ReplayMessages, Table) {
                1},
            Row{"all in order",
                {true, true, true, {{"a", "1"}, {"b", "2"}}, {"SET ROLE r"}},
-               "QPBEPBEPBEPBEPBEPBECS",
-               {"DISCARD ALL", lift, "RESET SESSION AUTHORIZATION", "RESET ROLE", "RESET ALL",
-                set_two, "SET ROLE r"},
+               "QPBEPBEPBEPBEPBECS",
+               {"DISCARD ALL", "RESET ALL", "RESET SESSION AUTHORIZATION", "RESET ROLE", set_two,
+                "SET ROLE r"},
                2},
        }) {
     const ReplayMessages messages = replay_messages(row.replay);

@@ -332,6 +332,19 @@ TEST(lease_rules, what_is_not_in_use_goes_first) {
   expect_victims(me, beside_mine);
 }
 
+TEST(lease_rules, a_child_whose_connections_do_not_suit_gets_one_from_a_sibling) {
+  Waiter me = waiter(0, key(1, 1), 100, limits(2));
+  const auto victim = [&](OwnLeases own, const Held& sibling) {
+    me.demand.own = own;
+    const std::vector<Held> held{idle_for(90, 0, key(1, 1)), sibling};
+    return choose_victim(me, Limit::Pool, held, {}, kNow).lease;
+  };
+  EXPECT_EQ(victim(OwnLeases::Spare, idle_for(50, 1, key(1, 1))), 0U);
+  EXPECT_EQ(victim(OwnLeases::Kept, idle_for(50, 1, key(1, 1))), 1U);
+  EXPECT_EQ(victim(OwnLeases::Kept, in_use(1, 1, key(1, 1))), std::nullopt);
+  EXPECT_EQ(victim(OwnLeases::Unsuitable, in_use(1, 1, key(1, 1))), 1U);
+}
+
 TEST(lease_rules, pools_come_to_equal_shares) {
   Waiter me = waiter(0, key(1, 1), 100, limits(kNoLimit, 3));
   me.pool_gained_ms = kNow - 100;
