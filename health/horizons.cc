@@ -22,7 +22,7 @@ const Horizons::Standby& Horizons::at(int node) const {
                                                : unknown;
 }
 
-void Horizons::on_primary(const PrimarySample& sample) {
+shmem::PrimaryPosition Horizons::on_primary(const PrimarySample& sample) {
   if (timeline() != sample.timeline || !sample.read_only)
     void_until_us_ = std::min(void_until_us_, sample.sent_at_us - 1);
   if (timeline() != 0 && timeline() != sample.timeline) {
@@ -32,9 +32,12 @@ void Horizons::on_primary(const PrimarySample& sample) {
   flushed_ = sample.flushed;
   read_only_ = sample.read_only;
   last_primary_sample_us_ = sample.sent_at_us;
-  if (sample.sent_at_us <= sampled_at_us()) return; // the standbys have answered in its place
+  const shmem::PrimaryPosition position = commits_.position_of(sample);
+  // The standbys have answered in its place.
+  if (sample.sent_at_us <= sampled_at_us()) return position;
   inserts_.add({sample.sent_at_us, sample.inserted, sample.timeline});
-  flushes_.add(sample);
+  flushes_.add(position);
+  return position;
 }
 
 // A receiver also ends when the primary does, so only an answer of the primary shows that a
@@ -147,6 +150,7 @@ shmem::Replay Horizons::replay(int node, std::int64_t asked_until_us) const {
   return {.write_horizon_us = standby.write_horizon_us,
           .flush_horizon_us = standby.flush_horizon_us,
           .lsn = follows ? sample.replayed : 0,
+          .xmin = follows ? sample.xmin : 0,
           .expires_at = sample.sent_at_us / kMicroseconds + kSampleLifetime,
           .server = standby.server,
           .running_since_us = standby.running_since_us,

@@ -13,7 +13,7 @@ namespace weir::health {
 
 class Horizons {
 public:
-  void on_primary(const PrimarySample& sample);
+  shmem::PrimaryPosition on_primary(const PrimarySample& sample);
   void on_synchronous(SynchronousStandbys synchronous, std::int64_t now_us);
   void on_standby(int node, const ReplaySample& sample, ServerId server, bool promoted);
   // The standby is streaming under this application name. Call about once a second.
@@ -72,7 +72,8 @@ private:
   const Standby& at(int node) const;
 
   WalHistory inserts_;
-  FlushHistory flushes_;
+  shmem::CommitFinder commits_;
+  shmem::FlushHistory flushes_;
   std::uint64_t flushed_ = 0; // as the primary last reported
   bool read_only_ = false;
   std::int64_t void_until_us_ = 0; // see on_replaced()

@@ -8,9 +8,12 @@
 #include <string_view>
 #include <vector>
 
-#include "health/flush_history.h"
+#include "common/shmem/views/flush_history.h"
 
 namespace weir::health {
+
+using shmem::PrimarySample;
+using shmem::ReplaySample;
 
 // The standbys that commits wait for, as the primary last listed them. Empty if a commit can be
 // acknowledged without any, or if pgweir may not read the list.

@@ -5,15 +5,15 @@
 #include <cstdint>
 #include <string>
 
+#include "common/shmem/views/flush_history.h"
 #include "common/shmem/views/wal_positions.h"
-#include "health/flush_history.h"
 
 namespace weir::health {
 
 class QuietTracker {
 public:
   // The snapshot was taken between the sending of the sample and `answered_at`.
-  shmem::QuietPeriod add(const PrimarySample& sample, std::int64_t answered_at) {
+  shmem::QuietPeriod add(const shmem::PrimarySample& sample, std::int64_t answered_at) {
     // In another proxy's switchover, a read-only primary has been replaced already.
     if (sample.snapshot.empty() || sample.snapshot != snapshot_ || sample.read_only)
       since_ = answered_at;

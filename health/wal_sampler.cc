@@ -41,12 +41,9 @@ constexpr std::string_view kPrimarySurvey =
     "SELECT application_name FROM pg_catalog.pg_stat_get_wal_senders() w, pg_catalog.pg_stat_get_activity(w.pid) "
     "WHERE sync_priority > 0 "
     "AND pg_catalog.current_setting('synchronous_commit') IN ('on', 'remote_apply') AND NOT {}";
-// One row with a null if commits can return before the primary has flushed them.
-constexpr std::string_view kCommitSurvey =
-    "SELECT NULL WHERE pg_catalog.current_setting('synchronous_commit') = 'off' OR {}";
 constexpr std::string_view kAnyOverride =
     "EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) c "
-    "WHERE c ~* '^synchronous_commit={}')";
+    "WHERE c ~* '^synchronous_commit=(?!(on|remote_apply)$)')";
 constexpr const char* kStandbySurvey =
     "SELECT conninfo FROM pg_catalog.pg_stat_wal_receiver WHERE status = 'streaming'";
 
@@ -57,13 +54,8 @@ const std::string& standby_query() {
 
 // The settings of all roles are scanned only if the health check has found one that matters.
 std::string primary_survey(const shmem::Observation& primary) {
-  const auto any_override = [&](std::string_view values) {
-    return primary.replication.may_override_commits ? fmt::format(kAnyOverride, values) : "false";
-  };
-  std::string commits = fmt::format(kCommitSurvey, any_override("(off|false|no|0)$"));
-  if (!primary.synchronous) return commits;
-  return fmt::format(kPrimarySurvey, any_override("(?!(on|remote_apply)$)")) + " UNION ALL " +
-         commits;
+  return fmt::format(kPrimarySurvey,
+                     primary.replication.may_override_commits ? kAnyOverride : "false");
 }
 
 std::int64_t clock_us() {
@@ -318,13 +310,14 @@ void WalSampler::on_primary(int node, const SqlRow& row, std::int64_t sent_at) {
   const SampleDemand wanted = demand(sample.sent_at_us);
   const bool follows_write = wanted.write >= horizons_.sampled_at_us();
   const bool follows_barrier = wanted.barrier >= horizons_.sampled_at_us();
-  horizons_.on_primary(sample);
+  shmem::PrimaryPosition position = horizons_.on_primary(sample);
+  position.duration_us = clock_us() - sent_at;
+  if (sample.read_only) position.committed = 0;
   positions_.publish_quiet_period(quiet_.add(sample, clock_us()));
   silence_.on_sample();
   if (!sample.read_only) positions_.set_replaced_until(0);
   positions_.publish_primary(sample.inserted, sample.sent_at_us / kMillisecond);
-  positions_.primary_samples().by_health.publish(
-      {sample.sent_at_us, sample.inserted, sample.read_only ? 0 : sample.flushed, sample.timeline});
+  positions_.primary_samples().by_health.publish(position);
   primary_is_unreadable_ = false;
 
   if (follows_write || (follows_barrier && horizons_.barrier_may_be_unreachable()))
@@ -383,18 +376,17 @@ bool WalSampler::needs_survey(const Node& node, std::int64_t now) const {
 
 // The connection to a distant server may never become idle by itself.
 bool WalSampler::survey_is_overdue(const Node& node, std::int64_t now) const {
-  const bool has_survey = node.primary || is_synchronous_;
-  return has_survey && node.flight.is_distant() && now - node.surveyed_at >= 2 * kIdleSamplePeriod;
+  return is_synchronous_ && node.flight.is_distant() &&
+         now - node.surveyed_at >= 2 * kIdleSamplePeriod;
 }
 
-// Finds out which nodes are synchronous standbys, and whether commits wait for the flush.
+// Finds out which nodes are synchronous standbys.
 void WalSampler::survey(int node, std::int64_t now) {
   at(node).surveyed_at = now;
   shmem::Observation primary;
   if (view_.primary < 0 || !mapping_.observations().read(view_.primary, primary)) return;
   is_synchronous_ = primary.synchronous;
-  if (!primary.synchronous) horizons_.on_synchronous({}, now);
-  if (!primary.synchronous && !at(node).primary) return;
+  if (!primary.synchronous) return horizons_.on_synchronous({}, now);
   const auto done = [this, node, now](const Result<SqlRows>& rows) { on_survey(node, now, rows); };
   if (!at(node).primary) return at(node).query->ask(kStandbySurvey, kQueryTimeout, done);
   silence_.on_asked(now);
@@ -412,7 +404,6 @@ void WalSampler::on_survey(int node, std::int64_t sent_at, const Result<SqlRows>
     on_closed(node);
     at(node).sent_at = 0;
   } else if (at(node).primary) {
-    if (rows) positions_.primary_samples().commits_before_flush = rows->size() > texts.size();
     horizons_.on_synchronous(std::move(texts), sent_at);
   } else if (!texts.empty()) {
     horizons_.on_streaming(node, receiver_name(texts.front()), sent_at);

@@ -13,7 +13,7 @@ namespace weir::lb {
 struct Visibility {
   std::int64_t written_at_us = 0; // all writes that had completed by then
   std::uint64_t lsn = 0;          // all WAL up to here
-  std::int64_t barrier_us = 0;    // all commits that were flushed by then
+  std::int64_t barrier_us = 0;    // all commits that were visible or flushed by then
   // Whatever the session's previous read can have seen, which ended at this time.
   std::int64_t read_at_us = 0;
   int read_node = -1; // that served that read and still has its state; -1 if there is none

@@ -14,17 +14,24 @@ constexpr std::string_view kPositionQuery =
     "SELECT pg_catalog.pg_current_wal_insert_lsn(), pg_catalog.pg_current_wal_flush_lsn(), "
     "pg_catalog.current_setting('wal_block_size'), "
     "pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), "
-    "pg_catalog.current_setting('synchronous_commit')";
+    "pg_catalog.txid_current_snapshot()";
 
-std::optional<shmem::PrimaryPosition> position_in(const QueryRows& rows, std::int64_t sent_at_us) {
+// The result points into `rows`.
+std::optional<shmem::PrimarySample> sample_in(const QueryRows& rows, std::int64_t sent_at_us) {
   constexpr std::size_t kColumns = 5;
   if (rows.size() != 1 || rows[0].size() != kColumns) return std::nullopt;
   const auto cell = [&](std::size_t column) { return rows[0][column].value_or(""); };
   const auto inserted = parse_lsn(cell(0));
   const auto flushed = parse_lsn(cell(1));
-  if (!inserted || !flushed) return std::nullopt;
-  return {{sent_at_us, record_end(*inserted, std::strtoull(cell(2).c_str(), nullptr, 10)), *flushed,
-           timeline_of_wal_file(cell(3))}};
+  const std::optional<std::string>& snapshot = rows[0].back();
+  if (!inserted || !flushed || !snapshot) return std::nullopt;
+  const std::uint64_t page_size = std::strtoull(cell(2).c_str(), nullptr, 10);
+  return {{.sent_at_us = sent_at_us,
+           .inserted = record_end(*inserted, page_size),
+           .flushed = *flushed,
+           .snapshot = *snapshot,
+           .timeline = timeline_of_wal_file(cell(3)),
+           .page_size = page_size}};
 }
 
 } // namespace
@@ -87,10 +94,11 @@ void ClientSampler::serve_requests() {
 
 void ClientSampler::on_answer(const Result<QueryRows>& rows) {
   if (!rows) return on_failure(rows.error().one_line());
-  const auto position = position_in(*rows, sent_at_us_);
-  if (!position) return on_failure("the query returned no valid row");
-  samples_.commits_before_flush = rows->front().back() == "off";
-  if (is_sampling_child()) samples_.by_child.publish(*position);
+  const auto sample = sample_in(*rows, sent_at_us_);
+  if (!sample) return on_failure("the query returned no valid row");
+  shmem::PrimaryPosition position = commits_.position_of(*sample);
+  position.duration_us = monotonic_microseconds(monotonic_now()) - sent_at_us_;
+  if (is_sampling_child()) samples_.by_child.publish(position);
   samples_.child_has_sampled = true;
   samples_.retry_at_us = pause_us_ = 0;
 }

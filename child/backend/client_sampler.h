@@ -3,7 +3,7 @@
 #pragma once
 
 #include "child/backend/service_client.h"
-#include "common/shmem/views/primary_samples.h"
+#include "common/shmem/views/flush_history.h"
 
 namespace weir::child {
 
@@ -27,6 +27,7 @@ private:
   const BackendServices& services_;
   ServiceClient& client_;
   shmem::PrimarySamples& samples_;
+  shmem::CommitFinder commits_;
   std::optional<ServiceQuery> query_; // while this child samples
   std::int64_t sent_at_us_ = 0;
   std::int64_t pause_us_ = 0; // after the last failure

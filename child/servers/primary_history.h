@@ -3,7 +3,7 @@
 // microseconds.
 #pragma once
 
-#include "common/base/wal_history.h"
+#include "common/shmem/views/flush_history.h"
 #include "common/shmem/views/wal_positions.h"
 
 namespace weir::child {
@@ -13,6 +13,7 @@ struct ProbedReplay {
   std::uint64_t lsn = 0;
   std::uint32_t timeline = 0;
   std::int64_t probed_at_us = 0;
+  std::uint64_t xmin = 0; // see shmem::ReplaySample
   std::int64_t next_probe_us = 0;
   std::int64_t lags_until_us = 0;             // the pool prefers other connections until then
   std::int64_t within_threshold_until_us = 0; // delay_threshold or delay_threshold_by_time
@@ -26,13 +27,15 @@ public:
       shmem::PrimaryPosition one;
       if (!source->read(one) || one.sent_at_us <= sampled_at_us()) continue;
       inserts_.add({one.sent_at_us, one.inserted, one.timeline});
-      if (one.flushed != 0) flushes_.add({one.sent_at_us, one.flushed, one.timeline});
+      if (one.committed != 0) flushes_.add(one);
+      latest_ = one;
       awaited_since_us_ = 0;
     }
   }
   std::int64_t sampled_at_us() const { return inserts_.latest().sent_at; }
   std::uint32_t timeline() const { return inserts_.latest().timeline; }
-  std::uint64_t flushed() const { return flushes_.latest().lsn; }
+  std::uint64_t flushed() const { return latest_.flushed; }
+  std::int64_t sample_duration_us() const { return latest_.duration_us; }
   // A read needs another sample. Returns for how long reads have done so.
   std::int64_t await(std::int64_t now_us) {
     if (awaited_since_us_ == 0) awaited_since_us_ = now_us;
@@ -41,24 +44,26 @@ public:
 
   // One query cannot tell a stall from a steady delay, so the result has its lag as both.
   shmem::Replay replay_of(const ProbedReplay& server) const {
-    const auto pace = [&](const WalHistory& history) {
-      const std::int64_t since = history.lacks_since(server.lsn, server.timeline);
+    const shmem::ReplaySample sample{
+        .replayed = server.lsn, .xmin = server.xmin, .timeline = server.timeline};
+    const auto pace = [&](std::int64_t since) {
       const std::int64_t lag =
           since != 0 ? std::max<std::int64_t>(server.probed_at_us - since, 1) : 0;
       return shmem::ReplayPace{lag, lag};
     };
     const bool follows = sampled_at_us() != 0 && server.timeline >= inserts_.latest().timeline;
     return {.write_horizon_us = inserts_.horizon(server.lsn, server.timeline),
-            .flush_horizon_us = flushes_.horizon(server.lsn, server.timeline),
+            .flush_horizon_us = flushes_.horizon_us(sample),
             .lsn = follows ? server.lsn : 0,
             .expires_at = INT64_MAX,
-            .flushes = pace(flushes_),
-            .writes = pace(inserts_)};
+            .flushes = pace(flushes_.lacks_since_us(sample)),
+            .writes = pace(inserts_.lacks_since(server.lsn, server.timeline))};
   }
 
 private:
   WalHistory inserts_;
-  WalHistory flushes_;
+  shmem::FlushHistory flushes_;
+  shmem::PrimaryPosition latest_;
   std::int64_t awaited_since_us_ = 0;
 };
 

@@ -89,8 +89,9 @@ struct ReplayPace {
 // What is known of one standby.
 struct Replay {
   std::int64_t write_horizon_us = 0; // it has every write that completed before this time
-  std::int64_t flush_horizon_us = 0; // it has every commit that was flushed before this time
+  std::int64_t flush_horizon_us = 0; // it has every commit that was visible or flushed by then
   std::uint64_t lsn = 0;
+  std::uint64_t xmin = 0; // see ReplaySample
   std::int64_t expires_at = 0;
   ServerId server = 0;               // that was sampled
   std::int64_t running_since_us = 0; // it has not restarted since then
@@ -123,6 +124,7 @@ public:
     replay.write_horizon_us = one.write_horizon_us;
     replay.flush_horizon_us = one.flush_horizon_us;
     replay.lsn = one.lsn;
+    replay.xmin = one.xmin;
     replay.running_since_us = one.running_since_us;
     replay.flushes = {one.flush_lag_us, one.flush_delay_us};
     replay.writes = {one.write_lag_us, one.write_delay_us};
@@ -163,6 +165,7 @@ public:
     standby.write_horizon_us = replay.write_horizon_us;
     standby.flush_horizon_us = replay.flush_horizon_us;
     standby.lsn = replay.lsn;
+    standby.xmin = replay.xmin;
     standby.running_since_us = replay.running_since_us;
     standby.flush_lag_us = replay.flushes.lag_us;
     standby.flush_delay_us = replay.flushes.delay_us;
@@ -196,6 +199,7 @@ private:
     std::atomic<std::int64_t> write_horizon_us;
     std::atomic<std::int64_t> flush_horizon_us;
     std::atomic<std::uint64_t> lsn;
+    std::atomic<std::uint64_t> xmin;
     std::atomic<std::int64_t> expires_at;
     std::atomic<ServerId> server;
     std::atomic<std::int64_t> running_since_us;

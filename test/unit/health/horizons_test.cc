@@ -35,11 +35,12 @@ protected:
   Horizons horizons_;
 };
 
-TEST_F(HorizonsTest, ABarrierNeedsOnlyFlushedWal) {
+TEST_F(HorizonsTest, ABarrierDoesNotNeedTheWalOfOpenTransactions) {
   standby(1, 5, 100);
+  primary(9'000, 100, 100, "5:5:");
   primary(10'000, 150, 100, "5:5:");
   EXPECT_EQ(replay(1).flush_horizon_us, 10'000);
-  EXPECT_EQ(replay(1).write_horizon_us, 0);
+  EXPECT_EQ(replay(1).write_horizon_us, 9'000);
   primary(20'000, 200, 200, "6:6:");
   primary(25'000, 200, 200, "6:6:");
   standby(1, 27'000, 150);
@@ -72,11 +73,22 @@ TEST_F(HorizonsTest, AFlushInTheMiddleOfARecordNeedsNoMoreThanTheCommits) {
   EXPECT_EQ(replay(1).flush_horizon_us, 40) << "every transaction of the snapshot has ended there";
 }
 
-TEST_F(HorizonsTest, AnAsynchronousCommitCountsOnceItIsFlushed) {
+TEST_F(HorizonsTest, AnAsynchronousCommitCountsBeforeItIsFlushed) {
   standby(1, 5, 100, 100, 5);
+  primary(8, 100, 100, "5:5:");
   primary(10, 200, 100, "6:6:");
-  EXPECT_EQ(replay(1).flush_horizon_us, 10);
-  primary(20, kPage + 50, kPage, "6:6:");
+  EXPECT_EQ(replay(1).flush_horizon_us, 8);
+  EXPECT_TRUE(horizons_.barrier_may_be_unreachable());
+  primary(20, 300, 200, "6:6:");
+  standby(1, 25, 200, 200, 5);
+  EXPECT_EQ(replay(1).flush_horizon_us, 20) << "the later WAL has no commit";
+}
+
+TEST_F(HorizonsTest, AStandbyThatHasSeenEveryTransactionEndNeedsOnlyFlushedWal) {
+  standby(1, 5, 90, 100, 6);
+  primary(10, 200, 100, "6:6:");
+  EXPECT_EQ(replay(1).flush_horizon_us, 0) << "the primary may hide a flushed commit";
+  standby(1, 15, 100, 100, 6);
   EXPECT_EQ(replay(1).flush_horizon_us, 10);
 }
 
