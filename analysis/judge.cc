@@ -92,6 +92,7 @@ void add(Judgement& sum, const Judgement& one) {
   sum.clock = sum.clock || one.clock;
   sum.varies = sum.varies || one.varies;
   sum.beyond = sum.beyond || one.beyond;
+  sum.locks_late = sum.locks_late || one.locks_late;
   sum.user_defined = sum.user_defined || one.user_defined;
   sum.code.add(one.code);
   sum.reads.add(one.reads);
@@ -239,6 +240,7 @@ Judgement Judge::user_fact(const shmem::SchemaFact& fact, Reason reason, const H
     result.cause = fact.cause;
   result.late = fact.late;
   result.clock = fact.tells_time;
+  result.locks_late = fact.locks_late;
   result.varies = fact.varies;
   result.user_defined = true;
   result.beyond = true;

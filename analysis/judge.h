@@ -23,6 +23,7 @@ struct Judgement {
   bool varies = false;   // see shmem::SchemaFact
   // it may reach relations that the text does not name (which it reads, unless it is no plain read)
   bool beyond = false;
+  bool locks_late = false;   // see shmem::SchemaFact
   bool user_defined = false; // DDL or a change of privileges can alter what it does
   parser::CodeEffects code;  // of what runs with it
   TableSet reads;

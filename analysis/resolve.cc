@@ -164,6 +164,7 @@ private:
     out_.transaction_locks |= use == NameUse::Function && takes_transaction_lock(name.name);
     if (judgement.late) out_.late_names = true;
     if (judgement.clock) out_.tells_time = true;
+    if (judgement.locks_late) out_.locks_late = true;
     note_code(use, judgement);
     note_reach(use, name, judgement);
     if (out_.cacheability.bar == CacheBar::None) note_cacheability(use, name, judgement);

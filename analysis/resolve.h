@@ -88,6 +88,8 @@ struct Resolved {
 
   // The time of the transaction may be told by what runs with it, a view say, and not by the text.
   bool tells_time = false;
+  // Parsing it does not lock all relations that it reads.
+  bool locks_late = false;
 
   // It may read relations that it does not name: through a view, a function, a parent's children.
   bool reads_beyond = false;

@@ -333,7 +333,6 @@ void Worker::tick() {
   backend_rows_.publish_old_rows();
   sessions_.for_each([now](ClientSession& session) {
     session.publish_phase();
-    session.on_tick(now);
     if (session.tls() != nullptr && session.idle_for(now, kTick)) session.trim_buffers();
   });
   // The children count their running calls one after the other when a limit is set, so this one

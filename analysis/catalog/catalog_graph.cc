@@ -177,6 +177,7 @@ private:
     fact.quiet = use.quiet;
     fact.late = use.late_names;
     fact.tells_time = use.tells_time;
+    fact.locks_late = use.locks_late;
     fact.varies = use.varies;
     fact.path_doubts = lines(doubts);
     fact.cause = fact_.texts.emplace_back(use.cause);

@@ -48,6 +48,7 @@ private:
   struct Callers {
     bool are_listed = false;     // one is in session_safe_function_list
     std::uint32_t immutable = 0; // the OID of the first IMMUTABLE one
+    bool any = false;
   };
   struct Step {
     ObjectId id;
@@ -124,6 +125,7 @@ private:
     out_.reads_others |= function;
     out_.late_names |= object->reads_anywhere;
     if (object->reads_anywhere || id.kind == ObjectKind::AnyRelation) out_.reads.add_all();
+    out_.locks_late |= object->reads_anywhere || id.kind == ObjectKind::AnyRelation;
     if (id.kind == ObjectKind::Read || id.kind == ObjectKind::Written) visit_relation(*object);
     for (const ObjectId dependency : object->dependencies) add_dependency(dependency, condition);
     for (const std::string& name : object->builtin_functions) add_builtin(name, false, condition);
@@ -132,6 +134,7 @@ private:
   }
 
   void follow_callers(const CatalogObject& object) {
+    callers_.any |= object.id.kind == ObjectKind::Function;
     callers_.are_listed |= object.body.code.has(Effect::Excused);
     if (object.is_immutable && callers_.immutable == 0) callers_.immutable = object.id.oid;
     if (!object.reads_setting || callers_.immutable == 0) return;
@@ -171,6 +174,9 @@ private:
   void visit_relation(const CatalogObject& relation) {
     const bool written = relation.id.kind == ObjectKind::Written;
     (written ? out_.writes_others : out_.reads_others) |= !is_root(relation);
+    const bool is_child =
+        std::ranges::count(relation.dependencies, ObjectKind::Parent, &ObjectId::kind) > 0;
+    out_.locks_late |= callers_.any || (is_child && !is_root(relation));
     // A parent shows the rows of its children, so the whole family has one name.
     std::set<ObjectId> ancestors;
     for (std::vector family{&relation}; !family.empty();) {

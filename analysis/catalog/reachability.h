@@ -34,6 +34,7 @@ struct Reachable {
   TableSet writes;
   bool late_names = false;
   bool tells_time = false;
+  bool locks_late = false; // see shmem::SchemaFact
   bool varies = false;
   bool reads_others = false; // it reads another relation or calls a user-defined function
   bool writes_others = false;

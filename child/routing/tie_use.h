@@ -36,4 +36,14 @@ std::optional<Error> objection_of_snapshot(const Batch& batch, const RoutePlan& 
 void record_ties(const Batch& batch, const RoutePlan& plan, const lb::Target& target, int node,
                  bool standby, StandbyTies& ties);
 
+// Like SET, such a SELECT reads no data.
+inline bool only_calls_set_config(const parser::Statement& statement) {
+  const auto all_are = [](const std::vector<parser::Name>& names, std::string_view name) {
+    return std::ranges::all_of(names, [name](auto& one) { return one.name == name; });
+  };
+  const bool sets = statement.kind == parser::StatementKind::Select && !statement.sets.empty();
+  return sets && statement.relations.empty() && all_are(statement.functions, "set_config") &&
+         all_are(statement.types, "text");
+}
+
 } // namespace weir::child

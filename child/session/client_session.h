@@ -30,7 +30,6 @@ public:
   void nodes_changed(bool grown) { requests_.nodes_changed(grown); }
   void config_changed() { requests_.config_changed(); }
   void limits_changed() { requests_.limits_changed(); } // of statements
-  void on_tick(Monotonic now) { requests_.on_tick(now); }
   void cancel_for_administrator();
   // Call before the reported parameters in `info` change.
   void keep_told(const LoginInfo& info) {

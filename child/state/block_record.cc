@@ -3,7 +3,6 @@
 #include <utility>
 
 namespace weir::child {
-namespace {
 
 std::string with_modes(std::string text, const parser::TransactionModes& modes) {
   using Level = parser::TransactionModes::Isolation;
@@ -17,8 +16,6 @@ std::string with_modes(std::string text, const parser::TransactionModes& modes) 
   if (modes.deferrable == parser::Tristate::No) text += " NOT DEFERRABLE";
   return text;
 }
-
-} // namespace
 
 void BlockRecord::begin(const Modes& modes, bool inherited, bool follows_changes) {
   if (open_) { // a second BEGIN causes a warning, but its modes apply

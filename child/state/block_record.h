@@ -9,6 +9,9 @@
 
 namespace weir::child {
 
+// `text` is BEGIN or SET TRANSACTION.
+std::string with_modes(std::string text, const parser::TransactionModes& modes);
+
 class BlockRecord {
 public:
   using Modes = parser::TransactionModes;

@@ -67,6 +67,7 @@ public:
   // Also for AND CHAIN, which does not change the status.
   void on_completed(const parser::Statement& statement) {
     using enum parser::StatementKind;
+    if (statement.kind == RollbackTo && on_primary()) split_.forget_locks();
     if (statement.kind != Commit && statement.kind != Rollback) return;
     ties_.clear();
     split_.clear();

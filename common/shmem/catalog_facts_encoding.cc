@@ -15,13 +15,21 @@ constexpr std::size_t kMaxTextBytes = UINT16_MAX;
 
 // The members in the order of their encoding. `Fact` is SchemaFact, or const SchemaFact.
 template <typename Fact> auto flags_of(Fact& fact) {
-  return std::array{&fact.plain,          &fact.plain_to_write,
-                    &fact.builtin,        &fact.quiet,
-                    &fact.late,           &fact.reads_itself,
-                    &fact.writes_itself,  &fact.draws_nothing,
-                    &fact.tells_time,     &fact.varies,
-                    &fact.on_use.known,   &fact.on_use.reads_anywhere,
-                    &fact.on_write.known, &fact.on_write.reads_anywhere};
+  return std::array{&fact.plain,
+                    &fact.plain_to_write,
+                    &fact.builtin,
+                    &fact.quiet,
+                    &fact.late,
+                    &fact.reads_itself,
+                    &fact.writes_itself,
+                    &fact.draws_nothing,
+                    &fact.tells_time,
+                    &fact.locks_late,
+                    &fact.varies,
+                    &fact.on_use.known,
+                    &fact.on_use.reads_anywhere,
+                    &fact.on_write.known,
+                    &fact.on_write.reads_anywhere};
 }
 template <typename Fact> auto texts_of(Fact& fact) {
   return std::array{&fact.schema,

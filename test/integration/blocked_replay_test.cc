@@ -57,7 +57,7 @@ protected:
   }
 };
 
-TEST_F(BlockedReplayTest, an_idle_split_transaction_blocks_nothing_and_keeps_its_standby) {
+TEST_F(BlockedReplayTest, a_migration_waits_on_the_primary_for_an_idle_split_transaction) {
   start({{"predict_writes", "off"}});
   Connection client = warm_client();
   for (const char* sql : {"SET work_mem = '5MB'", "BEGIN", "SET LOCAL lock_timeout = '7min'",
@@ -65,11 +65,12 @@ TEST_F(BlockedReplayTest, an_idle_split_transaction_blocks_nothing_and_keeps_its
     client.must(sql);
   const int node = weir_->node_of(client, kRead);
   ASSERT_GT(node, 0);
-  for (const char* migration : {kMigration, "ALTER TABLE plain DROP note"}) {
-    sql(0, migration);
-    cluster_.wait_replayed();
-    EXPECT_EQ(weir_->node_of(client, kRead), node);
-  }
+  Connection migration(cluster_.conninfo(0));
+  const Pending alter(migration, kMigration);
+  expect_soon("the migration waits",
+              [&] { return sql(0, "SELECT count(*) FROM pg_locks WHERE NOT granted") == "1"; });
+  cluster_.wait_replayed();
+  EXPECT_EQ(weir_->node_of(client, kRead), node);
   const std::string settings =
       "SELECT current_setting('work_mem') || current_setting('lock_timeout') || "
       "current_setting('statement_timeout')";
@@ -78,6 +79,7 @@ TEST_F(BlockedReplayTest, an_idle_split_transaction_blocks_nothing_and_keeps_its
   EXPECT_EQ(client.exec("UPDATE plain SET v = v WHERE id = 1").tag, "UPDATE 1");
   EXPECT_EQ(client.value(settings), "5MB7min8min");
   EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  EXPECT_TRUE(alter.answer().ok());
 }
 
 TEST_F(BlockedReplayTest, an_idle_read_only_transaction_keeps_its_locks) {

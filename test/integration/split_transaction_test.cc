@@ -149,27 +149,24 @@ TEST_F(SplitTransactionTest, a_silent_standby_delays_the_write_only_until_a_time
   cluster_.thaw(node);
 }
 
-TEST_F(SplitTransactionTest, ddl_fails_no_other_transaction) {
+TEST_F(SplitTransactionTest, ddl_waits_for_the_transaction_and_does_not_fail_it) {
   direct_.must("CREATE VIEW shown AS TABLE acct");
-  sql(0, "CREATE ROLE stranger LOGIN");
   cluster_.wait_replayed();
   start_pool();
   Connection client = connect();
-  for (const auto& [user, ddl] : std::initializer_list<std::pair<const char*, const char*>>{
-           {"app", "ALTER TABLE acct ADD note text"},
-           {"app", "ALTER TABLE acct ADD IF NOT EXISTS note text"},
-           {"app", "ALTER TABLE acct ADD FOREIGN KEY (bal) REFERENCES absent NOT VALID"},
-           {"app", "BEGIN; LOCK shown; COMMIT"},
-           {"app", "CREATE TEMP TABLE own (); DROP TABLE own"},
-           {"stranger", "TRUNCATE acct"},
-           {"app", "TRUNCATE acct"}}) {
+  Connection migration = connect();
+  for (const char* ddl :
+       {"ALTER TABLE acct ADD note text", "BEGIN; LOCK shown; COMMIT", "TRUNCATE acct"}) {
     SCOPED_TRACE(ddl);
     cluster_.wait_replayed();
     ASSERT_TRUE(weir_->reaches_standby(client, kRead));
     ASSERT_GT(begin_and_read(client), 0) << "earlier DDL keeps no transaction on the primary";
-    Connection(weir_->conninfo(user)).exec(ddl);
+    const Pending change(migration, ddl);
+    expect_soon("the DDL waits",
+                [&] { return sql(0, "SELECT count(*) FROM pg_locks WHERE NOT granted") == "1"; });
     EXPECT_EQ(client.exec("INSERT INTO written(v) VALUES ('late')").tag, "INSERT 0 1");
     EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+    EXPECT_TRUE(change.answer().ok());
   }
 }
 

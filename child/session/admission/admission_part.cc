@@ -15,7 +15,8 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
   if (!core_.exchange.at_sync_point()) return admit_pipelined(batch, plan);
   // The primary's connection comes before the choice of a node. Otherwise the wait for it would
   // count only against the reads that stay there, and the primary would seem slow.
-  const bool needs_anchor = !is_plain && routing_.split.needs_anchor(batch);
+  const bool needs_anchor = !is_plain && routing_.split.needs_primary_first(batch, plan);
+  if (auto error = setup_.connection.take_lock_error()) return core_.reject(std::move(*error));
   if (needs_anchor && core_.attempt.is_read() &&
       core_.connections.at(client_.nodes().primary) == nullptr)
     return open_anchor(batch, plan, core_.attempt.drawn());
@@ -35,6 +36,7 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
 void AdmissionPart::on_admitted(const Router::Choice& choice) {
   core_.attempt.use(choice.node,
                     core_.attempt.target().aside && choice.node != core_.transaction.node());
+  if (choice.node == core_.primary_node()) core_.attempt.set_early_read({});
   if (choice.drawn >= 0) routing_.balancer.placer().on_placed(choice.drawn, choice.node);
   routing_.load.start();
 }
@@ -78,7 +80,7 @@ Step AdmissionPart::admit_pipelined(const Batch& batch, const RoutePlan& plan) {
     displaced = routing_.router.choose_node().node != backend.node();
     if (!client_.is_writable(backend) &&
         (displaced || !prepared_.setup.has_statements(backend, batch, plan) ||
-         routing_.split.needs_anchor(batch)))
+         routing_.split.needs_primary_first(batch, plan)))
       return core_.add_sync(); // the standby has only read
   } else {
     // On a standby or during a switchover, the batch may need another node.
@@ -116,15 +118,18 @@ bool AdmissionPart::review_lag_fallback() {
 // The batch is routed again afterwards.
 Step AdmissionPart::open_anchor(const Batch& batch, const RoutePlan& plan, int drawn) {
   core_.attempt.on_awaits_anchor(drawn);
-  const int node =
-      core_.transaction.on_primary() ? core_.transaction.node() : client_.nodes().primary;
+  const Backend* anchor = core_.anchor();
+  const int node = core_.transaction.on_primary() ? core_.transaction.node()
+                   : anchor != nullptr            ? anchor->node()
+                                                  : client_.nodes().primary;
   if (!is_admitted(core_, node)) return await_admission(plan);
   Backend* primary = core_.connections.at(node);
   if (primary == nullptr) return Step::acquire(node);
   if (core_.connections.is_busy(*primary)) return Step::Wait;
-  const bool has_old_transaction = primary->status != 'I' && !core_.transaction.on_primary();
+  const bool has_old_transaction =
+      primary->status != 'I' && !core_.transaction.on_primary() && anchor == nullptr;
   return Step::run(has_old_transaction ? setup_.connection.roll_back_abandoned()
-                                       : setup_.connection.open_anchor(*primary, batch));
+                                       : setup_.connection.open_anchor(*primary, batch, plan));
 }
 
 // The crashed standby itself will do, once it has recovered.

@@ -29,6 +29,7 @@ struct SetupQuery {
   int ready_count = 1;
   bool keeps_unnamed = false; // the server's unnamed statement survives it
   bool takes_locks = false;   // it prepares a client's statement, which may wait behind DDL
+  bool is_cancelable = false; // by the client's cancel request
   bool handles_loss = false;  // the handler is also called if the connection is lost
   // For a query in the background: gets its result, and deals with any error but a loss.
   std::function<void(const InternalResult&)> listener{};

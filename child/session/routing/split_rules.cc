@@ -2,6 +2,7 @@
 
 #include "child/routing/tie_use.h"
 #include "child/session/routing/admission.h"
+#include "child/session/routing/table_locks.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -45,6 +46,11 @@ bool reads_in_next_transaction(const Batch& batch) {
     is_open |= is_begin(one);
     return has_ended && is_open && is_query(one);
   });
+}
+
+bool may_use_standby(const lb::Target& target) {
+  return is_one_of(target.scope, lb::Scope::AnyReadable, lb::Scope::Node) ||
+         target.reason == lb::Reason::BlockOnStandby;
 }
 
 Error began_without_primary() {
@@ -98,9 +104,28 @@ bool SplitRules::needs_anchor(const Batch& batch) const {
   if (split_.has_read()) return false; // it is too late
   if (core_.transaction.on_primary())
     return core_.attempt.target().aside && split_.anchor() != Anchor::Complete;
-  const bool only_ends =
-      batch.any(&BatchItem::executes) && !batch.any_executed(std::not_fn(is_commit_or_rollback));
-  return !only_ends && core_.anchor() == nullptr && expects_primary();
+  // The anchor can wait for the first read, and then takes its locks in the same request.
+  const auto may_read = [](const parser::Statement& one) {
+    return !is_commit_or_rollback(one) && !only_calls_set_config(one);
+  };
+  const bool reads_nothing = batch.any(&BatchItem::executes) && !batch.any_executed(may_read);
+  return !reads_nothing && core_.anchor() == nullptr && expects_primary();
+}
+
+// The primary has or will get a transaction that holds the locks of the batch.
+bool SplitRules::holds_locks(const Batch& batch, const lb::Target& target) const {
+  const Transaction& transaction = core_.transaction;
+  if (!may_use_standby(target) || transaction.status() == 'E' || transaction.ties().any())
+    return false;
+  if (transaction.on_primary()) return target.aside;
+  if (!applies(batch, target)) return false;
+  return core_.anchor() != nullptr || (!split_.has_read() && expects_primary());
+}
+
+bool SplitRules::lacks_locks(const Batch& batch, const RoutePlan& plan) const {
+  const bool is_open = core_.transaction.on_primary() || core_.anchor() != nullptr;
+  return is_open && holds_locks(batch, core_.attempt.target()) &&
+         !missing_locks(core_, plan).empty();
 }
 
 bool SplitRules::is_unopened() const {
@@ -108,16 +133,18 @@ bool SplitRules::is_unopened() const {
   return is_off_primary && is_on() && !has_read_only_mode() && core_.anchor() == nullptr;
 }
 
-std::optional<lb::Reason> SplitRules::objection(const Batch& batch,
+std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RoutePlan& plan,
                                                 const lb::Target& target) const {
-  const bool may_use_standby = is_one_of(target.scope, lb::Scope::AnyReadable, lb::Scope::Node) ||
-                               target.reason == lb::Reason::BlockOnStandby;
-  if (!may_use_standby) return std::nullopt;
+  if (!may_use_standby(target)) return std::nullopt;
   if (core_.transaction.on_standby() && is_on() && !target.read_only &&
       reads_in_next_transaction(batch))
     return lb::Reason::TransactionControl;
   const bool needs_other_level = split_.anchor() == Anchor::Refused && applies(batch, target);
-  return needs_other_level ? std::optional(lb::Reason::BeginReadWrite) : std::nullopt;
+  if (needs_other_level) return lb::Reason::BeginReadWrite;
+  const bool lock_has_failed = core_.attempt.overriding_reason() == lb::Reason::TableLocks;
+  if (lock_has_failed || (holds_locks(batch, target) && !can_lock(core_, batch, plan)))
+    return lb::Reason::TableLocks;
+  return std::nullopt;
 }
 
 bool SplitRules::allows_reads_aside() const {

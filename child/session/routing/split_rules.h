@@ -21,10 +21,15 @@ public:
   // The batch may not use a standby before its transaction is open on the primary. False once
   // there has been no primary for transaction_outage_timeout.
   bool needs_anchor(const Batch& batch) const;
+  // The same, or before the primary has locked the relations that it reads.
+  bool needs_primary_first(const Batch& batch, const RoutePlan& plan) const {
+    return needs_anchor(batch) || lacks_locks(batch, plan);
+  }
   // The transaction may write and has no anchor yet, so now() would follow a cached read.
   bool is_unopened() const;
   // Why a batch with this target must use the primary after all.
-  std::optional<lb::Reason> objection(const Batch& batch, const lb::Target& target) const;
+  std::optional<lb::Reason> objection(const Batch& batch, const RoutePlan& plan,
+                                      const lb::Target& target) const;
   // The transaction is on the primary, but has done nothing there that a standby would miss.
   bool allows_reads_aside() const;
   // The error that ends the transaction instead of the batch.
@@ -42,6 +47,8 @@ private:
     return core_.state.block_modes().read_only == parser::Tristate::Yes;
   }
   bool applies(const Batch& batch, const lb::Target& target) const;
+  bool holds_locks(const Batch& batch, const lb::Target& target) const;
+  bool lacks_locks(const Batch& batch, const RoutePlan& plan) const;
   bool expects_primary() const;
   std::optional<std::int64_t> outage_began_at_ms() const;
 

@@ -79,12 +79,13 @@ SetupQueryPtr ConnectionSetup::next_round_trip(Backend& backend, const Batch& ba
   return move_transaction(backend, batch);
 }
 
-SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch) {
-  if (!core_.transaction.on_primary()) {
+SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch,
+                                           const RoutePlan& plan) {
+  if (!core_.transaction.on_primary() && core_.anchor() == nullptr) {
     if (auto query = check_role(primary)) return query;
     if (auto query = sync_.replay(primary, batch)) return query;
   }
-  return anchor_.open(primary, batch);
+  return anchor_.open(primary, batch, plan);
 }
 
 SetupQueryPtr ConnectionSetup::move_transaction(Backend& backend, const Batch& batch) {
@@ -239,19 +240,6 @@ void ConnectionSetup::on_opened(Backend& backend) {
   if (&backend == core_.anchor()) anchor_.on_continued();
   core_.transaction.open_on(backend.node(), client_.is_home(backend));
   core_.parameters.report_all(backend);
-}
-
-SetupQueryPtr ConnectionSetup::begin_again(Backend& standby) {
-  std::string messages;
-  wire::encode_query(messages, "ROLLBACK");
-  for (const std::string& sql : core_.state.block()) wire::encode_query(messages, sql);
-  const auto begun = [this](InternalResult& result) {
-    if (!result.error && result.status == 'T') return SetupOutcome::Continue;
-    core_.transaction.detach(); // as after the loss of that connection
-    return SetupOutcome::Reconnect;
-  };
-  const int count = 1 + static_cast<int>(core_.state.block().size());
-  return setup_messages(standby, std::move(messages), begun, count);
 }
 
 bool ConnectionSetup::lifts_idle_timeout() const {

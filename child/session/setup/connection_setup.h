@@ -36,21 +36,20 @@ public:
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
     return definitions_.may_be_due(backend, facts);
   }
-  // The next round trip, while SplitRules::needs_anchor(). See AnchorSetup.
-  SetupQueryPtr open_anchor(Backend& primary, const Batch& batch);
+  // The next round trip, while SplitRules::needs_primary_first(). See AnchorSetup.
+  SetupQueryPtr open_anchor(Backend& primary, const Batch& batch, const RoutePlan& plan);
+  std::optional<Error> take_lock_error() { return anchor_.take_lock_error(); }
   void end_unused_anchor() { anchor_.end_unused(); }
   // Rolls back a transaction that the session has left on a connection: on a standby, in the
   // background.
   SetupQueryPtr roll_back_abandoned() const;
-  // Rolls a transaction back on its standby and begins it there again, which releases its locks.
-  // Requires Transaction::can_move().
-  SetupQueryPtr begin_again(Backend& standby);
   // After a move: keeps the server from ending the transaction that stays open on the standby.
   SetupQueryPtr keep_tied_standby() const;
   // The batch needs no round trip of its own, so it can follow outstanding replies.
   bool can_pipeline(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
   void next_batch() {
     plans_discarded_on_ = 0;
+    anchor_.take_lock_error();
     definitions_.next_batch();
     sync_.next_batch();
     visibility_.next_batch();

@@ -46,20 +46,6 @@ Step SetupPart::capture_locals() {
   return Step::run(setup_check(*core_.connections.at(core_.transaction.node()), {sql}, record));
 }
 
-SetupQueryPtr SetupPart::release_standby_locks() {
-  Transaction& transaction = core_.transaction;
-  const bool has_locks = transaction.split().has_standby_locks() && transaction.on_standby();
-  if (!has_locks || transaction.status() != 'T' || transaction.ties().any()) return nullptr;
-  Backend& standby = *core_.connections.at(transaction.node());
-  const bool is_at_rest = core_.exchange.at_sync_point() && !core_.reader.has_input() &&
-                          !core_.cancel.in_progress() && !core_.connections.is_busy(standby);
-  if (!is_at_rest) return nullptr;
-  if (transaction.has_unread_locals()) return capture_locals().query;
-  if (!transaction.can_move()) return nullptr;
-  transaction.split().on_locks_released();
-  return connection.begin_again(standby);
-}
-
 Step SetupPart::locate_signalled(const Batch& batch) {
   if (signal == nullptr) {
     const auto request = find_signal_request(batch);
@@ -78,6 +64,8 @@ Step SetupPart::locate_signalled(const Batch& batch) {
 }
 
 Step SetupPart::check(Backend& backend, bool is_plain) {
+  // Only a standby's reply can be discarded.
+  if (core_.attempt.is_early() && client_.is_home(backend)) core_.attempt.set_early_read({});
   if (core_.exchange.at_sync_point() &&
       routing_.replay_check.is_needed(backend, core_.transaction)) {
     routing_.load.stop();

@@ -31,10 +31,6 @@ public:
   // like SET LOCAL (rule 52). The transaction can then move to the primary.
   // Requires Transaction::has_unread_locals(), and a connection between two exchanges.
   Step capture_locals();
-  // For a client that has been idle for kIdleLockTime. A split transaction needs no lock on its
-  // standby, because its next read takes a new snapshot. Null if there is nothing to do now.
-  static constexpr Milliseconds kIdleLockTime{500};
-  SetupQueryPtr release_standby_locks();
   // If the batch signals another client, waits until that one is found. See ClientSignal.
   Step locate_signalled(const Batch& batch);
   // Whether this connection may take the batch now. `is_plain`: ReadPath has routed the batch.

@@ -63,6 +63,9 @@ struct SchemaFact {
   // The time of the transaction, or who runs it, may be told by whatever it runs: now() in a view,
   // say.
   bool tells_time = false;
+  // It reads relations that are locked only when it is planned or run: children, or those that a
+  // function names.
+  bool locks_late = false;
   // Its result may change although no table has, for another reason than the time: it runs
   // random(), say, or a function that is declared VOLATILE.
   bool varies = false;
