@@ -17,7 +17,7 @@ enum class Retention : std::uint8_t {
 };
 
 // Where a failed batch runs again. Its remaining replies are discarded.
-enum class Rerun : std::uint8_t { No, Elsewhere, OnPrimary, Reprepare };
+enum class Rerun : std::uint8_t { No, Elsewhere, OnPrimary, Reprepare, AfterWait };
 
 class Exchange {
 public:

@@ -91,10 +91,22 @@ public:
     return writes_epoch_ == catalog_epoch;
   }
 
+  // A strict read that is sent together with its WAL sample. See EarlyRead.
+  struct Early {
+    enum class Stage : std::uint8_t { None, Planned, Sent } stage = Stage::None;
+    std::int64_t barrier_us = 0; // while it is Planned, this stands in for its own barrier
+  };
+  const Early& early_read() const { return early_; }
+  bool is_early() const { return early_.stage != Early::Stage::None; }
+  void set_early_read(Early early) { early_ = early; }
+  // It has neither waited for a standby nor been sent.
+  bool is_fresh() const { return !awaits_replay_ && !resent_ && !declined_ && !rejected_lagging_; }
+
   // It waits for a standby. `drawn`: the node that the weights chose, which it must not draw again,
   // or the nodes without a wait would get more than their share.
   void on_awaits_replay(int drawn) {
     awaits_replay_ = true;
+    early_ = {};
     drawn_ = drawn;
   }
   // It keeps its draw while its transaction is opened on the primary. Afterwards it must see what
@@ -145,6 +157,7 @@ public:
   void resend(bool reprepared) {
     has_recorded_effects_ = !restarted_ && !target_.stands_in;
     resent_ = true;
+    early_ = {};
     writes_epoch_.reset();
     reprepared_ |= reprepared;
     deadline_ = {};
@@ -205,6 +218,7 @@ private:
   lb::NodeSet excluded_;
   lb::NodeSet behind_;
   lb::Visibility wanted_;
+  Early early_;
   Monotonic deadline_{};
   lb::Target target_;
   std::optional<int> dry_run_node_;

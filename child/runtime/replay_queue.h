@@ -8,6 +8,7 @@
 #include "common/base/io/event.h"
 #include "common/base/io/precise_timer.h"
 #include "common/shmem/views/wal_positions.h"
+#include "lb/early_odds.h"
 
 namespace weir::child {
 
@@ -45,6 +46,7 @@ public:
   void on_published();
   // The age of the oldest request that no sample has followed; 0 if there is none.
   std::int64_t unanswered_us(std::int64_t now_us) const;
+  lb::EarlyOdds& early_odds() { return early_odds_; }
 
 private:
   using List = boost::intrusive::list<
@@ -63,6 +65,7 @@ private:
   List timed_;
   List untimed_;
   List sleeping_;
+  lb::EarlyOdds early_odds_;
   Timer poll_;
   PreciseTimer alarm_;
   std::uint64_t seen_version_ = 0; // no waiting read has seen older positions

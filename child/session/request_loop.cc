@@ -129,6 +129,11 @@ Step RequestLoop::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   set_phase(ClientState::InExchange);
   const std::string_view end_tag = known_end_tag(core, backend, batch);
   on_send(backend, batch, plan);
+  if (core.attempt.is_early() &&
+      !WEIR_INVARIANT(core.exchange.retention() == Retention::ForRetry)) {
+    fail_internally();
+    return Step::Wait;
+  }
   if (!end_tag.empty()) answer_end_early(core, backend, end_tag);
   return Step::Restart;
 }
@@ -144,6 +149,7 @@ std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
   }
   if (&backend == core.connections.active()) {
     if (relay.in_prelude()) return relay_prelude(backend, bytes);
+    if (routing.holds_reply(backend)) return hold_reply(backend, bytes);
     if (reads.take_reply(backend, bytes)) {
       finish_read(Outcome::Relayed);
       return bytes.size();
@@ -161,6 +167,21 @@ std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
     scheduler_.defer([this] { release(); }); // when the connection has stored the remainder
   }
   return taken;
+}
+
+// The connection keeps the bytes, and offers them again after release_reply().
+std::size_t RequestLoop::hold_reply(Backend& backend, Bytes bytes) {
+  if (bytes.size() > Runtime::kReadSize / 2) backend.pause_reading();
+  reads.on_reply_held(backend, bytes);
+  routing.on_reply_held();
+  return 0;
+}
+
+void RequestLoop::release_reply() {
+  Backend* backend = core.connections.active();
+  if (backend == nullptr || routing.holds_reply(*backend)) return;
+  backend->resume_reading();
+  backend->poke();
 }
 
 std::size_t RequestLoop::relay_prelude(Backend& backend, Bytes bytes) {

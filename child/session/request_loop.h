@@ -41,7 +41,6 @@ public:
   void nodes_changed(bool grown);
   void config_changed();
   void limits_changed();
-  void on_tick(Monotonic now);
   // Cancels what the client runs, and disconnects it with this error.
   void kill(Error error);
   void kill(std::string_view why = "terminating connection due to administrator command");
@@ -63,6 +62,8 @@ private:
   Step set_up(Backend& backend, Batch& batch, const RoutePlan& plan);
   Step send(Backend& backend, Batch& batch, const RoutePlan& plan);
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
+  std::size_t hold_reply(Backend& backend, Bytes bytes);
+  void release_reply();
   std::size_t relay_prelude(Backend& backend, Bytes bytes);
   std::size_t relay_replies(Backend& backend, Bytes bytes);
   void on_ready(Backend& backend);

@@ -64,14 +64,11 @@ void RequestLoop::limits_changed() {
   serve_again_soon();
 }
 
-void RequestLoop::on_tick(Monotonic now) {
-  if (!core.idle_for(now, SetupPart::kIdleLockTime)) return;
-  if (auto query = setup.release_standby_locks()) start(std::move(query));
-}
-
 void RequestLoop::resume_read() {
   if (is_one_of(core.phase, ClientState::AwaitReplay, ClientState::AwaitPrimary)) {
     serve_again();
+  } else if (core.phase == ClientState::InExchange && core.attempt.is_early()) {
+    release_reply();
   } else if (core.phase == ClientState::AwaitBackend && !resolves_commit() &&
              admission.review_lag_fallback()) {
     core.connections.withdraw();
@@ -284,11 +281,19 @@ void RequestLoop::config_changed() {
 
 void RequestLoop::cancel_batch() {
   if (closing()) return;
+  if (const SetupQuery* query = core.runner.foreground(); query && query->is_cancelable) {
+    query->backend.taint(CloseCause::Canceled); // the request may arrive late
+    client_.services.detached_cancels.start(query->backend);
+  }
   if (!core.waits() && core.phase != ClientState::Sharing) {
-    return recovery.cancel_running([this] {
+    const bool was_early = core.attempt.is_early();
+    routing.on_cancel();
+    recovery.cancel_running([this] {
       release();
       resume();
     });
+    if (was_early) release_reply();
+    return;
   }
   reads.abandon();
   core.connections.withdraw();

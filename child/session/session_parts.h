@@ -45,6 +45,7 @@ public:
     if (core.exchange.at_sync_point())
       client_.traffic.asks(client_.now(), !core.transaction.idle(), core.attempt.resent());
     routing.on_sent(backend, client_.now());
+    if (core.attempt.is_early()) routing.before_early_send(backend);
     relay.before_send(backend, batch, plan);
     reads.before_send(backend);
     reads.active() ? reads.send(backend, batch) : relay.send(backend, batch, plan);

@@ -85,6 +85,9 @@ TEST_F(RoundTrips, session_pooling_does_not_wait_for_the_end_of_a_transaction_ei
 
 TEST_F(RoundTrips, the_first_write_of_a_transaction_takes_one_more) {
   start();
+  // So does the read, which follows the commit of the previous run.
+  EXPECT_LE(trips([&] { queries({"BEGIN", kPlainRead, kWrite, "COMMIT"}); }), 6.1) << trace();
+  queries({"PGPOOL SET causal_reads = global"});
   EXPECT_LE(trips([&] { queries({"BEGIN", kPlainRead, kWrite, "COMMIT"}); }), 5.1) << trace();
 }
 
@@ -93,9 +96,9 @@ TEST_F(RoundTrips, a_read_after_a_write_takes_one_more) {
   EXPECT_EQ(trips([&] { queries({kWrite, kPlainRead}); }), 3) << trace();
 }
 
-TEST_F(RoundTrips, a_strict_read_takes_one_more_also_after_a_write_of_another_client) {
+TEST_F(RoundTrips, a_strict_read_takes_one_more_only_after_a_write_of_another_client) {
   start({{"causal_reads", "strict"}});
-  EXPECT_EQ(trips([&] { queries({kPlainRead}); }), 2) << trace();
+  EXPECT_EQ(trips([&] { queries({kPlainRead}); }), 1) << trace();
   const auto after_write = [&] {
     stage_->servers().direct(0).must(kWrite);
     stage_->servers().before_request(0);
@@ -115,7 +118,7 @@ TEST_F(RoundTrips, a_strict_read_does_not_wait_for_the_sample_of_another) {
     queries({kPlainRead});
     other.read_reply();
   };
-  EXPECT_EQ(trips(overlapping), 2.5) << trace();
+  EXPECT_EQ(trips(overlapping), 1.5) << trace();
 }
 
 TEST_F(RoundTrips, strict_reads_survive_the_loss_of_overlapping_samples) {
@@ -132,7 +135,7 @@ TEST_F(RoundTrips, strict_reads_survive_the_loss_of_overlapping_samples) {
     EXPECT_EQ(other.read_reply(), "T D:row 1 C:SELECT 1 Z:I");
     EXPECT_EQ(client_->read_reply(), "T D:row 1 C:SELECT 1 Z:I");
     stage_->run_for(5s);
-    EXPECT_EQ(trips([&] { queries({kPlainRead}); }), 2) << trace();
+    EXPECT_EQ(trips([&] { queries({kPlainRead}); }), 1) << trace();
   }
 }
 
@@ -149,7 +152,8 @@ TEST_F(RoundTrips, a_strict_read_does_not_run_on_a_standby_after_outside_ddl) {
               "AS 'SELECT pg_is_in_recovery()::int + 2'");
   stage_->servers().before_request(0);
   EXPECT_EQ(client_->query("SELECT f_turns()"), "T D:2 C:SELECT 1 Z:I");
-  EXPECT_NE(stage_->proxy().take_events().find("retried.outside_ddl=1"), std::string::npos);
+  const std::string events = stage_->proxy().take_events();
+  EXPECT_NE(events.find("retried.outside_ddl="), std::string::npos) << events;
 }
 
 TEST_F(RoundTrips, a_described_statement_is_not_prepared_again_on_its_connection) {

@@ -40,6 +40,7 @@ bool PlainReader::route(Batch& batch) {
   core_.attempt.set_read_key(LoadMeter::read_key(client_, *facts));
   core_.attempt.set_reads_tables(CausalReads::reads_tables(text));
   const lb::Visibility wanted = causal_.wanted(text);
+  if (wanted.barrier_us != 0 && core_.attempt.is_read()) causal_.plan_early_read(core_.attempt, batch);
   core_.attempt.set_behind(causal_.behind(wanted), wanted);
   core_.connections.custom_settings().add(text.resolved.code.custom());
   core_.connections.custom_settings().on_batch(false);
@@ -79,6 +80,7 @@ void PlainReader::record(const Backend& backend) {
 bool PlainReader::take_reply(Backend& backend, Bytes bytes) {
   if (mode_ != Mode::Sent) return false;
   mode_ = Mode::Allowed;
+  if (core_.exchange.discarding()) return false;
   if (core_.output.held() > 0 || core_.output.mid_message()) return false;
   const std::optional<std::string_view> tag = read().match_reply(bytes);
   if (!tag) return false;

@@ -73,6 +73,11 @@ public:
     if (is_whole) relay_.replies.on_bypassed();
     return is_whole;
   }
+  // The server's time for the read ends with the first bytes, and not with the wait for a sample.
+  void on_reply_held(Backend& backend, Bytes bytes) {
+    if (active())
+      shared_.on_own_reply(backend, bytes.size(), plain_.read().match_reply(bytes).has_value());
+  }
   void on_finished(bool answered) { answered ? cached_.on_finished() : cached_.abandon(); }
   void next_batch() { cached_.next_batch(); }
   void stop_waiting() {

@@ -32,6 +32,7 @@ bool SharedReader::join(const ReadVerdict& verdict) {
     return false;
   work_us_ = runs->expected_work_us(client_.now_ms());
   if (!work_us_ || !core_.connections.empty() || group() == nullptr) return false;
+  if (core_.attempt.is_early()) return false; // a channel cannot hold a reply
   ReadChannel* channel = client_.services.read_channels.find(*group(), *this);
   if (channel == nullptr) return false;
   opened_channel_ = false;
@@ -60,7 +61,7 @@ bool SharedReader::fits(const Backend& backend) const {
 void SharedReader::on_waiting() {
   const bool may_share =
       statement_ != 0 && is_single(plain_.read().batch()) && !core_.attempt.was_declined();
-  if (may_share && core_.connections.empty() && group() != nullptr)
+  if (may_share && !core_.attempt.is_early() && core_.connections.empty() && group() != nullptr)
     client_.services.read_channels.add_waiting(*group(), *this);
 }
 
@@ -69,7 +70,7 @@ bool SharedReader::open_channel(Backend& backend) {
   // The time and the reports of a prelude say nothing about the statement.
   if (sync_.in_prelude()) statement_ = 0;
   const bool may_write = plain_.read().calls_user_functions() && client_.is_writable(backend);
-  if (!work_us_ || may_write || sync_.in_prelude()) return false;
+  if (!work_us_ || may_write || sync_.in_prelude() || core_.attempt.is_early()) return false;
   ReadChannels& channels = client_.services.read_channels;
   if (!channels.is_worth_opening(backend, sync_.image().get(), client_.number, *work_us_))
     return false;

@@ -138,6 +138,14 @@ Outcome RelayPart::on_ready(Backend& backend) {
   for (const auto& held : core_.connections.all()) {
     if (held->status != 'I' && core_.exchange.idle()) held->hold.set_holder(Pin::Transaction);
   }
+  if (core_.exchange.rerun() == Rerun::AfterWait) {
+    client_.services.runtime.count_retry(RetryCause::StaleRead);
+    core_.transaction.ties().drop_unconfirmed();
+    // The stale read has aborted the standby's copy of the transaction.
+    if (core_.transaction.on_standby() && backend.status != 'T') core_.transaction.detach();
+    core_.attempt.choose_again();
+    return Outcome::Retry;
+  }
   if (core_.exchange.discarding()) {
     recovery_.failures.retry_after_error(backend.node());
     return Outcome::Retry;

@@ -1,6 +1,7 @@
 #include "child/session/routing/causal_reads.h"
 
 #include "child/backend/client_sampler.h"
+#include "child/routing/tie_use.h"
 #include "common/base/lsn.h"
 #include "common/base/sqlstate.h"
 
@@ -16,7 +17,7 @@ constexpr std::int64_t kOwnPrimaryPeriod = 500; // ms
 bool may_read_anything(const Resolution& text) {
   return CausalReads::reads_tables(text) ||
          std::ranges::any_of(text.facts->facts.statements, [](const parser::Statement& one) {
-           return !one.functions.empty() || !one.types.empty();
+           return (!one.functions.empty() || !one.types.empty()) && !only_calls_set_config(one);
          });
 }
 
@@ -64,14 +65,6 @@ void CausalReads::add_writes(lb::Visibility& wanted, const TableKeys& tables) co
   wanted.written_by_others = of_others > own;
 }
 
-void CausalReads::add_barrier(lb::Visibility& wanted) const {
-  wanted.barrier_us = arrival_us();
-  if (!client_.services.cluster.positions().primary_samples().commits_before_flush) return;
-  // The flush position can lack another proxy's commits, so the insert position counts.
-  wanted.written_at_us = wanted.barrier_us;
-  wanted.written_by_others = true;
-}
-
 lb::Visibility CausalReads::wanted(const Resolution& text) const {
   if (!client_.servers->replicates()) return {};
   lb::Visibility wanted{.lsn = min_lsn()};
@@ -79,7 +72,7 @@ lb::Visibility CausalReads::wanted(const Resolution& text) const {
   if (mode == CausalMode::Off) return wanted;
   add_writes(wanted, text.reads);
   if (mode == CausalMode::Strict) {
-    if (may_read_anything(text)) add_barrier(wanted);
+    if (may_read_anything(text)) wanted.barrier_us = arrival_us();
   } else if (reads_tables(text)) {
     add_previous_read(wanted);
   }
@@ -93,10 +86,35 @@ lb::Visibility CausalReads::wanted_by_snapshot() const {
   const auto keys = unknown_write_keys(client_.catalog()); // every write has one of them
   add_writes(wanted, {keys.begin(), keys.end()});
   if (mode == CausalMode::Strict) {
-    add_barrier(wanted);
+    wanted.barrier_us = arrival_us();
   } else {
     add_previous_read(wanted);
   }
+  return wanted;
+}
+
+void CausalReads::plan_early_read(Attempt& attempt, const Batch& batch) const {
+  Cluster& cluster = client_.services.cluster;
+  const bool has_barrier = attempt.arrived_at_us() != 0 && !client_.standby_only;
+  const bool is_usual = cluster.has_positions() && cluster.positions().outage_since_us() == 0;
+  if (!attempt.is_fresh() || !has_barrier || !is_usual || client_.config().routing_dry_run) return;
+  const PrimaryHistory& history = cluster.primary_history();
+  const std::int64_t sampled_at_us =
+      cluster.lacks_check_login() ? history.sampled_at_us() : cluster.positions().sampled_at_us();
+  if (sampled_at_us == 0 || sampled_at_us > attempt.arrived_at_us()) return;
+  const std::int64_t usual_us =
+      cluster.load().usual_times().find(attempt.read_key(), client_.now_us());
+  const bool only_prepares = batch.extended() && !batch.has_execute();
+  const bool is_short = only_prepares || lb::gains_from_early_read(usual_us, history.sample_duration_us());
+  if (is_short && client_.services.replay_queue.early_odds().allows_try())
+    attempt.set_early_read({Attempt::Early::Stage::Planned, sampled_at_us - 1});
+}
+
+// What a standby must have before the read is sent.
+lb::Visibility CausalReads::needed_now(lb::Visibility wanted) const {
+  const Attempt::Early& early = core_.attempt.early_read();
+  if (early.stage == Attempt::Early::Stage::Planned)
+    wanted.barrier_us = std::min(wanted.barrier_us, early.barrier_us);
   return wanted;
 }
 
@@ -139,7 +157,7 @@ lb::Lack CausalReads::lack_of(int node, const shmem::Replay& standby,
   // The other members may have replaced the primary that this one still samples.
   if (wanted.barrier_us != 0 && client_.services.cluster.is_out_of_touch())
     return lb::Lack::Barrier;
-  return lb::lack_of(standby, node, wanted, outage(), client_.now_ms());
+  return lb::lack_of(standby, node, needed_now(wanted), outage(), client_.now_ms());
 }
 
 lb::NodeSet CausalReads::standbys_behind(const lb::Visibility& wanted) const {

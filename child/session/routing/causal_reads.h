@@ -29,6 +29,9 @@ public:
   // What the read must see, and what a snapshot of the whole database must see.
   lb::Visibility wanted(const Resolution& text) const;
   lb::Visibility wanted_by_snapshot() const;
+  // For a strict read that may run twice, before behind(). If it is worth sending early, a standby
+  // needs only the latest sample for now.
+  void plan_early_read(Attempt& attempt, const Batch& batch) const;
   // The standbys that must not serve such a read.
   lb::NodeSet behind(const lb::Visibility& wanted) const {
     return wanted.none() ? lb::NodeSet{} : standbys_behind(wanted);
@@ -82,8 +85,8 @@ private:
   std::int64_t arrival_us() const;
   std::int64_t end_of_write_us(std::int64_t written_at) const;
   void add_writes(lb::Visibility& wanted, const TableKeys& tables) const;
-  void add_barrier(lb::Visibility& wanted) const;
   void add_previous_read(lb::Visibility& wanted) const;
+  lb::Visibility needed_now(lb::Visibility wanted) const;
   bool may_have_restarted(int node) const;
   lb::PrimaryOutage outage() const;
   lb::Lack lack_of(int node, const shmem::Replay& standby, const lb::Visibility& wanted) const;

@@ -21,7 +21,8 @@ constexpr std::int64_t kThresholdPeriod = 1'000'000;
 constexpr std::string_view kReplayQuery =
     "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn() END, "
     "greatest((pg_catalog.pg_control_checkpoint()).timeline_id, "
-    "(pg_catalog.pg_control_recovery()).min_recovery_end_timeline)";
+    "(pg_catalog.pg_control_recovery()).min_recovery_end_timeline), "
+    "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())";
 
 } // namespace
 
@@ -31,6 +32,7 @@ Step ReplayCheck::next(Backend& backend) {
     return wait_.sleep(time_us);
   };
   attempt_.note_arrival();
+  attempt_.set_early_read({});
   if (attempt_.target().reason == lb::Reason::BlockOnStandby) {
     // Router may move the transaction in a later pass, so the batch must not keep its node.
     attempt_.fix_writes(client_.services.resolver.epoch());
@@ -114,7 +116,7 @@ SetupQueryPtr ReplayCheck::probe(Backend& backend) const {
 
 void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) const {
   const std::int64_t now_us = client_.now_us();
-  const bool has_row = !result.error && result.rows.size() == 1 && result.rows[0].size() == 2;
+  const bool has_row = !result.error && result.rows.size() == 1 && result.rows[0].size() == 3;
   const auto lsn = has_row ? parse_lsn(result.rows[0][0].value_or("")) : std::nullopt;
   ProbedReplay& server = backend.replay;
   if (!lsn) {
@@ -127,7 +129,8 @@ void ReplayCheck::on_probed(Backend& backend, const InternalResult& result) cons
     return;
   }
   const auto timeline = std::strtoul(result.rows[0][1].value_or("").c_str(), nullptr, 10);
-  server = {*lsn, static_cast<std::uint32_t>(timeline), now_us};
+  const auto xmin = std::strtoull(result.rows[0][2].value_or("").c_str(), nullptr, 10);
+  server = {*lsn, static_cast<std::uint32_t>(timeline), now_us, xmin};
   Cluster& cluster = client_.services.cluster;
   const shmem::NodeView& nodes = cluster.nodes();
   if (nodes.has(nodes.primary) &&

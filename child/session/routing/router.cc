@@ -228,7 +228,7 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
   core_.attempt.set_target(target);
   core_.attempt.set_reads_tables(!all_known || target.repeatable ||
                                  plan.any_text(CausalReads::reads_tables));
-  if (const lb::Placement wait = avoid_stale_standbys(plan); wait.waits())
+  if (const lb::Placement wait = avoid_stale_standbys(batch, plan); wait.waits())
     return {.catch_up = wait};
   if (client_.config().routing_dry_run) apply_dry_run();
   if (!core_.transaction.ties().any()) return {};
@@ -248,7 +248,7 @@ bool Router::starts_on_primary(std::uint64_t opening) const {
 }
 
 // The result waits if the batch should first wait for the standby of its transaction.
-lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
+lb::Placement Router::avoid_stale_standbys(const Batch& batch, const RoutePlan& plan) {
   const bool may_use_standby = core_.attempt.is_read() || core_.transaction.on_standby();
   if (!may_use_standby || core_.transaction.ties().has_snapshot()) return {};
   // A cursor keeps the snapshot that was checked when it was opened.
@@ -257,12 +257,15 @@ lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
   };
   const bool only_fetches = !plan.entries.empty() && !plan.any_statement(needs_snapshot);
   if (only_fetches && core_.transaction.on_standby()) return {};
+  // It arrives again once it has its locks.
+  if (core_.transaction.on_standby() && split_.needs_primary_first(batch, plan)) return {};
   lb::Visibility wanted;
   if (core_.attempt.target().repeatable) { // its later statements may read any table
     wanted = causal_.wanted_by_snapshot();
   } else {
     for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
   }
+  if (wanted.barrier_us != 0 && may_read_early(batch, plan)) causal_.plan_early_read(core_.attempt, batch);
   const bool is_checked_later =
       core_.exchange.at_sync_point() && ReplayCheck::covers(core_.attempt);
   lb::NodeSet nodes =
@@ -277,6 +280,24 @@ lb::Placement Router::avoid_stale_standbys(const RoutePlan& plan) {
   }
   core_.attempt.set_target(move_to_primary(lb::Reason::NotReplayed));
   return {};
+}
+
+// Its reply can be discarded, and it leaves nothing that would keep it from running again.
+bool Router::may_read_early(const Batch& batch, const RoutePlan& plan) const {
+  const Transaction& transaction = core_.transaction;
+  const lb::Target& target = core_.attempt.target();
+  const auto only_reads = [](const RoutePlan::Entry& entry) {
+    const parser::Statement* only = only_statement(entry.text->facts);
+    const std::optional<lb::Target>& plain = entry.text->plain;
+    return plain ? plain->scope != lb::Scope::Primary : only != nullptr && is_begin(*only);
+  };
+  const bool is_alone = core_.exchange.at_sync_point() && batch.complete();
+  const bool is_repeatable = transaction.idle() || target.aside || transaction.can_move() ||
+                             (transaction.deferred() && core_.state.block_is_repeatable());
+  const bool keeps_state = target.repeatable || transaction.ties().any() || batch.leaves_portal() ||
+                           !portals_end_with(batch);
+  return is_alone && is_repeatable && !keeps_state && ReplayCheck::covers(core_.attempt) &&
+         !plan.any(std::not_fn(only_reads));
 }
 
 lb::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {
@@ -329,7 +350,7 @@ lb::Target Router::decide(const Batch& batch, const RoutePlan& plan,
   const lb::Target target = target_of(batch, items, all_known);
   split_.on_routed(batch, target);
   std::optional<lb::Reason> cause = protocol_objection(batch, plan, target.read_only);
-  if (!cause) cause = split_.objection(batch, target);
+  if (!cause) cause = split_.objection(batch, plan, target);
   if (cause) {
     if (core_.transaction.on_standby()) return move_to_primary(*cause);
     core_.attempt.require_primary(*cause);

@@ -79,7 +79,8 @@ private:
   bool is_predictable(const lb::Target& target) const;
   bool starts_on_primary(std::uint64_t opening) const;
   int current_node() const;
-  lb::Placement avoid_stale_standbys(const RoutePlan& plan);
+  lb::Placement avoid_stale_standbys(const Batch& batch, const RoutePlan& plan);
+  bool may_read_early(const Batch& batch, const RoutePlan& plan) const;
   void apply_dry_run();
   lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;

@@ -46,6 +46,7 @@ void RoutingPart::on_answered(Outcome outcome) {
     causal.on_answered(balancer.kept_node());
   outcome == Outcome::Relayed && !core_.exchange.failed() ? load.on_answered() : load.stop();
   if (outcome != Outcome::Retry) limits.on_answered();
+  if (early.take_cancel() && outcome == Outcome::Retry) core_.cancel.set_postponed(true);
 }
 
 void RoutingPart::save(SessionSnapshot& snapshot) const {

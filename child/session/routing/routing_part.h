@@ -2,6 +2,7 @@
 #pragma once
 
 #include "child/session/prepared/prepared_part.h"
+#include "child/session/routing/early_read.h"
 #include "child/session/routing/limit_guard.h"
 #include "child/session/routing/replay_check.h"
 #include "child/session/routing/replay_wait.h"
@@ -14,7 +15,7 @@ struct RoutingComponents {
   RoutingComponents(SessionCore& core, const TrackingComponents& tracking,
                     const ClientStatements& statements, WaitingRead& session)
       : causal(core, tracking.writes), balancer(core, causal), load(core.client, core.attempt),
-        replay_wait(core, causal, load, session),
+        replay_wait(core, causal, load, session), early(core, causal, load, session),
         replay_check(core.client, causal, core.attempt, balancer.placer(), replay_wait),
         split(core, tracking.writes), router(core, tracking.listen, tracking.effects,
                                              tracking.writes, causal, statements, balancer, split),
@@ -24,6 +25,7 @@ struct RoutingComponents {
   ReadBalancer balancer;
   LoadMeter load;
   ReplayWait replay_wait;
+  EarlyRead early;
   ReplayCheck replay_check;
   SplitRules split;
   Router router;
@@ -41,6 +43,7 @@ public:
 
   // A batch is about to be routed.
   void on_batch() {
+    core_.attempt.set_early_read({}); // each pass decides again
     if (!core_.exchange.idle()) return;
     causal.on_answered(balancer.kept_node()); // an exchange without a Sync is not finished yet
     if (causal.mode() == config::CausalMode::Strict) core_.attempt.note_arrival();
@@ -55,6 +58,13 @@ public:
                                         core_.attempt.arrived_at_us());
     if (core_.attempt.reads_tables()) causal.on_read_sent(backend);
   }
+  // See EarlyRead for these.
+  void before_early_send(const Backend& backend) { early.before_send(backend); }
+  bool holds_reply(const Backend& backend) {
+    return core_.attempt.is_early() && early.holds_reply(backend);
+  }
+  void on_reply_held() { early.on_reply_held(); }
+  void on_cancel() { early.on_cancel(); }
   void on_answered(Outcome outcome);
   void on_config_changed() { balancer.on_config_changed(); }
   void on_end() { limits.release(); }

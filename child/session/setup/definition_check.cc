@@ -118,7 +118,9 @@ CatalogWatch::Check DefinitionCheck::take_strict_check(const Backend& backend, c
                                                        const RoutePlan& plan) {
   const bool can_move =
       !core_.attempt.tied() && backend.status != 'E' && !core_.attempt.primary_only();
-  if (!can_move || verified_on_ == backend.serial) return {};
+  // An early read that runs again is on a standby that has replayed more.
+  const bool is_verified = verified_on_ == backend.serial && (!was_early_ || core_.attempt.is_early());
+  if (!can_move || is_verified) return {};
   // The standby was chosen because this position is at or after the read's barrier.
   CatalogWatch::Check check;
   check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
@@ -138,6 +140,7 @@ CatalogWatch::Check DefinitionCheck::take_strict_check(const Backend& backend, c
     add(core_.parsing.resolve(item->text_facts()));
   if (check.empty() || (only_tables && !watch.admits_table_check(client_.now()))) return {};
   verified_on_ = backend.serial;
+  was_early_ = core_.attempt.is_early();
   return check;
 }
 

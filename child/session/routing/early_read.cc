@@ -1,0 +1,79 @@
+#include "child/session/routing/early_read.h"
+
+#include "child/backend/client_sampler.h"
+
+namespace weir::child {
+
+using Stage = Attempt::Early::Stage;
+
+void EarlyRead::before_send(const Backend& backend) {
+  Cluster& cluster = client_.services.cluster;
+  const shmem::Replay sampled = cluster.positions().standby(backend.node());
+  const bool is_sampled_server = backend.server_id != 0 && backend.server_id == sampled.server &&
+                                 sampled.expires_at > client_.now_ms();
+  known_ = backend.replay;
+  if (is_sampled_server && sampled.lsn != 0 && sampled.lsn >= known_.lsn)
+    known_ = {
+        .lsn = sampled.lsn, .timeline = cluster.primary_history().timeline(), .xmin = sampled.xmin};
+  sent_at_us_ = client_.now_us();
+  core_.attempt.set_early_read({Stage::Sent});
+  if (cluster.lacks_check_login())
+    client_.services.client_sampler.request(ClientSampler::Urgency::Now, client_.identity.key,
+                                            client_.secret);
+  await_sample();
+}
+
+// Only health wakes the children.
+void EarlyRead::await_sample() {
+  constexpr std::int64_t kLeastGap = 100;
+  constexpr std::int64_t kPollsPerSample = 16;
+  ReplayQueue& queue = client_.services.replay_queue;
+  if (!client_.services.cluster.lacks_check_login())
+    return queue.wait(session_, core_.attempt.arrived_at_us(), ReplayQueue::Kind::Timed);
+  const std::int64_t now_us = client_.now_us();
+  queue.sleep(session_, now_us + std::max(kLeastGap, (now_us - sent_at_us_) / kPollsPerSample));
+}
+
+EarlyRead::Verdict EarlyRead::judge(const Backend& backend) const {
+  // An ordinary wait holds no connection, and can end on the primary.
+  constexpr std::int64_t kPatience = 100'000;
+  Cluster& cluster = client_.services.cluster;
+  const std::int64_t arrived_at_us = core_.attempt.arrived_at_us();
+  // First, because health publishes it last.
+  const bool is_published =
+      cluster.lacks_check_login() || cluster.positions().sampled_at_us() > arrived_at_us;
+  const PrimaryHistory& history = cluster.primary_history();
+  if (!is_published || history.sampled_at_us() <= arrived_at_us) {
+    const bool is_late = client_.now_us() - sent_at_us_ > kPatience + history.sample_duration_us();
+    return is_late || cluster.positions().outage_since_us() != 0 ? Verdict::Stale
+                                                                 : Verdict::Pending;
+  }
+  const bool had_sample = history.replay_of(known_).flush_horizon_us > arrived_at_us;
+  // admits() also knows whether the sampled server is still the primary.
+  return had_sample && causal_.admits(backend) ? Verdict::Current : Verdict::Stale;
+}
+
+bool EarlyRead::holds_reply(const Backend& backend) {
+  if (core_.attempt.early_read().stage != Stage::Sent) return false;
+  const Verdict verdict = judge(backend);
+  if (verdict == Verdict::Pending) {
+    await_sample();
+    return true;
+  }
+  client_.services.replay_queue.early_odds().on_tested(verdict == Verdict::Current);
+  settle(verdict == Verdict::Current);
+  return false;
+}
+
+void EarlyRead::on_cancel() {
+  if (core_.attempt.early_read().stage != Stage::Sent) return;
+  is_canceled_ = true;
+  settle(false);
+}
+
+void EarlyRead::settle(bool is_current) {
+  core_.attempt.set_early_read({});
+  if (!is_current) core_.exchange.discard(Rerun::AfterWait);
+}
+
+} // namespace weir::child

@@ -1,0 +1,44 @@
+// A strict read that runs on its standby while the primary is sampled, so that it takes one round
+// trip (rule 39). Its reply stays with the connection until the sample arrives. It is passed on if
+// the standby was known to have replayed that sample before the read was sent. Otherwise it is
+// discarded, and the read runs again after an ordinary wait.
+#pragma once
+
+#include "child/session/routing/causal_reads.h"
+#include "child/session/routing/load_meter.h"
+
+namespace weir::child {
+
+class EarlyRead {
+public:
+  EarlyRead(SessionCore& core, const CausalReads& causal, LoadMeter& load, WaitingRead& session)
+      : core_(core), client_(core.client), causal_(causal), load_(load), session_(session) {}
+
+  // For a batch whose attempt is_early(). Notes the standby's position, and requests the sample.
+  void before_send(const Backend& backend);
+  // True while its reply must not be read. The session is resumed when that may have changed.
+  // A read that fails its test leaves its exchange discarding.
+  bool holds_reply(const Backend& backend);
+  // The standby's time for the read ends here, and not with the wait.
+  void on_reply_held() { load_.on_answered(); }
+  // The server may have finished the read, so a cancel request must also apply to its next run.
+  void on_cancel();
+  bool take_cancel() { return std::exchange(is_canceled_, false); }
+
+private:
+  enum class Verdict : std::uint8_t { Pending, Current, Stale };
+  Verdict judge(const Backend& backend) const;
+  void await_sample();
+  void settle(bool is_current);
+
+  SessionCore& core_;
+  const ClientContext& client_;
+  const CausalReads& causal_;
+  LoadMeter& load_;
+  WaitingRead& session_;
+  ProbedReplay known_; // of the standby, before the read was sent
+  std::int64_t sent_at_us_ = 0;
+  bool is_canceled_ = false;
+};
+
+} // namespace weir::child

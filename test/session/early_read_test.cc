@@ -1,0 +1,154 @@
+// A strict read that is sent together with its WAL sample returns no stale row (rule 39).
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "test/session/client.h"
+
+namespace weir::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr const char* kRead = "SELECT n FROM tally";
+
+class EarlyRead : public testing::Test {
+protected:
+  static constexpr Time kRoundTrip = 10ms;
+
+  void start(Settings changes = {}) {
+    changes.emplace("causal_reads", "strict");
+    stage_.emplace(changes);
+    direct().must("CREATE TABLE tally AS SELECT 0 AS n; GRANT ALL ON tally TO PUBLIC");
+    for (int node = 0; node < kNodes; ++node) stage_->network().set_delay(node, kRoundTrip / 2);
+    stage_->restart_proxy();
+    warm_up(*stage_);
+    client_.emplace(*stage_);
+    settle(kRead);
+  }
+  void settle(const std::string& read) {
+    for (int run = 0; run < 6; ++run) {
+      client_->query(read);
+      stage_->run_for(run < 2 ? 1s : 0s);
+    }
+    stage_->proxy().take_events();
+    stage_->network().clear_trace();
+  }
+  Connection& direct() { return stage_->servers().direct(0); }
+  // Returns the new value.
+  std::string commit_outside(const std::string& synchronous_commit = "on") {
+    direct().must("BEGIN; SET LOCAL synchronous_commit = " + synchronous_commit);
+    std::string value = direct().value("UPDATE tally SET n = n + 1 RETURNING n");
+    direct().must("COMMIT");
+    return value;
+  }
+  void pause_standbys() {
+    for (const int node : {1, 2}) stage_->servers().pause_replay(node);
+  }
+  bool ran_again() { return stage_->proxy().take_events().find("stale_read") != std::string::npos; }
+  static std::string row(const std::string& value, char status = 'I') {
+    return "T D:" + value + " C:SELECT 1 Z:" + status;
+  }
+
+  std::optional<Stage> stage_;
+  std::optional<Client> client_;
+};
+
+TEST_F(EarlyRead, a_stale_reply_is_discarded) {
+  start();
+  pause_standbys();
+  const std::string value = commit_outside();
+  EXPECT_EQ(client_->query(kRead), row(value));
+  EXPECT_TRUE(ran_again());
+  EXPECT_GT(stage_->network().nodes_of(kRead).front(), 0);
+}
+
+TEST_F(EarlyRead, an_asynchronous_commit_is_seen) {
+  start();
+  for (int round = 0; round < 5; ++round) {
+    const std::string value = commit_outside("off");
+    EXPECT_EQ(client_->query(kRead), row(value));
+  }
+  stage_->run_for(2s);
+  client_->query(kRead);
+  EXPECT_GT(client_->node_of_read(), 0);
+}
+
+TEST_F(EarlyRead, a_stale_error_does_not_fail_the_transaction) {
+  start();
+  const std::string divides = "SELECT 1 / (n - 1) FROM tally";
+  settle(divides);
+  commit_outside();
+  EXPECT_EQ(client_->query("BEGIN"), "C:BEGIN Z:T");
+  EXPECT_EQ(client_->query(kRead), row("1", 'T'));
+  pause_standbys();
+  commit_outside();
+  ran_again();
+  EXPECT_EQ(client_->query(divides), row("1", 'T'));
+  EXPECT_TRUE(ran_again());
+  EXPECT_EQ(client_->query("COMMIT"), "C:COMMIT Z:I");
+}
+
+TEST_F(EarlyRead, a_batch_that_begins_and_prepares_can_run_again) {
+  start();
+  const auto run = [&](const std::string& name) {
+    client_->send(msg::parse("", "BEGIN READ ONLY") + msg::bind("", "", {}) + msg::execute("") +
+                  msg::parse(name, kRead) + msg::bind("", name, {}) + msg::execute("") +
+                  msg::sync());
+    std::string reply = client_->read_reply();
+    EXPECT_EQ(client_->query("COMMIT"), "C:COMMIT Z:I");
+    return reply;
+  };
+  for (const char* name : {"a", "b", "c"}) run(name);
+  commit_outside();
+  EXPECT_EQ(run("d"), "1 2 C:BEGIN 1 2 D:1 C:SELECT 1 Z:T");
+  EXPECT_TRUE(ran_again());
+  client_->send(msg::bind("", "d", {}) + msg::execute("") + msg::sync());
+  EXPECT_EQ(client_->read_reply(), "2 D:1 C:SELECT 1 Z:I");
+}
+
+TEST_F(EarlyRead, a_large_reply_waits_for_a_slow_sample) {
+  start();
+  const std::string large = "SELECT n || repeat('x', 400000) FROM tally";
+  settle(large);
+  for (const bool is_stale : {false, true}) {
+    const std::string value = is_stale ? commit_outside() : "0";
+    stage_->network().freeze(0, 50ms);
+    client_->send(msg::query(large));
+    client_->read();
+    EXPECT_TRUE(client_->read().value().body.ends_with(value + std::string(400000, 'x')));
+    EXPECT_EQ(client_->read_reply(), "C:SELECT 1 Z:I");
+    EXPECT_EQ(ran_again(), is_stale);
+  }
+}
+
+TEST_F(EarlyRead, nothing_is_passed_on_without_a_sample_and_the_wait_can_be_canceled) {
+  start();
+  commit_outside();
+  stage_->network().freeze(0, 3s);
+  client_->send(msg::query(kRead));
+  stage_->run_for(3 * kRoundTrip);
+  EXPECT_FALSE(client_->poll());
+  client_->cancel();
+  const Time canceled_at = stage_->now();
+  EXPECT_EQ(client_->read_reply(), "E:57014 Z:I");
+  EXPECT_LT(stage_->now() - canceled_at, 1s);
+  EXPECT_EQ(client_->query(kRead), row("1"));
+}
+
+TEST_F(EarlyRead, few_reads_run_twice_while_most_would_fail) {
+  start();
+  constexpr int kReads = 80;
+  for (int read = 0; read < kReads; ++read) {
+    const std::string value = commit_outside();
+    ASSERT_EQ(client_->query(kRead), row(value));
+  }
+  EXPECT_LE(stage_->network().nodes_of(kRead).size(), kReads + 12U);
+  for (int read = 0; read < kReads; ++read) client_->query(kRead);
+  const Time start = stage_->now();
+  for (int read = 0; read < 10; ++read) client_->query(kRead);
+  EXPECT_LT(stage_->now() - start, 13 * kRoundTrip) << "reads go early again";
+}
+
+} // namespace
+} // namespace weir::test
