@@ -34,6 +34,18 @@ Error needs_two_nodes(Reason cause) {
       "Send the statements separately, or put the hint /*pgweir: primary*/ on the cursor's query.");
 }
 
+// The primary's transaction began later, so its now() is another.
+Error needs_standby_time(Reason cause) {
+  const bool is_temporary = cause == Reason::NotReplayed;
+  return make_error(
+      is_temporary ? sqlstate::kSerializationFailure : sqlstate::kFeatureNotSupported,
+      "cannot use the transaction's time on a standby and the primary",
+      fmt::format(
+          "An earlier statement used now() on a standby, and this one needs the primary: {}.",
+          lb::reason_text(cause)),
+      is_temporary ? "Retry the transaction." : "Put the hint /*pgweir: primary*/ on BEGIN.");
+}
+
 } // namespace
 
 Router::TieVerdict Router::follow_ties(const Batch& batch, const RoutePlan& plan,
@@ -48,26 +60,21 @@ Router::TieVerdict Router::follow_ties(const Batch& batch, const RoutePlan& plan
   if (core_.transaction.status() == 'E') return {};
 
   const CursorUse cursors = cursors_used(batch, ties);
-  const bool may_need_time = ties.has_time() && !cursors.other;
   // Only the catalog shows whether a view or function calls now().
-  if (!cursors.tied && !(may_need_time && uses_transaction_time(batch, plan)))
-    return {.waits = may_need_time && !stays && awaits_lookup(plan)};
+  if (!cursors.tied && !(ties.has_time() && uses_transaction_time(batch, plan)))
+    return {.waits = ties.has_time() && !stays && awaits_lookup(plan)};
   core_.attempt.set_tied(stays);
   return stays ? TieVerdict{} : read_on_tied_standby(batch, plan, items, cursors);
 }
 
-// The batch uses a tie, but its target is the primary. If the standby cannot take the batch, a read
-// of the time still runs on the primary, but a fetch fails.
+// The batch uses a tie, but its target is the primary. It fails if the standby cannot take it.
 Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RoutePlan& plan,
                                                 std::span<const lb::RouteItem> items,
                                                 const CursorUse& cursors) {
   const StandbyTies& ties = core_.transaction.ties();
   const Backend* standby = core_.connections.at(ties.node());
-  if (standby == nullptr || client_.is_writable(*standby))
+  if (standby == nullptr || client_.is_writable(*standby) || standby->status != 'T')
     return {.error = client_.as_server_loss(lost_standby())};
-  if (standby->status != 'T')
-    return cursors.tied ? TieVerdict{.error = client_.as_server_loss(lost_standby())}
-                        : TieVerdict{};
 
   std::optional<Reason> cause = core_.attempt.target().cause;
   if (core_.transaction.on_primary())
@@ -75,7 +82,7 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
   if (cause) {
     return {.waits = is_one_of(*cause, Reason::NotReplayed, Reason::CatalogPending,
                                Reason::UnverifiedEffects),
-            .error = cursors.tied ? std::optional(needs_two_nodes(*cause)) : std::nullopt};
+            .error = cursors.tied ? needs_two_nodes(*cause) : needs_standby_time(*cause)};
   }
   lb::Target target = on_tied_standby();
   target.scope = lb::Scope::Node;
