@@ -15,7 +15,8 @@ inline bool gains_from_early_read(std::int64_t usual_time, std::int64_t sample_t
   return usual_time > 0 && usual_time <= kAlwaysShort + kSamplesPerRead * sample_time;
 }
 
-// Reads go early while fewer than a third fail. If all fail, one in 64 does.
+// A failed test adds no delay, only work. So reads go early while fewer than half fail on an idle
+// standby, and fewer than one in nine on a busy one. If all fail, at most one in 17 goes early.
 class EarlyOdds {
 public:
   // Call for each read that could go early.
@@ -24,12 +25,18 @@ public:
     ++credit_;
     return false;
   }
-  void on_tested(bool passed) {
-    credit_ = std::clamp(credit_ + (passed ? kPass : -2 * kPass), -4 * kPass, kMost);
+  void on_passed() { credit_ = std::min(credit_ + kPass, kMost); }
+  // `slowdown`: how many times longer than usual the standby's reads take now.
+  void on_failed(double slowdown) {
+    constexpr double kBusy = 8;
+    const int cost = static_cast<int>(kPass * std::clamp(slowdown, 1.0, kBusy));
+    credit_ = std::max(credit_, 0) - cost;
   }
+  // Connections are scarce, and an early read keeps one until its sample arrives.
+  void on_crowded() { credit_ = std::min(credit_, -2 * kPass); }
 
 private:
-  static constexpr int kPass = 32;
+  static constexpr int kPass = 16;
   static constexpr int kMost = 16 * kPass;
   int credit_ = kMost;
 };

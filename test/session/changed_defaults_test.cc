@@ -46,7 +46,7 @@ TEST(ChangedDefaults, the_check_waits_for_one_slow_login_instead_of_starting_mor
     ASSERT_GT(reader.node_of_read(), 0);
     stage.run_for(100ms);
   }
-  EXPECT_EQ(stage.proxy().take_events(), "opened=1");
+  EXPECT_EQ(stage.proxy().take_events(), "opened=1 retried.stale_read=1");
 }
 
 TEST(ChangedDefaults, an_open_read_only_transaction_waits_for_its_standby_instead_of_failing) {

@@ -138,13 +138,13 @@ TEST_F(EarlyRead, nothing_is_passed_on_without_a_sample_and_the_wait_can_be_canc
 
 TEST_F(EarlyRead, few_reads_run_twice_while_most_would_fail) {
   start();
-  constexpr int kReads = 80;
+  constexpr int kReads = 160;
   for (int read = 0; read < kReads; ++read) {
     const std::string value = commit_outside();
     ASSERT_EQ(client_->query(kRead), row(value));
   }
-  EXPECT_LE(stage_->network().nodes_of(kRead).size(), kReads + 12U);
-  for (int read = 0; read < kReads; ++read) client_->query(kRead);
+  EXPECT_LE(stage_->network().nodes_of(kRead).size(), kReads + 28U);
+  for (int read = 0; read < 20; ++read) client_->query(kRead);
   const Time start = stage_->now();
   for (int read = 0; read < 10; ++read) client_->query(kRead);
   EXPECT_LT(stage_->now() - start, 13 * kRoundTrip) << "reads go early again";

@@ -83,8 +83,10 @@ BackendCache::Acquired PoolingPart::request(int node, bool is_own, BackendWaiter
   BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
                                                          shares ? tracking_.sync.image() : nullptr,
                                                          core_.attempt, statement, waiter);
-  if (got.queued && core_.attempt.is_balanced() && shares)
+  if (got.queued && core_.attempt.is_balanced() && shares) {
     client_.services.cluster.on_read_queued();
+    client_.services.replay_queue.early_odds().on_crowded();
+  }
   if (got.backend == nullptr && got.full) { // a read tries another node instead of waiting
     core_.connections.request_failed();
     client_.services.rows.counts(node).count(shmem::Diversion::NoConnection);

@@ -40,7 +40,8 @@ bool PlainReader::route(Batch& batch) {
   core_.attempt.set_read_key(LoadMeter::read_key(client_, *facts));
   core_.attempt.set_reads_tables(CausalReads::reads_tables(text));
   const lb::Visibility wanted = causal_.wanted(text);
-  if (wanted.barrier_us != 0 && core_.attempt.is_read()) causal_.plan_early_read(core_.attempt, batch);
+  if (wanted.barrier_us != 0 && core_.attempt.is_read())
+    causal_.plan_early_read(core_.attempt, batch);
   core_.attempt.set_behind(causal_.behind(wanted), wanted);
   core_.connections.custom_settings().add(text.resolved.code.custom());
   core_.connections.custom_settings().on_batch(false);

@@ -32,9 +32,8 @@ bool SharedReader::join(const ReadVerdict& verdict) {
     return false;
   work_us_ = runs->expected_work_us(client_.now_ms());
   if (!work_us_ || !core_.connections.empty() || group() == nullptr) return false;
-  if (core_.attempt.is_early()) return false; // a channel cannot hold a reply
   ReadChannel* channel = client_.services.read_channels.find(*group(), *this);
-  if (channel == nullptr) return false;
+  if (channel == nullptr || !may_enter()) return false;
   opened_channel_ = false;
   enter(*channel);
   return true;
@@ -70,9 +69,10 @@ bool SharedReader::open_channel(Backend& backend) {
   // The time and the reports of a prelude say nothing about the statement.
   if (sync_.in_prelude()) statement_ = 0;
   const bool may_write = plain_.read().calls_user_functions() && client_.is_writable(backend);
-  if (!work_us_ || may_write || sync_.in_prelude() || core_.attempt.is_early()) return false;
+  if (!work_us_ || may_write || sync_.in_prelude()) return false;
   ReadChannels& channels = client_.services.read_channels;
-  if (!channels.is_worth_opening(backend, sync_.image().get(), client_.number, *work_us_))
+  if (!channels.is_worth_opening(backend, sync_.image().get(), client_.number, *work_us_) ||
+      !may_enter())
     return false;
   std::unique_ptr<Backend> shared =
       core_.connections.share(backend, core_.state.version(), sync_.image());
@@ -80,6 +80,12 @@ bool SharedReader::open_channel(Backend& backend) {
   opened_channel_ = true;
   enter(channels.open(std::move(shared)));
   return true;
+}
+
+// A channel cannot hold a reply. Where reads can share, that saves more than sending them early.
+bool SharedReader::may_enter() {
+  client_.services.replay_queue.early_odds().on_crowded();
+  return !core_.attempt.is_early();
 }
 
 void SharedReader::enter(ReadChannel& channel) {

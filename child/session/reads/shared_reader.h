@@ -50,6 +50,7 @@ private:
 
   bool is_eligible() const;
   const BackendGroup* group() const;
+  bool may_enter();
   void enter(ReadChannel& channel);
 
   SessionCore& core_;

@@ -60,7 +60,12 @@ bool EarlyRead::holds_reply(const Backend& backend) {
     await_sample();
     return true;
   }
-  client_.services.replay_queue.early_odds().on_tested(verdict == Verdict::Current);
+  lb::EarlyOdds& odds = client_.services.replay_queue.early_odds();
+  if (verdict == Verdict::Current) {
+    odds.on_passed();
+  } else {
+    odds.on_failed(client_.services.cluster.load().node(backend.node()).slowdown());
+  }
   settle(verdict == Verdict::Current);
   return false;
 }
