@@ -93,6 +93,8 @@ void Client::step() {
     session_->roll_back();
     if (random_.one_in(2)) read_by_any_path(random_.one_in(4) ? key_to_read() : number_);
     random_.pause(4 * state_.pause);
+    while (state_.writes_in_bursts && state_.now() % 1'000'000 > 500'000)
+      random_.pause(state_.pause);
     return;
   }
 }

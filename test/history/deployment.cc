@@ -233,7 +233,10 @@ ProxyCounts Deployment::take_counts() {
   for (const auto& proxy : proxies_) {
     counts_.pipelined += statement_total(*proxy, "pipelined");
     counts_.cache_hits += statement_total(*proxy, "cache_hits");
-    Connection(proxy->conninfo("postgres", "pgweir")).exec("RESET STATEMENTS");
+    Connection console(proxy->conninfo("postgres", "pgweir"));
+    for (const Row& row : console.exec("SHOW EVENTS").rows)
+      counts_.has_discarded_reply |= row[1] == "stale_read" && row[2] != "0";
+    console.exec("RESET STATEMENTS");
   }
   return counts_;
 }

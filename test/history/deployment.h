@@ -31,6 +31,7 @@ enum class Fault {
 struct ProxyCounts {
   long pipelined = 0;
   long cache_hits = 0;
+  bool has_discarded_reply = false; // an early read has failed its test
 };
 
 // Each method returns a line for the run's log. A fault that does not heal fails the current test.

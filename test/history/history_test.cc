@@ -41,6 +41,7 @@ void expect_guarantee(const RunOptions& defaults, Guarantee guarantee) {
     EXPECT_EQ(unexpected_errors(recording), "");
     EXPECT_GE(standby_share(recording.history), kMinimumStandbyShare);
     if (options.hammers > 0) EXPECT_GT(recording.counts.pipelined, 0);
+    if (guarantee == Guarantee::Strict) EXPECT_TRUE(recording.counts.has_discarded_reply);
     if (guarantee == Guarantee::Cached) EXPECT_GT(recording.counts.cache_hits, 0);
   });
 }
@@ -123,6 +124,7 @@ TEST(LongHistoryTest, pipelined_reads_keep_the_guarantee) {
 TEST(LongHistoryTest, strict_has_no_anomaly_across_failovers) {
   RunOptions options = long_run("strict");
   options.topology = Topology::Failovers;
+  options.writes_in_bursts = true;
   options.fault_interval = 1500ms;
   expect_guarantee(options, Guarantee::Strict);
 }

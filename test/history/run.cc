@@ -118,6 +118,7 @@ void record_history(const RunOptions& options, const std::function<void(const Re
   recording.start = std::chrono::system_clock::now();
   RunState state;
   state.pause = options.pause;
+  state.writes_in_bursts = options.writes_in_bursts;
   Deployment deployment(state, options.topology, options.settings, options.seed);
   Clients clients(state, options);
   recording.events = inject_faults(options, state, deployment);

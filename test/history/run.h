@@ -21,6 +21,8 @@ struct RunOptions {
   int hammers = 0; // clients with Job::Hammer
   // A reader's mean time between operations. A writer's is four times as long.
   std::chrono::milliseconds pause{10};
+  // The writers rest for half of each second, so that strict reads are sent early.
+  bool writes_in_bursts = false;
   // The mean time from a change of the lag to the next fault, and from there to the next change.
   std::chrono::milliseconds fault_interval{1000};
 };

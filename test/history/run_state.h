@@ -42,8 +42,9 @@ struct RunState {
   // Constant while clients run.
   std::chrono::steady_clock::time_point start = std::chrono::steady_clock::now();
   std::chrono::microseconds pause{}; // a reader's mean time between operations
-  std::vector<std::string> proxies;  // conninfo
-  std::vector<std::string> nodes;    // conninfo
+  bool writes_in_bursts = false;
+  std::vector<std::string> proxies; // conninfo
+  std::vector<std::string> nodes;   // conninfo
 
   // Written by the thread that injects faults.
   std::atomic<bool> stopping = false;
