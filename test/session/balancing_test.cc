@@ -59,6 +59,9 @@ TEST(Balancing, weights_hold_with_more_clients_than_connections) {
                {"backend_weight1", "2"},
                {"backend_weight2", "2"}});
   warm_up(stage);
+  // The first child to be woken takes all connections to a standby, and sharing them takes time.
+  for (int node = 0; node < kNodes; ++node) stage.network().set_delay(node, 1ms);
+  read_concurrently(stage, 30, 100);
   const std::vector<int> nodes = read_concurrently(stage, 30, 300);
   ASSERT_EQ(nodes.size(), 9000U);
   EXPECT_NEAR(static_cast<double>(std::ranges::count(nodes, 0)), 1800, 450);
