@@ -75,7 +75,8 @@ TEST_P(ActivityTest, a_read_that_an_administrator_terminates_is_not_run_again) {
     Record row = await_sleeper();
     on_node(row).must("SELECT pg_terminate_backend(" + row["server_pid"] + ")");
     EXPECT_FALSE(read.answer().ok());
-    EXPECT_NE(client.error().find("terminated by an administrator"), std::string::npos) << client.error();
+    EXPECT_NE(client.error().find("terminated by an administrator"), std::string::npos)
+        << client.error();
     EXPECT_FALSE(client.exec("SELECT 1").ok());
   }
   EXPECT_EQ(weir->nodes_of("pg_sleep(600)").size(), 2U);

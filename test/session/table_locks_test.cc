@@ -107,7 +107,8 @@ TEST_F(TableLocks, a_table_is_locked_once_and_in_the_request_that_begins_the_tra
 TEST_F(TableLocks, the_lock_follows_the_modes_and_the_search_path_of_the_transaction) {
   look_up(kPrice);
   look_up("SELECT n FROM shop.price");
-  must({"BEGIN ISOLATION LEVEL READ COMMITTED", "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED"});
+  must(
+      {"BEGIN ISOLATION LEVEL READ COMMITTED", "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED"});
   EXPECT_GT(node_of(kPrice), 0);
   must({"SET LOCAL search_path = shop"});
   EXPECT_GT(node_of(kPrice), 0);
@@ -124,6 +125,7 @@ TEST_F(TableLocks, the_lock_follows_the_modes_and_the_search_path_of_the_transac
 TEST_F(TableLocks, locks_survive_the_move_and_a_lifted_idle_timeout) {
   look_up(kPrice);
   look_up("TABLE shown");
+  look_up("SELECT now()");
   must({"SET idle_in_transaction_session_timeout = '1h'", "BEGIN", kPlainRead});
   EXPECT_GT(node_of(kPrice), 0);
   EXPECT_EQ(node_of("DELETE FROM sliced"), 0);

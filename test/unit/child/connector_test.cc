@@ -137,12 +137,11 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
                       [] {}};
 };
 
-TEST_F(ConnectorTest, RollsBackATransactionThatConnectQueryLeftOpen) {
+TEST_F(ConnectorTest, RefusesAConnectionOnWhichConnectQueryLeftATransactionOpen) {
   route->connect_query = "BEGIN";
   open();
-  EXPECT_EQ(play({login_ok(), ready('T'), ready(), ready()}), Opened);
-  EXPECT_NE(server.received.find("ROLLBACK", server.received.find("BEGIN")), std::string::npos);
-  EXPECT_EQ(job.waiting.waiter, this);
+  EXPECT_EQ(play({login_ok(), ready('T')}), LoginFailed);
+  EXPECT_EQ(failure.error.message, "connect_query failed: it has left a transaction open");
   EXPECT_FALSE(connector.has_job(group));
 }
 

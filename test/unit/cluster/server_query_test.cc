@@ -81,8 +81,12 @@ TEST_F(ServerQueryTest, TheDeadlineAppliesAfterTheFirstResult) {
 }
 
 TEST_F(ServerQueryTest, AStuckPipelineIsALostConnection) {
-  ServerQuery query(loop_, serve({"C\0\0\0\10SET\0Z\0\0\0\5I"sv, "1\0\0\0\4Z\0\0\0\5I"sv,
-                                  "2\0\0\0\4n\0\0\0\4C\0\0\0\10SET\0Z\0\0\0\5I"sv}));
+  // The row has the process ID of a login without BackendKeyData, so the session is its own.
+  constexpr auto kOwnSession = "T\0\0\0\31\0\1\0\0\0\0\0\0\0\0\0\0\31\377\377\377\377\377\377\0\0"
+                               "D\0\0\0\13\0\1\0\0\0\0010C\0\0\0\15SELECT 1\0Z\0\0\0\5I"sv;
+  ServerQuery query(loop_,
+                    serve({kOwnSession, "C\0\0\0\10SET\0Z\0\0\0\5I"sv, "1\0\0\0\4Z\0\0\0\5I"sv,
+                           "2\0\0\0\4n\0\0\0\4C\0\0\0\10SET\0Z\0\0\0\5I"sv}));
   stuck_results() = 1000;
   query.ask_prepared("SELECT 1", Milliseconds(30'000), expect_error("the connection was lost"));
   loop_.run();
