@@ -105,7 +105,8 @@ void CausalReads::plan_early_read(Attempt& attempt, const Batch& batch) const {
   const std::int64_t usual_us =
       cluster.load().usual_times().find(attempt.read_key(), client_.now_us());
   const bool only_prepares = batch.extended() && !batch.has_execute();
-  const bool is_short = only_prepares || lb::gains_from_early_read(usual_us, history.sample_duration_us());
+  const bool is_short =
+      only_prepares || lb::gains_from_early_read(usual_us, history.sample_duration_us());
   if (is_short && client_.services.replay_queue.early_odds().allows_try())
     attempt.set_early_read({Attempt::Early::Stage::Planned, sampled_at_us - 1});
 }

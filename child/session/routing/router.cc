@@ -265,7 +265,8 @@ lb::Placement Router::avoid_stale_standbys(const Batch& batch, const RoutePlan& 
   } else {
     for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
   }
-  if (wanted.barrier_us != 0 && may_read_early(batch, plan)) causal_.plan_early_read(core_.attempt, batch);
+  if (wanted.barrier_us != 0 && may_read_early(batch, plan))
+    causal_.plan_early_read(core_.attempt, batch);
   const bool is_checked_later =
       core_.exchange.at_sync_point() && ReplayCheck::covers(core_.attempt);
   lb::NodeSet nodes =

@@ -32,10 +32,10 @@ public:
 private:
   // The statements that lock relations, and what they achieve.
   struct Locks {
-    std::string settings; // these must come first
-    std::string sql;      // empty if no lock is missing
+    std::string settings{}; // these must come first
+    std::string sql{};      // empty if no lock is missing
     std::size_t anchored_texts = 0;
-    std::vector<std::uint64_t> keys;
+    std::vector<std::uint64_t> keys{};
   };
   Locks locks_for(const RoutePlan& plan) const;
   SetupQueryPtr begin(Backend& primary, const Batch& batch, Locks locks);

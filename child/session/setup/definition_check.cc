@@ -119,7 +119,8 @@ CatalogWatch::Check DefinitionCheck::take_strict_check(const Backend& backend, c
   const bool can_move =
       !core_.attempt.tied() && backend.status != 'E' && !core_.attempt.primary_only();
   // An early read that runs again is on a standby that has replayed more.
-  const bool is_verified = verified_on_ == backend.serial && (!was_early_ || core_.attempt.is_early());
+  const bool is_verified =
+      verified_on_ == backend.serial && (!was_early_ || core_.attempt.is_early());
   if (!can_move || is_verified) return {};
   // The standby was chosen because this position is at or after the read's barrier.
   CatalogWatch::Check check;

@@ -54,7 +54,7 @@ private:
   StateSync& sync_;
   // Of the current batch.
   std::uint64_t verified_on_ = 0; // the connection's serial
-  bool was_early_ = false; // when it was verified
+  bool was_early_ = false;        // when it was verified
   bool needs_round_trip_ = false;
 };
 
