@@ -44,6 +44,7 @@ public:
   void waive(Id id, Monotonic began) { table_.store(waiver_of(id), {began, 0, true}); }
   bool is_waived(Id id) const { return find(waiver_of(id)).has_value(); }
 
+  void forget(Id id) { table_.erase(id); }
   void invalidate() { table_.invalidate(monotonic_now()); }
   void expire() { table_.expire(monotonic_now()); }
   void invalidate_soon() { table_.invalidate_soon(monotonic_now()); }

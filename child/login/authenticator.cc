@@ -54,7 +54,8 @@ LoginOrigin client_origin(const ClientIdentity& client, int fd, const config::Co
     return can_act_as_pgweir ? LoginOrigin::OwnUser : LoginOrigin::Loopback;
   }
   const auto origin_at = [fd](const std::string& address) {
-    if (address == "127.0.0.1" || address == "::1") return LoginOrigin::Loopback;
+    if (address == "127.0.0.1" || address == "::ffff:127.0.0.1" || address == "::1")
+      return LoginOrigin::Loopback;
     const bool is_own = !address.empty() && address == socket_end(fd, ::getsockname).address;
     return is_own ? LoginOrigin::OwnAddress : LoginOrigin::Elsewhere;
   };
@@ -363,10 +364,26 @@ void Authenticator::ask_server() {
   BackendKey key = server_key();
   if (const auto known = services_.access.find(services_.access.id(key, result_.secret));
       known && !services_.backends.connector().has_outage())
-    return on_verdict(*known);
+    return use_cached(*known, std::move(key));
   check_ = std::make_unique<AccessCheck>(
       services_, std::move(key), result_.secret,
       [this](const Result<AccessVerdict>& verdict) { on_verdict(verdict); }, fallback_);
+}
+
+// auth_query has just read the role.
+void Authenticator::use_cached(const AccessVerdict& verdict, BackendKey key) {
+  if (!verdict.accepted || queried_ || !PrivilegeCheck::is_possible(services_, key))
+    return on_verdict(verdict);
+  auto checked = [this, verdict](bool is_withdrawn) {
+    privilege_check_.reset();
+    if (!is_withdrawn) return on_verdict(verdict);
+    // A new login gets the server's own error.
+    services_.access.forget(services_.access.id(server_key(), result_.secret));
+    ask_server();
+  };
+  const bool uses_password = verdict.method != auth::AskedMethod::Trust;
+  privilege_check_ = std::make_unique<PrivilegeCheck>(services_, std::move(key), result_.secret,
+                                                      uses_password, checked);
 }
 
 void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {
@@ -449,6 +466,7 @@ void Authenticator::refuse(Error error, std::string_view cause) {
 void Authenticator::abandon() {
   guard_.cancel();
   check_.reset();
+  privilege_check_.reset();
 }
 
 } // namespace weir::child

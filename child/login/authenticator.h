@@ -11,6 +11,7 @@
 #include "child/login/access_check.h"
 #include "child/login/auth_query.h"
 #include "child/login/login_result.h"
+#include "child/login/privilege_check.h"
 #include "common/auth/client_auth.h"
 #include "common/base/log.h"
 
@@ -57,6 +58,7 @@ private:
   void use_forced_secret();
   bool may_use_token() const;
   void ask_server();
+  void use_cached(const AccessVerdict& verdict, BackendKey key);
   void on_verdict(const Result<AccessVerdict>& verdict);
   void on_passwordless_verdict(LoginOrigin pgweir);
   void refuse_unchecked();
@@ -78,6 +80,7 @@ private:
   std::size_t message_limit_ = 0;
   AccessCheck::Fallback fallback_ = AccessCheck::Fallback::None;
   std::unique_ptr<AccessCheck> check_;
+  std::unique_ptr<PrivilegeCheck> privilege_check_;
   LoginResult result_;
   CallbackGuard guard_;
 };

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "child/backend/server_log.h"
+#include "child/login/privilege_check.h"
 #include "child/state/login_defaults.h"
 #include "common/base/catalog_name.h"
-#include "common/base/sql_literal.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 #include "common/wire/encode.h"
@@ -120,14 +120,9 @@ void LoginProbe::close() {
   connection_->terminate([this] { conclude(nullptr); });
 }
 
-// What the server checks after, or as part of, the connection limits. It depends on no setting.
+// What the server checks after, or as part of, the connection limits.
 std::string LoginProbe::privilege_query() const {
-  return fmt::format(
-      "SELECT rolcanlogin AND datallowconn AND pg_catalog.has_database_privilege(r.oid, d.oid, 'CONNECT') "
-      "AND (rolsuper OR (rolconnlimit::pg_catalog.bool AND datconnlimit::pg_catalog.bool)) "
-      "FROM pg_catalog.pg_roles r, pg_catalog.pg_database d "
-      "WHERE rolname OPERATOR(pg_catalog.=) {} AND datname OPERATOR(pg_catalog.=) {}",
-      sql_literal(key_.user), sql_literal(database_of(servers_->catalog())));
+  return child::privilege_query(key_.user, database_of(servers_->catalog()), false);
 }
 
 // The credentials are right, but a connection limit is reached. That is normal when the pool uses
@@ -206,6 +201,14 @@ std::shared_ptr<LoginProbe> LoginProbes::join(const LoginServices& services, con
 bool LoginProbes::has_room(const ServerGroupPtr& servers) const {
   return std::ranges::count_if(
              probes_, [&](const auto& one) { return one.second->runs_on(servers); }) < kMaxPerGroup;
+}
+
+bool LoginProbes::admits_privilege_check(Monotonic now) {
+  constexpr Milliseconds kInterval{50};
+  constexpr int kBurst = 40;
+  if (checks_paid_at_ - now >= kBurst * kInterval) return false;
+  checks_paid_at_ = std::max(checks_paid_at_, now) + kInterval;
+  return true;
 }
 
 void LoginProbes::sweep() {

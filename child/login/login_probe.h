@@ -94,11 +94,14 @@ public:
   std::shared_ptr<LoginProbe> join(const LoginServices& services, const BackendKey& key,
                                    const std::optional<auth::Secret>& secret, int node);
   bool has_room(const ServerGroupPtr& servers) const;
+  // Limits the rate of PrivilegeCheck. A true result counts as one.
+  bool admits_privilege_check(Monotonic now);
   // Once a second.
   void sweep();
 
 private:
   std::map<std::pair<std::uint64_t, int>, std::shared_ptr<LoginProbe>> probes_; // by id and node
+  Monotonic checks_paid_at_{};
 };
 
 } // namespace weir::child

@@ -88,6 +88,22 @@ TEST_F(AuthenticationTest, certificates_peers_and_channel_binding) {
   EXPECT_EQ(login(tls + " password=first channel_binding=require"), kAdmitted);
 }
 
+TEST_F(AuthenticationTest, a_direct_withdrawal_stops_the_next_login) {
+  const std::vector<std::array<std::string, 3>> withdrawals = {
+      {"ALTER ROLE ann NOLOGIN", "ALTER ROLE ann LOGIN", "not permitted to log in"},
+      {"ALTER ROLE ann VALID UNTIL '2000-01-01'", "ALTER ROLE ann VALID UNTIL 'infinity'",
+       kWrongPassword},
+      {"REVOKE CONNECT ON DATABASE app FROM PUBLIC", "GRANT CONNECT ON DATABASE app TO PUBLIC",
+       "permission denied"}};
+  start({{"auth_type", "scram-sha-256"}, {"login_cache_ttl", "1h"}});
+  for (const auto& [withdraw, restore, error] : withdrawals) {
+    Connection(as_ann()).must("SELECT txid_current()");
+    admin.must(withdraw);
+    for (int i = 0; i < 3; ++i) EXPECT_TRUE(mentions(login(as_ann()), error)) << withdraw;
+    admin.must(restore);
+  }
+}
+
 TEST_F(AuthenticationTest, pause_does_not_let_a_withdrawn_login_use_the_pool) {
   const std::vector<std::pair<std::string, std::string>> withdrawals = {
       {"ALTER ROLE ann PASSWORD 'second'", "ALTER ROLE ann PASSWORD 'first'"},
