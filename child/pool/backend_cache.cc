@@ -144,7 +144,9 @@ BackendCache::best_idle(Group& group, const BackendKey& key, const AcquireReques
       continue;
     }
     const bool is_own = (*it)->ran_code_for != 0 && (*it)->ran_code_for == request.session;
-    if (is_own || ((*it)->ran_code_for == 0 && (*it)->image == request.image)) return it;
+    const bool has_state =
+        ((*it)->ran_code_for == 0 || oldest_first) && (*it)->image == request.image;
+    if (is_own || has_state) return it;
     // Of those with a state of their own the one that was not used for longest, a fresh one before
     // them.
     if (best == group.idle.end() || (!is_fresh(**best) && (!oldest_first || is_fresh(**it))))
@@ -341,6 +343,9 @@ void BackendCache::give_back(std::unique_ptr<Backend> backend) {
 
 void BackendCache::reset(std::unique_ptr<Backend> backend) {
   const config::Route& route = *backend->home->route;
+  // Only a new login runs a login event trigger again.
+  if (route.connect_query.empty() && backend->baseline.kind != Baseline::Kind::Login)
+    return discard(std::move(backend), CloseCause::UnknownState);
   std::vector<std::string> list =
       backend->status == 'I' ? route.reset_queries : route.abort_queries;
   backend->needs_reset |=

@@ -179,7 +179,7 @@ struct BackendGroup {
   std::optional<RefusalBackoff> refusal;
   bool refuses() const { return refusal && refusal->blocks_reads(); }
   std::vector<std::string> baseline_names; // the custom parameters that a Baseline asks for
-  std::string scanned_for;                 // the connect_query whose functions those include
+  std::optional<std::string> scanned_for;  // the connect_query whose functions those include
   bool warned_of_baseline = false;
   // The hosts of a direct entry on which connect_query has failed since it last succeeded.
   std::set<std::string> failing_hosts;

@@ -34,6 +34,9 @@ void query_baseline(const BackendServices& services, Backend& backend,
     backend.baseline = {.kind = Baseline::Kind::Unknown};
     if (findings && encoding != backend.parameters.end()) {
       backend.baseline = Baseline::of(*findings, asked, encoding->second);
+      const bool is_empty =
+          backend.home->route->connect_query.empty() && backend.baseline.values.empty();
+      if (is_empty) backend.baseline = {};
       if (is_scanned) backend.home->scanned_for = backend.home->route->connect_query;
       backend.home->warned_of_baseline = false;
       for (const auto& [name, value] : backend.baseline.values) {
@@ -57,9 +60,9 @@ void query_baseline(const BackendServices& services, Backend& backend,
 void record_baseline(const BackendServices& services, Backend& backend, InternalQuery::Done done) {
   const BackendGroup& group = *backend.home;
   std::vector<std::string> names = parser::named_settings(group.route->connect_query);
-  const bool calls_function = group.route->connect_query.find('(') != std::string::npos;
-  if (!calls_function || group.scanned_for == group.route->connect_query ||
-      group.warned_of_baseline)
+  const std::string& sql = group.route->connect_query; // empty if a login trigger is the reason
+  const bool calls_function = sql.empty() || sql.find('(') != std::string::npos;
+  if (!calls_function || group.scanned_for == sql || group.warned_of_baseline)
     return query_baseline(services, backend, names, false, std::move(done));
   auto scanned = [&services, &backend, names,
                   done = std::move(done)](InternalResult& result) mutable {

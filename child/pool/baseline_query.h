@@ -1,4 +1,4 @@
-// Records a pooled connection's Baseline after connect_query.
+// Records a pooled connection's Baseline after connect_query or a login event trigger.
 #pragma once
 
 #include <functional>

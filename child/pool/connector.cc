@@ -106,7 +106,12 @@ void Connector::refuse_other_server(Attempt& attempt) {
 // The query may restrict the connection, as SET ROLE does, so no client may use one without it.
 void Connector::run_connect_query(Attempt& attempt) {
   const std::string& sql = attempt.backend->home->route->connect_query;
-  if (sql.empty() || !attempt.backend->key().replication.empty()) return compare_defaults(attempt);
+  if (!attempt.backend->key().replication.empty()) return compare_defaults(attempt);
+  if (sql.empty()) {
+    const LoginInfo* login = services_.logins.find(attempt.backend->key().target());
+    const bool has_trigger = login != nullptr && login->has_login_trigger;
+    return has_trigger ? read_baseline(attempt) : compare_defaults(attempt);
+  }
   query(attempt, sql, [this, &attempt](const InternalResult& result) {
     if (result.lost) return query_lost(attempt, result, "connect_query");
     if (result.error) return connect_query_failed(attempt, *result.error);

@@ -1,5 +1,5 @@
-// The settings and role that connect_query has given a server connection. RESET would return to the
-// login's values, so pgweir sets these instead. Pure.
+// The settings and role that connect_query or a login event trigger has given a server connection.
+// RESET would return to the login's values, so pgweir sets these instead. Pure.
 //
 // A server does not list custom parameters such as app.tenant, so the baseline knows only those
 // that it has asked for. After a client has set another one, the connection needs a full reset.
@@ -16,7 +16,7 @@ namespace weir::child {
 
 struct Baseline {
   enum class Kind : std::uint8_t {
-    Login, // there is no connect_query
+    Login, // there is no connect_query, and no trigger has set anything
     Recorded,
     Unknown, // the server did not report the settings
   };

@@ -86,11 +86,12 @@ std::optional<LoginFindings> read_defaults(const std::vector<std::optional<std::
   pair.unusual_isolation = row[1] != "read committed" || row[2] != "off" || row[3] != "off";
   pair.repeatable_default = row[1] == "repeatable read";
   pair.read_only_default = row[2] == "on";
+  pair.has_login_trigger = row[6] == "t";
   pair.timeouts.clear();
   for (std::size_t i = kFirstTimeout; i < row.size(); ++i)
     pair.timeouts.push_back(row[i].value_or(""));
   const long version = std::strtol(row[5].value_or("").c_str(), nullptr, 10);
-  return LoginFindings{row[4].value_or(""), static_cast<int>(version / 10000), row[6] == "t"};
+  return LoginFindings{row[4].value_or(""), static_cast<int>(version / 10000)};
 }
 
 } // namespace weir::child

@@ -51,7 +51,6 @@ inline bool defaults_differ(DefaultsId a, DefaultsId b) {
 struct LoginFindings {
   std::string fingerprint;
   int major_version = 0;
-  bool has_login_trigger = false;
 };
 // SettingsOnly reads no catalog table, so it gives no fingerprint and finds no login trigger.
 enum class DefaultsScope : std::uint8_t { All, SettingsOnly };

@@ -41,7 +41,7 @@ struct PairFacts {
   bool repeatable_default = false;      // default_transaction_isolation is REPEATABLE READ
   bool read_only_default = false;       // default_transaction_read_only is on
   TimeoutDefaults timeouts;
-  bool foreign_role_settings = false; // unused, but it has a field number in the encoding
+  bool has_login_trigger = false; // the database has an event trigger on login
   // (login_defaults.h) All that was learnt holds as of so many changes of logins.
   std::uint64_t checked_change = 0;
   std::string fingerprint; // as the primary told it then; empty: it is not known

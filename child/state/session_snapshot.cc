@@ -7,8 +7,8 @@ namespace weir::child {
 // Append new members at the end: see record.h.
 BOOST_DESCRIBE_STRUCT(PairFacts, (),
                       (from_primary, parameters, defaults_known, search_path, serializable_default,
-                       unusual_isolation, foreign_role_settings, checked_change, fingerprint,
-                       timeouts, repeatable_default, read_only_default))
+                       unusual_isolation, has_login_trigger, checked_change, fingerprint, timeouts,
+                       repeatable_default, read_only_default))
 BOOST_DESCRIBE_STRUCT(PreparedUnder, (), (state, catalog, local))
 BOOST_DESCRIBE_STRUCT(SessionState::Entry, (),
                       (parameter, replay, literal, has_literal, is_reset, stamp))

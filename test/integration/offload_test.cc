@@ -363,12 +363,21 @@ TEST_P(OffloadTest, only_the_clients_own_idle_time_counts) {
 TEST_P(OffloadTest, features_of_postgresql_17) {
   if (std::stoi(super_.value("SHOW server_version_num")) < 170000)
     GTEST_SKIP() << "transaction_timeout and login triggers need PostgreSQL 17";
-  super_.must("CREATE FUNCTION hello() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';"
+  super_.must("CREATE FUNCTION hello() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN "
+              "SET work_mem = '7MB'; PERFORM set_config('app.who', 'hello', false); END$$;"
               "CREATE EVENT TRIGGER hello ON login EXECUTE FUNCTION hello()");
   Pgweir weir(cluster_, with());
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
-  EXPECT_TRUE(weir.logged("has a login event trigger"));
+  for (int i = 0; i < 6; ++i) {
+    Connection next(weir.conninfo());
+    for (const char* lead : {"", "/*pgweir: primary*/ "}) {
+      EXPECT_EQ(next.value(std::string(lead) + "SELECT current_setting('work_mem') || ' ' || "
+                                               "current_setting('app.who', true)"),
+                "7MB hello");
+    }
+    next.must(i % 2 == 0 ? "DELETE FROM written WHERE false" : "SET work_mem = '9MB'");
+  }
   client.must("SET transaction_timeout = '1s'");
   client.must("BEGIN");
   Answer last;
