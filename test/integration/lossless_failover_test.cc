@@ -250,7 +250,8 @@ TEST_F(LosslessFailoverTest, a_canceled_wait_is_no_success_on_a_second_proxy) {
   const Pending write(client, kInsert);
   expect_value(0, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'", "1");
   EXPECT_EQ(PQrequestCancel(client.raw()), 1);
-  EXPECT_EQ(write.answer().sqlstate, "40003");
+  EXPECT_FALSE(write.answer().ok());
+  EXPECT_FALSE(client.ok());
 }
 
 TEST_F(LosslessFailoverTest, a_switchover_is_undone_if_the_target_has_no_slot_for_a_standby) {

@@ -131,16 +131,23 @@ TEST_F(SynchronousTest, a_canceled_wait_is_no_success) {
       states += to_answer(result.get()).sqlstate;
     return states;
   };
-  for (const std::string level : {"notice", "error"}) {
-    client.must("SET client_min_messages = " + level);
+  // The server's warning closes the connection. Without it, the cancel may just have been late.
+  for (const auto& [level, state] : {std::pair{"notice", "08006"}, {"error", "08007"}}) {
+    const auto connect = [&, level = level] {
+      client = Connection(weir_->conninfo());
+      client.must(std::string("SET client_min_messages = ") + level);
+    };
+    connect();
     PQsendQuery(client.raw(), kInsert);
-    EXPECT_EQ(cancel(), "40003") << level;
+    EXPECT_EQ(cancel(), state) << level;
+    connect();
     PQsendQueryParams(client.raw(), kInsert, 0, nullptr, nullptr, nullptr, nullptr, 0);
-    EXPECT_EQ(cancel(), "40003") << level;
+    EXPECT_EQ(cancel(), state) << level;
+    connect();
     client.must("BEGIN");
     client.must(kInsert);
     PQsendQuery(client.raw(), "COMMIT");
-    EXPECT_EQ(cancel(), "40003") << level;
+    EXPECT_EQ(cancel(), state) << level;
   }
   const Pending slow(client, "INSERT INTO written(v) SELECT pg_sleep(60)::text");
   expect_value(0, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", "1");
@@ -151,7 +158,7 @@ TEST_F(SynchronousTest, a_canceled_wait_is_no_success) {
   weir_->set("query_timeout", "1");
   weir_->reload();
   Connection limited(weir_->conninfo());
-  EXPECT_EQ(limited.exec_all(kInsert).at(0).sqlstate, "40003");
+  EXPECT_EQ(limited.exec_all(kInsert).at(0).sqlstate, "08007");
   EXPECT_EQ(sql(0, kCount), "6") << "a retry must not find the unconfirmed row";
   EXPECT_EQ(sql(0, kWaiting), "1");
 }

@@ -82,7 +82,7 @@ std::optional<std::string> Session::check(const Message& reply, Faults faults) {
   const Replies replies = replies_to(request);
   if (!matches(replies.at(replies_seen_), outline({reply}))) {
     if (!is_fault(reply, faults)) return replies[replies_seen_];
-    on_fault(reply.field('C'));
+    on_fault();
     return std::nullopt;
   }
   if (request.step == Step::Simple || (request.step == Step::Parse && request.name.empty())) {
@@ -198,7 +198,7 @@ bool Session::is_fault(const Message& reply, Faults faults) const {
   if (sqlstate == "40001" && status_ == 'E' && may_lack_server_ &&
       reply.field('M').find("its server connection is gone") != std::string::npos)
     return true;
-  if (sqlstate == "40001" || sqlstate == "40003" || sqlstate == "57P01") return faults.termination;
+  if (sqlstate == "40001" || sqlstate == "57P01") return faults.termination;
   // A failed transaction may be reported instead of another error, or already for a Describe or
   // Close.
   if (sqlstate == "25P02" && status_ == 'E' &&
@@ -267,17 +267,12 @@ void Session::run(const Statement& statement, const std::string& value) {
   }
 }
 
-void Session::on_fault(const std::string& sqlstate) {
+void Session::on_fault() {
   unnamed_in_doubt_ = true;
   status_in_doubt_ |= begins_or_ends(portal_.statement);
   for (auto request = pending_.begin(); request->step != Step::Sync; ++request) {
     const bool bound = request->step == Step::Bind && statements_.contains(request->name);
     status_in_doubt_ |= begins_or_ends(bound ? statements_.at(request->name) : request->statement);
-  }
-  if (sqlstate == "40003") {
-    status_in_doubt_ = true;
-    abandon();
-    saved_.front().setting = saved_.front().setting_after_commit = login_setting_ + "*";
   }
   on_error();
 }

@@ -116,7 +116,7 @@ private:
   std::size_t find_savepoint(const std::string& name) const; // 0 if there is none
   void complete(const Request& request);
   void run(const Statement& statement, const std::string& value);
-  void on_fault(const std::string& sqlstate);
+  void on_fault();
   void on_error();
   void end_transaction(bool commit);
 

@@ -195,7 +195,7 @@ Error RecoveryPart::on_timeout(Error error) {
     abort_work();
     return error;
   }
-  error.sqlstate = sqlstate::kStatementCompletionUnknown;
+  error.sqlstate = sqlstate::kTransactionResolutionUnknown;
   // The second sentence of time_error()'s detail would say the opposite.
   if (const std::size_t end = error.detail.rfind("\". "); end != std::string::npos)
     error.detail.resize(end + 2);

@@ -416,7 +416,7 @@ void ReplyRelay::report_canceled_commit(Backend& backend, Run& run) {
   if (core_.exchange.failed()) return;
   run.flush();
   core_.output.error(make_error(
-      sqlstate::kStatementCompletionUnknown,
+      sqlstate::kTransactionResolutionUnknown,
       "the request was canceled while it may have been waiting for a synchronous standby",
       "It has completed on the primary, but a failover may lose it."));
 }
