@@ -12,15 +12,21 @@ public:
     has_converted &= (statement.set & ~so_far_.set) == 0;
     so_far_.add(statement);
   }
-  // Call for each batch. `may_read_more`: some of its names are still being looked up.
-  void on_batch(bool may_read_more) { may_read_more_ = may_read_more; }
+  // What a batch may read beyond so_far().
+  enum class Reach : std::uint8_t {
+    Nothing,       // and the session releases its connection afterwards
+    LaterRequests, // may use the same connection; or it runs code that can change
+    Lookup,        // some of its names are still being looked up
+  };
+  void on_batch(Reach reach) { reach_ = reach; }
   const parser::CustomSettings& so_far() const { return so_far_; }
 
   // What the session's connections must never have had. A read stays in effect, because a
   // transaction cannot change its connection when a later statement repeats that read.
   // `isolates`: isolate_custom_settings.
   parser::SettingBits unset(bool isolates) const {
-    const bool may_read_any = isolates || (may_read_more_ && so_far_.set == 0);
+    const bool may_read_any =
+        (isolates && reach_ != Reach::Nothing) || (reach_ == Reach::Lookup && so_far_.set == 0);
     return may_read_any ? ~so_far_.set : read_but_unset();
   }
   parser::SettingBits read_but_unset() const { return so_far_.read & ~so_far_.set; }
@@ -30,7 +36,7 @@ public:
 
 private:
   parser::CustomSettings so_far_;
-  bool may_read_more_ = false;
+  Reach reach_ = Reach::LaterRequests;
 };
 
 } // namespace weir::child

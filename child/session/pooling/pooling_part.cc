@@ -131,6 +131,9 @@ Step PoolingPart::reuse(Backend& backend) {
     return Step::Restart;
   }
   if (core_.connections.has_foreign_setting(backend)) [[unlikely]] {
+    // It was chosen for an earlier batch of a pipeline, which needed no other.
+    if (!core_.exchange.idle() && !core_.exchange.replies().unsynced())
+      return core_.await_replies();
     if (is_replaceable(backend)) {
       close(backend, CloseCause::CustomSetting);
       return Step::Restart;

@@ -44,7 +44,11 @@ bool PlainReader::route(Batch& batch) {
     causal_.plan_early_read(core_.attempt, batch);
   core_.attempt.set_behind(causal_.behind(wanted), wanted);
   core_.connections.custom_settings().add(text.resolved.code.custom());
-  core_.connections.custom_settings().on_batch(false);
+  using enum CustomSettingUse::Reach;
+  const bool stands_alone = client_.shares_connections() && core_.transaction.idle();
+  const bool runs_code = text.effects.code_use != lb::CodeUse::None;
+  core_.connections.custom_settings().on_batch(stands_alone && !runs_code ? Nothing
+                                                                          : LaterRequests);
   read_.emplace(batch, text);
   mode_ = Mode::Routed;
   return true;

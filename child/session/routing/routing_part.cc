@@ -7,7 +7,9 @@ namespace weir::child {
 Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
   core_.attempt.set_read_key(LoadMeter::read_key(client_, batch));
   Router::TieVerdict verdict = router.plan(batch, plan);
-  note_custom_settings(plan, core_.connections.custom_settings());
+  const bool stands_alone =
+      client_.shares_connections() && core_.transaction.idle() && batch.complete();
+  note_custom_settings(plan, stands_alone, core_.connections.custom_settings());
   if (auto error = split.conflict(batch, plan)) return end_in_conflict(std::move(*error));
   const bool has_verdict = verdict.catch_up.waits() || core_.transaction.ties().any();
   if (Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next) return step;

@@ -27,6 +27,14 @@ bool may_change_path(const Resolution& text, bool in_transaction) {
   });
 }
 
+bool reads_only_named_settings(const Resolution& text) {
+  const auto only_reads = [](const parser::Statement& one) {
+    return is_one_of(one.kind, parser::StatementKind::Select, parser::StatementKind::Show);
+  };
+  return text.effects.code_use == lb::CodeUse::None && text.effects.none() &&
+         std::ranges::all_of(text.facts->facts.statements, only_reads);
+}
+
 } // namespace
 
 bool may_change_search_path(const SessionCore& core, const RoutePlan& plan) {
@@ -49,7 +57,8 @@ bool may_hide_relation(const SessionCore& core, const RoutePlan& plan) {
   });
 }
 
-void note_custom_settings(const RoutePlan& plan, CustomSettingUse& use) {
+void note_custom_settings(const RoutePlan& plan, bool stands_alone, CustomSettingUse& use) {
+  using enum CustomSettingUse::Reach;
   for (const RoutePlan::Entry& entry : plan.entries) {
     use.add(entry.text->resolved.code.custom());
     if (entry.executed != nullptr) use.add(entry.executed->resolved.code.custom());
@@ -57,8 +66,12 @@ void note_custom_settings(const RoutePlan& plan, CustomSettingUse& use) {
   const auto may_read = [](const lb::Missing& one) {
     return one.kind == shmem::FactKind::Relation || is_new_function(one);
   };
-  use.on_batch(plan.any(
-      [&](auto& one) { return std::ranges::any_of(one.text->resolved.missing, may_read); }));
+  if (plan.any(
+          [&](auto& one) { return std::ranges::any_of(one.text->resolved.missing, may_read); }))
+    return use.on_batch(Lookup);
+  const bool is_known =
+      !plan.entries.empty() && !plan.any_text(std::not_fn(reads_only_named_settings));
+  use.on_batch(stands_alone && is_known ? Nothing : LaterRequests);
 }
 
 } // namespace weir::child

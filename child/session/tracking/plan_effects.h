@@ -13,6 +13,7 @@ bool may_change_search_path(const SessionCore& core, const RoutePlan& plan);
 // The batch may create a temporary relation with the name of a permanent one.
 bool may_hide_relation(const SessionCore& core, const RoutePlan& plan);
 // Call before a connection is acquired for the batch.
-void note_custom_settings(const RoutePlan& plan, CustomSettingUse& use);
+// `stands_alone`: the batch is a whole transaction, and the session has no connection to keep.
+void note_custom_settings(const RoutePlan& plan, bool stands_alone, CustomSettingUse& use);
 
 } // namespace weir::child
