@@ -42,7 +42,7 @@ protected:
           "'" + Cluster::shared().socket_folder() + "'";
     weir_.emplace(Cluster::shared(), settings, Pgweir::Unstarted{}).launch();
     EXPECT_TRUE(weir_->wait_ready());
-    other_.emplace(weir_->conninfo());
+    other_.emplace(weir_->socket_conninfo());
     expect_other_is_served();
     child_ = weir_->processes_named("child").at(0);
     if (!program_is_sanitized()) {

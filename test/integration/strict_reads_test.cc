@@ -61,7 +61,7 @@ TEST_F(StrictReadsTest, standbys_serve_reads_after_a_wait) {
     client.exec("COMMIT");
   }
   const std::vector<int> nodes = weir.nodes_of("waited");
-  EXPECT_EQ(nodes.size(), 10U);
+  EXPECT_GE(nodes.size(), 10U) << "an early read that fails its test runs again";
   EXPECT_EQ(std::ranges::count(nodes, 0), 0);
   const std::string count = "pgweir_causal_read_wait_seconds_count{database=\"app\"} ";
   expect_soon("the metric", [&] {

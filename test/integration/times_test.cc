@@ -513,6 +513,7 @@ TEST_F(UnreachableTest, a_check_that_is_not_answered) {
   std::string frozen;
   EXPECT_TRUE(expect_soon("both share one", [&] {
     frozen = client.value(kOnPrimary);
+    other = Connection(weir.conninfo()); // a session prefers the connection that ran its code
     return other.value(kOnPrimary) == frozen;
   }));
   ::kill(std::stoi(frozen), SIGSTOP);

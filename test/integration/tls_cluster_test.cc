@@ -86,6 +86,7 @@ struct ServerTlsTest : testing::Test {
                     {"server_tls_ca_file", files.quoted("ca.crt")},
                     {"server_tls_cert_file", files.quoted("pgweir.crt")},
                     {"server_tls_key_file", files.quoted("pgweir.key")},
+                    {"auth_type", "trust"}, // the servers' trust in a certificate admits no client
                     {"pool_mode", "transaction"},
                     {"auto_promote", "on"},
                     {"recovery_user", "postgres"},
