@@ -335,7 +335,7 @@ TEST_F(ServerTlsTest, fails_over_after_a_failed_reload) {
   sql(0,
       "CREATE TABLE tls_rows (id text); GRANT ALL ON tls_rows TO app; ALTER ROLE weir_scram SUPERUSER");
   cluster.wait_replayed();
-  files.write("passwords", "weir_scram:scram secret\n");
+  files.write("passwords", "weir_scram:scram secret\napp:unused\n");
   start({{"pool_passwd", files.quoted("passwords")},
          {"recovery_user", "weir_scram"},
          {"sr_check_user", "weir_scram"}});

@@ -300,8 +300,8 @@ TEST_F(WatchdogTest, who_is_left_alone_takes_no_writes) {
   signal_others(SIGSTOP);
   expect_soon("it notices",
               [&] { return weirs_[0]->log().find("has no contact", before) != std::string::npos; });
-  EXPECT_EQ(open.exec("COMMIT").sqlstate, "25006");
-  EXPECT_EQ(open.exec("SELECT 1").value(), "1");
+  EXPECT_FALSE(open.exec("COMMIT").ok());
+  EXPECT_FALSE(open.ok());
   EXPECT_EQ(
       Connection(cluster_.conninfo(0)).value("SELECT count(*) FROM written WHERE v = 'alone'"),
       "0");
