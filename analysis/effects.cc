@@ -167,9 +167,9 @@ bool writes(const Statement& statement, StatementKind kind) {
   }
 }
 
-// Casts between built-in types, and functions that are called as x.f, are found through a table.
+// Functions that are called as x.f are found through a table.
 bool may_call_unnamed_code(const Statement& statement) {
-  return statement.relations.empty() && !(statement.types.empty() && statement.fields.empty());
+  return statement.relations.empty() && !statement.fields.empty();
 }
 
 CodeUse code_use(const parser::StatementFacts& facts, const Resolved& resolved) {
@@ -178,7 +178,8 @@ CodeUse code_use(const parser::StatementFacts& facts, const Resolved& resolved) 
     return writes(statement, statement.kind) || may_call_unnamed_code(statement);
   };
   if (std::ranges::any_of(facts.statements, is_unverifiable)) return CodeUse::Unverifiable;
-  return resolved.reads_beyond || resolved.user_functions ? CodeUse::Verifiable : CodeUse::None;
+  return resolved.reaches_user_code || resolved.user_functions ? CodeUse::Verifiable
+                                                               : CodeUse::None;
 }
 
 } // namespace

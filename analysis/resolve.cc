@@ -206,6 +206,7 @@ private:
     const bool plain =
         judgement.verdict == Verdict::Plain || judgement.reason == Reason::SystemCatalog;
     const bool runs_code = judgement.effect != Verification::Harmless;
+    out_.reaches_user_code |= judgement.beyond && (runs_code || judgement.user_defined);
     const bool writes = runs_code || (judgement.beyond && (use == NameUse::Written || !plain));
     if (writes && !(function && listed && relations_.is_object(told))) out_.writes_beyond = true;
   }

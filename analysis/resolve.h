@@ -93,6 +93,8 @@ struct Resolved {
 
   // It may read relations that it does not name: through a view, a function, a parent's children.
   bool reads_beyond = false;
+  // The same, leaving out the system catalogs and the built-in functions that read them.
+  bool reaches_user_code = false;
   // It may write relations that it does not name, if it is not a plain read: through a function, a
   // trigger, a rule, a cascading foreign key, a parent's children; or that is not known yet.
   bool writes_beyond = false;
