@@ -142,7 +142,11 @@ std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RouteP
   const bool needs_other_level = split_.anchor() == Anchor::Refused && applies(batch, target);
   if (needs_other_level) return lb::Reason::BeginReadWrite;
   const bool lock_has_failed = core_.attempt.overriding_reason() == lb::Reason::TableLocks;
-  if (lock_has_failed || (holds_locks(batch, target) && !can_lock(core_, batch, plan)))
+  // Otherwise the batch waits for its anchor like any other, and may go on without one.
+  const bool has_primary = core_.transaction.on_primary() || core_.anchor() != nullptr ||
+                           is_admitted(core_, client_.nodes().primary);
+  if (lock_has_failed ||
+      (has_primary && holds_locks(batch, target) && !can_lock(core_, batch, plan)))
     return lb::Reason::TableLocks;
   return std::nullopt;
 }
