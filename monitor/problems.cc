@@ -49,7 +49,7 @@ void add_no_primary(const Snapshot& now, Problems& out) {
         "Automatic failover is {}. Start the primary, or {}.", now.failover_mode,
         now.failover_mode == "paused" ? "end the pause" : "choose a standby with PROMOTE NODE");
   if (now.reads_await_primary && std::ranges::any_of(now.nodes, &NodeState::up))
-    detail += ". Reads wait too, unless causal_reads_outage_timeout lets a standby serve them";
+    next_step += " Reads wait too, unless causal_reads_outage_timeout lets a standby serve them.";
   add<NoPrimary>(out, detail, next_step);
 }
 
