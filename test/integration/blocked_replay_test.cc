@@ -89,7 +89,8 @@ TEST_F(BlockedReplayTest, an_idle_read_only_transaction_keeps_its_locks) {
   ASSERT_EQ(weir_->node_of(client, kRead), 1);
   sql(0, "BEGIN; LOCK plain; TRUNCATE plain CASCADE; COMMIT; SELECT 1");
   expect_reason(1, "its replay waits for server process");
-  EXPECT_EQ(client.value(kRead), "row 1");
+  // The standby cannot show that commit while the transaction is open.
+  EXPECT_EQ(client.value("SELECT count(*) FROM plain"), "0");
 }
 
 TEST_F(BlockedReplayTest, waiting_and_new_reads_leave_the_standby_until_it_replays) {

@@ -39,8 +39,10 @@ TEST(ExistingFilesTest, a_pgbouncer_ini_reloads_rules_that_pgbouncer_skips) {
 }
 
 TEST(ExistingFilesTest, a_renamed_pgpool_conf_keeps_its_routing_and_lists_its_differences) {
-  Pgweir weir(Cluster::shared(),
-              {{"dialect", "pgpool"}, {"log_statement", "'ddl'"}, {"auto_promote", ""}});
+  Pgweir weir(Cluster::shared(), {{"dialect", "pgpool"},
+                                  {"log_statement", "'ddl'"},
+                                  {"auto_promote", ""},
+                                  {"backend_weight1", "1"}});
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, "SELECT 1"));
   EXPECT_EQ(weir.node_of(client, "/* current */ SELECT 1"), 0);

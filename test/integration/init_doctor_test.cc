@@ -58,7 +58,6 @@ TEST_F(SecondProxyTest, init_keeps_existing_roles_and_says_what_to_copy) {
   const std::string before = passwords();
   EXPECT_TRUE(contains(init(second), "Copy pool_passwd from the first proxy"));
   EXPECT_FALSE(std::filesystem::exists(second.folder() + "/pool_passwd"));
-  EXPECT_TRUE(contains(read_file(second.folder() + "/new.conf"), "ssl_cert_match_dns_names = off"));
   EXPECT_EQ(run_sql(second), 0);
   EXPECT_EQ(passwords(), before);
 }

@@ -138,8 +138,10 @@ TEST_F(ManagedSetupTest, without_wal_positions_reads_are_split_until_a_client_wr
   expect_parts(install(weir, as_boss),
                {"does not report WAL positions", "refuses hashed passwords"});
   EXPECT_FALSE(contains(read_file(weir.folder() + "/roles.sql"), "SCRAM-SHA-256$"));
-  expect_parts(doctor(weir).out,
-               {"WAL positions are unavailable: not supported here", "a client that has written"});
+  expect_parts(doctor(weir).out, {"WAL positions are unavailable: not supported here",
+                                  "all reads of tables stay on the primary"});
+  std::ofstream(weir.config_file(), std::ios::app) << "causal_reads = session\n";
+  expect_parts(doctor(weir).out, {"a client that has written"});
   start(weir);
   expect_causal_splitting(weir, false);
 }
@@ -165,8 +167,10 @@ TEST_F(ManagedSetupTest, a_readable_pg_authid_needs_no_superuser) {
 TEST_F(ManagedSetupTest, doctor_names_each_cause_and_its_fix_works) {
   weir.set("sr_check_user", "boss");
   weir.set("sr_check_password", "'boss secret'");
+  weir.set("server_tls_sslmode", "disable");
   expect_parts(doctor(weir).out,
                {"fix: the server accepts only TLS: set server_tls_sslmode = verify-full"});
+  weir.set("server_tls_sslmode", "");
 
   service.files.write("other.crt", CertificateAuthority("other CA").certificate());
   weir.set("server_tls_ca_file", service.files.quoted("other.crt"));

@@ -336,9 +336,10 @@ TEST_F(NodesTest, a_moved_primary_keeps_the_sessions_that_can_be_set_up_again) {
 TEST_F(NodesTest, reads_go_on_while_the_primary_has_an_address_where_nobody_answers) {
   const Cluster& cluster = Cluster::shared();
   for (const char* mode : {"'session'", "'transaction'"}) {
-    Pgweir weir(
-        cluster,
-        with({{"pool_mode", mode}, {"auto_promote", "off"}, {"log_per_node_statement", "off"}}));
+    Pgweir weir(cluster, with({{"pool_mode", mode},
+                               {"auto_promote", "off"},
+                               {"log_per_node_statement", "off"},
+                               {"causal_reads", "session"}})); // a strict read needs the primary
     Load load;
     load.statement = kRead;
     load.add(weir.conninfo(), 8);

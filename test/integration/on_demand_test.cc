@@ -70,7 +70,7 @@ TEST_F(OnDemandTest, auth_query_is_not_tested_while_idle) {
   Connection own(cluster_.conninfo(0, "postgres", "postgres"));
   const auto runs_lookup = [&] {
     return own.value("SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() "
-                     "AND usename = 'postgres' AND query ~ 'pg_authid|pg_shadow'") != "0";
+                     "AND usename = 'postgres' AND application_name = 'pgweir service'") != "0";
   };
   expect_soon("the test at the start", runs_lookup);
   expect_soon("its connection closes", [&] { return !runs_lookup(); });

@@ -234,6 +234,8 @@ TEST(PauseTimeoutTest, a_login_in_progress_does_not_lead_its_client_to_the_old_s
   Connection holder(weir.conninfo());
   Connection waiter(weir.conninfo());
   Connection script(weir.conninfo("postgres", "pgbouncer"));
+  weir.must("RECONNECT"); // the logins have opened connections
+  weir.must("WAIT_CLOSE");
   holder.must("BEGIN; SELECT 1");
   cluster.freeze(0);
   const Pending port(waiter, "SHOW port");

@@ -197,7 +197,8 @@ TEST_F(PoolingTest, a_read_whose_standby_is_full_uses_the_primary) {
 
 TEST_F(PoolingTest, nothing_of_a_session_reaches_the_next) {
   // By default, the custom parameter would keep the next session off this connection.
-  Pgweir weir(cluster_, with_pgpool_defaults({{"num_init_children", "1"}, {"isolate_custom_settings", "off"}}));
+  Pgweir weir(cluster_, with_pgpool_defaults(
+                            {{"num_init_children", "1"}, {"isolate_custom_settings", "off"}}));
   std::string pid;
   {
     auto client = connect(weir);

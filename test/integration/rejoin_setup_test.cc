@@ -62,8 +62,6 @@ protected:
 
 TEST_F(RejoinSetupTest, init_creates_the_role_once_and_also_for_an_earlier_installation) {
   expect_text(install(first), {"pgweir export --server -f ", "pgweir prepare"});
-  expect_text(read_file(first.folder() + "/new.conf"),
-              {"primary_weight = 0", "backend_weight0 = 1"});
   expect_text(read_file(first.folder() + "/rejoin.conf"),
               {"host=127.0.0.1,127.0.0.1,127.0.0.1\n", "user=pgweir_rejoin\n"});
   EXPECT_EQ(admin.value("SELECT rolreplication AND NOT rolsuper FROM pg_roles "

@@ -16,10 +16,7 @@ namespace {
 using ReplicasTest = NodeFixture;
 
 TEST_F(ReplicasTest, instances_that_share_a_port_see_each_others_writes) {
-  Settings settings{{"so_reuseport", "on"},
-                    {"causal_reads", "global"},
-                    {"pool_mode", "transaction"},
-                    {"admin_users", "'app'"}};
+  Settings settings{{"so_reuseport", "on"}, {"pool_mode", "transaction"}, {"admin_users", "'app'"}};
   start(settings);
   Connection kept(weir_->conninfo());
   ASSERT_TRUE(weir_->reaches_standby(kept, kCount));

@@ -215,6 +215,9 @@ TEST_P(LentLimitsTest, a_connection_that_is_being_opened_comes_too_late) {
   Connection server(cluster_.conninfo(0, "postgres", "postgres"));
   const std::string mark = "of " + std::to_string(weir.port());
   for (const Way& way : kWays) {
+    set(admin, way, 0);
+    EXPECT_TRUE(expect_soon("none is left", [&] { return leased(admin) == 0; })) << way.object;
+    set(admin, way, -1);
     // so that the second needs one of its own
     send(first, ("SELECT pg_sleep(1) /* " + mark + " */").c_str());
     ASSERT_TRUE(expect_soon("it runs", [&] {
@@ -230,9 +233,6 @@ TEST_P(LentLimitsTest, a_connection_that_is_being_opened_comes_too_late) {
     EXPECT_TRUE(expect_soon("both are closed", [&] { return leased(admin) == 0; })) << way.object;
     set(admin, way, -1);
     EXPECT_EQ(collect(second).value(), "1") << way.object;
-    set(admin, way, 0);
-    EXPECT_TRUE(expect_soon("none is left", [&] { return leased(admin) == 0; })) << way.object;
-    set(admin, way, -1);
   }
 }
 

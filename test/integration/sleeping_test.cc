@@ -219,7 +219,9 @@ TEST_F(SleepingTest, a_login_behind_a_connection_handed_over) {
 
 // Under load, in all protocol forms, with clients that each check what is theirs.
 TEST_F(SleepingTest, clients_that_move_under_load_get_what_is_theirs) {
-  const auto weir = started(cluster_, "transaction", 3, {{"default_pool_size", "2"}});
+  // With TLS to the servers, one child would take all clients of so small a pool from the start.
+  const auto weir = started(cluster_, "transaction", 3,
+                            {{"default_pool_size", "2"}, {"server_tls_sslmode", "disable"}});
   std::atomic<bool> stop{false};
   std::atomic<bool> gently{true}; // children that have little to do leave their clients to one
   std::atomic<int> wrong{0};

@@ -44,7 +44,9 @@ TEST_F(StaleStandbyTest, a_standby_that_stops_receiving_loses_its_reads_without_
   configure(1, "primary_slot_name", "");
   expect_reads_on(1);
 
-  // Nothing streams while the primary is down, and reads go on even after a restart.
+  // Nothing streams while the primary is down, and reads that may be stale go on after a restart.
+  weir_->set("causal_reads_outage_timeout", "0");
+  weir_->reload();
   cluster_.wait_replayed();
   cluster_.kill_hard(0);
   cluster_.stop(2);
