@@ -465,6 +465,37 @@ TEST_F(SplitTransactionTest, a_switchover_waits_for_a_transaction_that_has_read)
   EXPECT_EQ(sql(1, kRead), "6");
 }
 
+TEST_F(SplitTransactionTest, a_transaction_that_has_only_set_a_parameter_survives_a_switchover) {
+  start_pool({{"backend_weight2", "0"}});
+  Connection holder = connect();
+  Connection before = connect();
+  Connection during = connect();
+  Connection admin(weir_->conninfo("app", "pgweir"));
+  const char* const set = "SELECT set_config('app.tenant', '7', true)";
+  for (const char* sql : {"BEGIN", set, kRead, kWrite, "COMMIT"}) before.must(sql); // the first use
+  expect_soon("it needs no primary", [&] {
+    before.must("ROLLBACK");
+    before.must("BEGIN");
+    return weir_->node_of(before, set) == 1 &&
+           sql(0, "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'") ==
+               "0";
+  });
+  ASSERT_EQ(begin_and_read(holder), 1);
+  const Pending switchover(admin, "SWITCHOVER TO 1 TIMEOUT 60");
+  expect_logged("writes are waiting for node 0 to become idle");
+  during.must("BEGIN");
+  const Pending setting(during, set);
+  holder.must("COMMIT");
+  EXPECT_TRUE(switchover.answer().ok());
+  EXPECT_TRUE(setting.answer().ok());
+  for (Connection* client : {&before, &during}) {
+    client->must(kRead);
+    client->must(kWrite);
+    EXPECT_EQ(client->value("SHOW app.tenant"), "7");
+    EXPECT_EQ(client->exec("COMMIT").tag, "COMMIT");
+  }
+}
+
 TEST_F(SplitTransactionTest, a_primary_that_is_slow_at_logins_still_opens_transactions) {
   start_pool({{"health_check_timeout", "3"}, {"connect_timeout", "1000"}});
   Connection client = connect();

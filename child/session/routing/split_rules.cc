@@ -105,8 +105,10 @@ bool SplitRules::needs_anchor(const Batch& batch) const {
   if (core_.transaction.on_primary())
     return core_.attempt.target().aside && split_.anchor() != Anchor::Complete;
   // The anchor can wait for the first read, and then takes its locks in the same request.
-  const auto may_read = [](const parser::Statement& one) {
-    return !is_commit_or_rollback(one) && !only_calls_set_config(one);
+  const auto may_read = [this](const parser::Statement& one) {
+    // Before its lookup, set_config() counts as a read.
+    const bool only_sets = only_calls_set_config(one) && !core_.attempt.reads_tables();
+    return !is_commit_or_rollback(one) && !only_sets;
   };
   const bool reads_nothing = batch.any(&BatchItem::executes) && !batch.any_executed(may_read);
   return !reads_nothing && core_.anchor() == nullptr && expects_primary();
