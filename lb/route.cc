@@ -258,7 +258,8 @@ private:
     if (resolved == nullptr) return Reason::CatalogPending;
     if (resolved->verdict != Verdict::Plain && !sets_locals) return resolved->reason;
     if (session_.may_have_temp && resolved->late_names) return Reason::TempObjects;
-    if (block_ != Block::None && !may_tie() && (statement.now_like || resolved->tells_time))
+    const bool may_tie_time = may_tie() && !session_.looks_up_late;
+    if (block_ != Block::None && !may_tie_time && (statement.now_like || resolved->tells_time))
       return Reason::NowInBlock;
     if (state_changed_) return Reason::StateThenRead;
     return std::nullopt;

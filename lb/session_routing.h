@@ -26,6 +26,9 @@ struct SessionRouting {
   parser::TransactionModes default_modes;
   // A READ ONLY transaction may open cursors and use now() on a standby.
   bool allows_ties = false;
+  // Names are looked up only between transactions. Then now() needs the primary after all, because
+  // a later statement with a new name could use neither node.
+  bool looks_up_late = false;
   bool repeatable_reads = false; // load_balance_repeatable_read applies
   // Of the open block, if it has failed: with which one that is chained to it begins.
   parser::TransactionModes chained_modes;

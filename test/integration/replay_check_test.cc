@@ -89,6 +89,20 @@ TEST_P(ReplayCheckTest, a_transaction_that_has_used_the_time_waits_on_its_server
   EXPECT_EQ(reader.exec(read).rows, std::vector<Row>{(Row{time, "2"})});
 }
 
+TEST_P(ReplayCheckTest, a_transaction_keeps_its_time_through_lag_and_new_tables) {
+  start(GetParam() ? Settings{} : Settings{{"sr_check_user", "''"}, {"health_check_user", "''"}});
+  const std::string read = "SELECT now(), count(*) FROM written WHERE v = 'counted'";
+  sql(0, "CREATE TABLE unseen AS SELECT 1; GRANT SELECT ON unseen TO app");
+  Connection reader(weir_->conninfo());
+  ASSERT_TRUE(weir_->reaches_standby(reader, read));
+  reader.must("BEGIN READ ONLY");
+  const std::string time = reader.value(read);
+  EXPECT_EQ(reader.value("SELECT now() FROM unseen"), time);
+  for (const int node : {1, 2}) delay_replay(cluster_, node, "1500ms");
+  sql(0, kWrite);
+  EXPECT_EQ(reader.exec(read).rows, std::vector<Row>{(Row{time, "1"})});
+}
+
 TEST_P(ReplayCheckTest, a_delay_threshold_applies_to_each_server) {
   start_with({{"causal_reads", "off"}, {"delay_threshold", "100kB"}, {"sr_check_period", "1"}});
   expect_reads_on(1);

@@ -91,6 +91,7 @@ lb::SessionRouting Router::session_facts(bool reads_aside) const {
   effects_.describe(session);
   session.open_cursor &= !core_.transaction.on_standby(); // it is the transaction's own
   session.allows_ties = client_.servers->replicates();
+  session.looks_up_late = client_.services.cluster.lacks_check_login();
   // pg_dump, which sets this parameter, also reads unlogged tables and sequences.
   session.repeatable_reads =
       client_.config().load_balance_repeatable_read && !core_.state.has_set("synchronize_seqscans");

@@ -1,6 +1,7 @@
 #include "child/session/routing/routing_part.h"
 
 #include "child/session/tracking/plan_effects.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::child {
 
@@ -31,9 +32,12 @@ Step RoutingPart::end_in_conflict(Error error) {
 
 Step RoutingPart::follow_ties(Router::TieVerdict& verdict) {
   constexpr Milliseconds kLeastPatience{1000};
+  constexpr Milliseconds kPatienceWithLag{10'000}; // the statement has no other node
   if (verdict.unties && core_.exchange.idle()) core_.transaction.ties().clear();
-  const Milliseconds patience =
-      std::max(kLeastPatience, Milliseconds(client_.config().causal_reads_timeout));
+  const bool fails_by_lag =
+      verdict.error && verdict.error->sqlstate == sqlstate::kSerializationFailure;
+  const Milliseconds patience = std::max(fails_by_lag ? kPatienceWithLag : kLeastPatience,
+                                         Milliseconds(client_.config().causal_reads_timeout));
   const bool waits = verdict.catch_up.waits() ||
                      (verdict.waits && core_.attempt.node() < 0 && !core_.has_waited(patience));
   const bool interrupts = waits || verdict.error || core_.attempt.target().aside;
