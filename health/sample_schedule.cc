@@ -33,10 +33,6 @@ std::int64_t primary_due(const SampleDemand& demand, std::int64_t sent_at, std::
 
 std::int64_t standby_due(const SampleDemand& demand, const StandbyProgress& standby,
                          std::int64_t sampled_at) {
-  // An early read passes only if nothing was committed since the standby's last query. So one more
-  // query follows a barrier's, for the read that comes after a repeated one.
-  const bool served_barrier = demand.barrier > standby.sent_at - standby.round_trip / 2;
-  if (standby.round_trip != 0 && served_barrier) return standby.sent_at + standby.round_trip;
   const bool lacks_write =
       standby.write_horizon <= demand.write && standby.write_horizon < sampled_at;
   if (standby.lacks_since == 0 && !lacks_write) return standby.sent_at + kIdleSamplePeriod;

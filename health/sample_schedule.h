@@ -29,7 +29,6 @@ struct StandbyProgress {
   std::int64_t write_horizon = 0;
   std::int64_t lacks_since = 0; // a flushed position; 0 if it lacks none
   std::int64_t delay = 0;       // see ReplayDelay
-  std::int64_t round_trip = 0;  // 0 unless the standby is distant
 };
 
 // `sampled_at`: of the primary's latest sample.

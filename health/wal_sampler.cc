@@ -168,9 +168,7 @@ std::int64_t WalSampler::due(int id, const SampleDemand& demand) const {
   }
   if (silence_.outage_since() != 0 || horizons_.primary_is_read_only())
     return standby_due_in_outage(demand, node.sent_at);
-  StandbyProgress progress = horizons_.progress(id, node.sent_at);
-  if (node.flight.is_distant()) progress.round_trip = node.flight.round_trip();
-  return standby_due(demand, progress, horizons_.sampled_at_us());
+  return standby_due(demand, horizons_.progress(id, node.sent_at), horizons_.sampled_at_us());
 }
 
 void WalSampler::sample() {

@@ -35,10 +35,32 @@ public:
   // Connections are scarce, and an early read keeps one until its sample arrives.
   void on_crowded() { credit_ = std::min(credit_, -2 * kPass); }
 
+  // Call for each early read that could query its standby's position in the same request. The
+  // position that pgweir knows is a round trip old, so with distant servers it often lacks a
+  // commit.
+  bool wants_position(std::int64_t round_trip) {
+    constexpr std::int64_t kDistant = 1'000;
+    if (queries_left_ < 0) ++queries_left_;
+    if (queries_left_ <= 0 || round_trip < kDistant) return false;
+    --queries_left_;
+    return true;
+  }
+  // The known position has failed a test, whether or not a queried one has passed it.
+  void on_position_outdated() {
+    constexpr int kQueries = 256;
+    if (queries_left_ >= 0) queries_left_ = kQueries;
+  }
+  // That costs a connection.
+  void on_query_failed() {
+    constexpr int kReadsWithout = 100'000;
+    queries_left_ = -kReadsWithout;
+  }
+
 private:
   static constexpr int kPass = 16;
   static constexpr int kMost = 16 * kPass;
   int credit_ = kMost;
+  int queries_left_ = 0; // negative during a pause
 };
 
 } // namespace weir::lb

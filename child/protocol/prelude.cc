@@ -12,6 +12,7 @@ namespace {
 // ParseComplete, BindComplete, DataRow, CommandComplete, and what a server may say at any time.
 constexpr std::string_view kSkipped = "12DCNA";
 constexpr std::size_t kLongestLookedAt = 64U << 10U;
+constexpr std::size_t kLongestRowKept = 128;
 
 // The server's own error follows all earlier replies, so it proves that the batch has not run. A
 // pooler's connection exception does not: the server may have ended before it flushed them.
@@ -39,6 +40,12 @@ PreludeAnswers::Step PreludeAnswers::read(Bytes bytes, ReportedParameters& param
     if (header.status == wire::FrameStatus::NeedMore) break;
     if (header.status != wire::FrameStatus::Ok) return {Outcome::Invalid, at};
     if (header.tag == 'E') return {outcome_of_error(rest, header.total()), at};
+    if (header.tag == 'D' && !has_seen_row_) {
+      const bool is_kept = header.total() <= kLongestRowKept;
+      if (is_kept && header.total() > rest.size()) break;
+      if (is_kept) first_row_ = as_text(rest.subspan(5, header.total() - 5));
+      has_seen_row_ = true;
+    }
     if (kSkipped.find(header.tag) != std::string_view::npos) {
       missing_ = header.total();
       continue;

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "child/protocol/reported_parameters.h"
 #include "common/base/bytes.h"
@@ -32,10 +33,14 @@ public:
 
   // What the server reports on the way is noted in PARAMETERS.
   Step read(Bytes bytes, ReportedParameters& parameters);
+  // The body of the first DataRow. Empty if there was none, or if it was long.
+  Bytes first_row() const { return as_bytes(first_row_); }
 
 private:
   std::size_t closes_left_;
   std::size_t missing_ = 0; // of a message that has come in part
+  std::string first_row_;
+  bool has_seen_row_ = false;
 };
 
 } // namespace weir::child

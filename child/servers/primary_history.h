@@ -29,6 +29,8 @@ public:
       inserts_.add({one.sent_at_us, one.inserted, one.timeline});
       if (one.committed != 0) flushes_.add(one);
       latest_ = one;
+      least_duration_us_ =
+          std::min(one.duration_us, least_duration_us_ + (least_duration_us_ / 16) + 1);
       awaited_since_us_ = 0;
     }
   }
@@ -36,6 +38,8 @@ public:
   std::uint32_t timeline() const { return inserts_.latest().timeline; }
   std::uint64_t flushed() const { return latest_.flushed; }
   std::int64_t sample_duration_us() const { return latest_.duration_us; }
+  // Of the recent samples, so it leaves out the delays of a busy server.
+  std::int64_t least_duration_us() const { return least_duration_us_; }
   // A read needs another sample. Returns for how long reads have done so.
   std::int64_t await(std::int64_t now_us) {
     if (awaited_since_us_ == 0) awaited_since_us_ = now_us;
@@ -64,6 +68,7 @@ private:
   WalHistory inserts_;
   shmem::FlushHistory flushes_;
   shmem::PrimaryPosition latest_;
+  std::int64_t least_duration_us_ = INT32_MAX;
   std::int64_t awaited_since_us_ = 0;
 };
 

@@ -45,7 +45,13 @@ public:
     if (core.exchange.at_sync_point())
       client_.traffic.asks(client_.now(), !core.transaction.idle(), core.attempt.resent());
     routing.on_sent(backend, client_.now());
-    if (core.attempt.is_early()) routing.before_early_send(backend);
+    if (core.attempt.is_early()) {
+      routing.before_early_send(backend);
+      // The definitions of code were verified only at the position that pgweir knows.
+      const auto runs_code = [](auto& text) { return text.effects.code_use != lb::CodeUse::None; };
+      if (!(reads.active() ? reads.runs_code() : plan.any_text(runs_code)))
+        setup.add_position_query(backend, batch);
+    }
     relay.before_send(backend, batch, plan);
     reads.before_send(backend);
     reads.active() ? reads.send(backend, batch) : relay.send(backend, batch, plan);

@@ -16,11 +16,10 @@ class EarlyRead : public testing::Test {
 protected:
   static constexpr Time kRoundTrip = 10ms;
 
-  void start(Settings changes = {}) {
-    changes.emplace("causal_reads", "strict");
-    stage_.emplace(changes);
+  void start(Time round_trip = kRoundTrip) {
+    stage_.emplace(Settings{{"causal_reads", "strict"}});
     direct().must("CREATE TABLE tally AS SELECT 0 AS n; GRANT ALL ON tally TO PUBLIC");
-    for (int node = 0; node < kNodes; ++node) stage_->network().set_delay(node, kRoundTrip / 2);
+    for (int node = 0; node < kNodes; ++node) stage_->network().set_delay(node, round_trip / 2);
     stage_->restart_proxy();
     warm_up(*stage_);
     client_.emplace(*stage_);
@@ -136,8 +135,45 @@ TEST_F(EarlyRead, nothing_is_passed_on_without_a_sample_and_the_wait_can_be_canc
   EXPECT_EQ(client_->query(kRead), row("1"));
 }
 
-TEST_F(EarlyRead, few_reads_run_twice_while_most_would_fail) {
+TEST_F(EarlyRead, a_read_after_a_replayed_commit_takes_one_round_trip) {
   start();
+  commit_outside();
+  client_->query(kRead);
+  ASSERT_TRUE(ran_again());
+  for (const char* begin :
+       {"", "BEGIN READ ONLY", "SET default_transaction_isolation = 'repeatable read'"}) {
+    client_->query(begin);
+    int quick = 0;
+    for (int read = 0; read < 8; ++read) {
+      const std::string value = commit_outside();
+      const Time start = stage_->now();
+      EXPECT_EQ(client_->query(kRead), row(value, *begin == 'B' ? 'T' : 'I'));
+      quick += stage_->now() - start < 3 * kRoundTrip / 2 ? 1 : 0;
+    }
+    EXPECT_GE(quick, 6) << begin; // the others set up a connection on each standby
+    if (*begin == 'B') client_->query("COMMIT");
+  }
+  pause_standbys();
+  const std::string value = commit_outside();
+  EXPECT_EQ(client_->query(kRead), row(value));
+}
+
+TEST_F(EarlyRead, a_refused_query_of_the_position_costs_one_connection) {
+  start();
+  direct().must("REVOKE EXECUTE ON FUNCTION pg_last_wal_replay_lsn FROM PUBLIC; "
+                "GRANT EXECUTE ON FUNCTION pg_last_wal_replay_lsn TO pg_monitor");
+  for (int read = 0; read < 10; ++read) {
+    const std::string value = commit_outside();
+    EXPECT_EQ(client_->query(kRead), row(value));
+  }
+  const std::string events = stage_->proxy().take_events();
+  EXPECT_NE(events.find("closed.setup_failed=1"), std::string::npos) << events;
+  direct().must("GRANT EXECUTE ON FUNCTION pg_last_wal_replay_lsn TO PUBLIC");
+}
+
+TEST_F(EarlyRead, few_reads_run_twice_while_most_would_fail) {
+  constexpr Time kNear = 800us; // no query of the position precedes a read
+  start(kNear);
   constexpr int kReads = 160;
   for (int read = 0; read < kReads; ++read) {
     const std::string value = commit_outside();
@@ -147,7 +183,7 @@ TEST_F(EarlyRead, few_reads_run_twice_while_most_would_fail) {
   for (int read = 0; read < 20; ++read) client_->query(kRead);
   const Time start = stage_->now();
   for (int read = 0; read < 10; ++read) client_->query(kRead);
-  EXPECT_LT(stage_->now() - start, 13 * kRoundTrip) << "reads go early again";
+  EXPECT_LT(stage_->now() - start, 13 * kNear) << "reads go early again";
 }
 
 } // namespace

@@ -96,7 +96,7 @@ TEST_F(RoundTrips, a_read_after_a_write_takes_one_more) {
   EXPECT_EQ(trips([&] { queries({kWrite, kPlainRead}); }), 3) << trace();
 }
 
-TEST_F(RoundTrips, a_strict_read_takes_one_more_only_after_a_write_of_another_client) {
+TEST_F(RoundTrips, a_strict_read_takes_one_even_after_a_write_of_another_client) {
   start({{"causal_reads", "strict"}});
   EXPECT_EQ(trips([&] { queries({kPlainRead}); }), 1) << trace();
   const auto after_write = [&] {
@@ -104,7 +104,7 @@ TEST_F(RoundTrips, a_strict_read_takes_one_more_only_after_a_write_of_another_cl
     stage_->servers().before_request(0);
     queries({kPlainRead});
   };
-  EXPECT_EQ(trips(after_write), 2) << trace();
+  EXPECT_EQ(trips(after_write), 1) << trace();
   EXPECT_GE(stage_->network().nodes_of("a definition has changed").size(), 10U);
 }
 

@@ -38,8 +38,9 @@ public:
     plain_.route(batch);
     return Step::Next;
   }
-  // The current batch has its target without a plan. The next four require that.
+  // The current batch has its target without a plan. The next five require that.
   bool active() const { return plain_.active(); }
+  bool runs_code() const { return plain_.read().calls_user_functions(); }
   // True if it has a place on a shared connection: an existing one, or else the session's `own`.
   bool share(Backend* own = nullptr) {
     if (!(own != nullptr ? shared_.open_channel(*own) : shared_.join(verdict_))) return false;

@@ -32,6 +32,10 @@ public:
     definitions_.add_guard(backend, batch, kNoPlan);
     return nullptr;
   }
+  // Whether the batch, which is the connection's next message, can get a guard.
+  bool can_guard(const Backend& backend, const Batch& batch) const {
+    return definitions_.can_guard(backend, batch);
+  }
   // next_settings_query() might check the catalog before this statement.
   bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
     return definitions_.may_be_due(backend, facts);

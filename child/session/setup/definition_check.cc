@@ -27,6 +27,12 @@ SetupQueryPtr DefinitionCheck::next_query(Backend& backend, const Batch& batch,
   return check.empty() ? nullptr : run(backend, std::move(check));
 }
 
+// 0 if health does not sample the standby.
+std::uint64_t DefinitionCheck::position_of(const Backend& backend) const {
+  const std::uint64_t sampled = client_.services.cluster.positions().standby(backend.node()).lsn;
+  return sampled != 0 ? std::max(sampled, backend.replay.lsn) : 0;
+}
+
 // On the standby route, a check could only move the read to the primary.
 bool DefinitionCheck::is_strict_read(const Backend& backend) const {
   return client_.causal_mode() == config::CausalMode::Strict && !client_.is_primary(backend) &&
@@ -65,7 +71,7 @@ void DefinitionCheck::add_guard(Backend& backend, const Batch& batch, const Rout
   add(check.assertion());
   if (in_transaction) add("ROLLBACK TO pgweir_check");
   add(in_transaction ? "RELEASE pgweir_check" : "END");
-  guard.done = [this, &backend, kChanged, check = std::move(check)](const Error* error) {
+  guard.done = [this, &backend, kChanged, check = std::move(check)](const Error* error, Bytes) {
     if (error == nullptr) return client_.services.catalog_lookup.watch().confirm(check);
     // The retry finds out what has changed, in a round trip of its own.
     needs_round_trip_ = true;
@@ -92,7 +98,7 @@ bool DefinitionCheck::may_be_due(const Backend& backend, const FactsPtr& facts) 
   const Resolution& text = core_.parsing.resolve(facts);
   if (!text.resolved.reads_beyond && !text.resolved.user_functions) return false;
   CatalogWatch::Check check;
-  check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
+  check.lsn = position_of(backend);
   client_.services.catalog_lookup.watch().add_unverified(text.uses, check);
   return !check.empty();
 }
@@ -124,7 +130,7 @@ CatalogWatch::Check DefinitionCheck::take_strict_check(const Backend& backend, c
   if (!can_move || is_verified) return {};
   // The standby was chosen because this position is at or after the read's barrier.
   CatalogWatch::Check check;
-  check.lsn = client_.services.cluster.positions().standby(backend.node()).lsn;
+  check.lsn = position_of(backend);
   const CatalogWatch& watch = client_.services.catalog_lookup.watch();
   bool only_tables = true;
   const auto add = [&](const Resolution& text) {

@@ -27,6 +27,7 @@ public:
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // Call when the batch is the connection's next message. Adds what next_query() has left to it.
   void add_guard(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  bool can_guard(const Backend& backend, const Batch& batch) const;
   // The current batch gets no guard.
   void forgo_guard() { needs_round_trip_ = true; }
   // False if a read of this text can do without next_query().
@@ -39,8 +40,8 @@ public:
 private:
   bool checks_periodically() const;
   SetupQueryPtr periodic_check(Backend& backend, CatalogWatch::Server server);
+  std::uint64_t position_of(const Backend& backend) const;
   bool is_strict_read(const Backend& backend) const;
-  bool can_guard(const Backend& backend, const Batch& batch) const;
   CatalogWatch::Check take_strict_check(const Backend& backend, const Batch& batch,
                                         const RoutePlan& plan);
   SetupQueryPtr run(Backend& backend, CatalogWatch::Check check);

@@ -124,6 +124,25 @@ Step SetupPart::await_visibility(Backend& primary) {
   return routing_.replay_wait.sleep(monotonic_microseconds(client_.now() + pause));
 }
 
+void SetupPart::add_position_query(Backend& backend, const Batch& batch) {
+  constexpr std::string_view kName = "pgweir_check";
+  if (!connection.can_guard(backend, batch) || !routing_.early.take_position_query()) return;
+  StateSync::Guard guard;
+  const auto add = [&](std::string_view sql) {
+    encode_named_run(guard.messages, kName, sql);
+    guard.closes += 2;
+  };
+  // The read must take a snapshot of its own, whatever the default isolation level is.
+  const bool is_idle = backend.status == 'I';
+  if (is_idle) add("START TRANSACTION");
+  add(EarlyRead::kPositionQuery);
+  if (is_idle) add("END");
+  guard.done = [this, &backend](const Error*, Bytes row) {
+    routing_.early.on_position(backend, row);
+  };
+  tracking_.sync.add_guard(std::move(guard));
+}
+
 void SetupPart::on_result(const Backend& backend, const InternalResult& result) {
   for (const std::string& message : result.notifications) {
     if (!core_.output.mid_message() && !tracking_.listen.is_duplicate(as_bytes(message)))

@@ -37,6 +37,8 @@ public:
   Step check(Backend& backend, bool is_plain);
   // What the connection needs before a batch that has a plan.
   Step prepare(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // Puts a query of the standby's position before an early read, if EarlyRead wants one.
+  void add_position_query(Backend& backend, const Batch& batch);
   // Forwards the notifications that came with the result.
   void on_result(const Backend& backend, const InternalResult& result);
   // See ConnectionSetup.

@@ -94,27 +94,27 @@ void StateSync::start_prelude(Backend& backend, Replay replay) {
 }
 
 void StateSync::add_guard(Guard guard) {
-  const std::size_t later_closes = in_prelude() ? prelude_->answers.closes_left() : 0;
-  if (in_prelude()) guard.messages += prelude_->messages;
-  prelude_ =
-      std::make_unique<Prelude>(Prelude{.messages = std::move(guard.messages),
-                                        .answers = PreludeAnswers(guard.closes + later_closes),
-                                        .on_guard_done = std::move(guard.done),
-                                        .closes_after_guard = later_closes});
+  if (!in_prelude()) prelude_ = std::make_unique<Prelude>(Prelude{{}, PreludeAnswers(0)});
+  const std::size_t later_closes = prelude_->answers.closes_left();
+  prelude_->messages.insert(0, guard.messages);
+  prelude_->answers = PreludeAnswers(guard.closes + later_closes);
+  prelude_->guards.push_back({std::move(guard.done), later_closes});
 }
 
 PreludeAnswers::Step StateSync::read_prelude(Backend& backend, Bytes bytes) {
   Prelude& prelude = *prelude_;
   const PreludeAnswers::Step step = prelude.answers.read(bytes, backend.parameters);
-  if (prelude.on_guard_done && prelude.answers.closes_left() <= prelude.closes_after_guard)
-    std::exchange(prelude.on_guard_done, nullptr)(nullptr);
+  auto& guards = prelude.guards;
+  for (; !guards.empty() && prelude.answers.closes_left() <= guards.back().later_closes;
+       guards.pop_back())
+    guards.back().done(nullptr, prelude.answers.first_row());
   if (step.outcome == PreludeAnswers::Outcome::Done) drop_prelude();
   if (step.outcome != PreludeAnswers::Outcome::Refused) return step;
-  if (!prelude.on_guard_done) {
+  if (guards.empty()) {
     prelude_refused_ = core_.state.version();
   } else if (!prelude.cancelled) {
     const Error error = refusal_in(bytes.subspan(step.taken));
-    prelude.on_guard_done(&error);
+    guards.back().done(&error, {});
   }
   return step;
 }

@@ -33,10 +33,11 @@ public:
   struct Guard {
     std::string messages;
     std::size_t closes = 0; // among them; the last message is one
-    // Gets the server's error, or null. Not called after a cancel request or a lost connection.
-    std::function<void(const Error*)> done;
+    // Gets the server's error or null, and PreludeAnswers::first_row(). Not called after a cancel
+    // request or a lost connection.
+    std::function<void(const Error*, Bytes)> done;
   };
-  // The batch must be the connection's next message.
+  // The batch must be the connection's next message. The guard goes before any other.
   void add_guard(Guard guard);
   bool in_prelude() const { return prelude_ != nullptr; }
   Bytes with_prelude(Bytes batch) {
@@ -71,12 +72,15 @@ private:
   // After the primary has refused the settings, for example a role that was dropped. A batch that
   // resets or replaces them runs with the remaining ones.
   enum class Fallback : std::uint8_t { None, DeferBegin, ReplayRest, RestReplayed };
+  struct SentGuard {
+    std::function<void(const Error*, Bytes)> done;
+    std::size_t later_closes = 0;
+  };
   struct Prelude {
     std::string messages;
     PreludeAnswers answers{};
     bool cancelled = false;
-    std::function<void(const Error*)> on_guard_done{};
-    std::size_t closes_after_guard = 0;
+    std::vector<SentGuard> guards{}; // the unanswered ones, from the last to the first
   };
 
   void update_image();

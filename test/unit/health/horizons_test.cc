@@ -217,11 +217,6 @@ TEST(SampleSchedule, OneReadIsSampledAtOnceAndManyShareSpacedSamples) {
   EXPECT_LE(standby_due(waiting, {.sent_at = 5, .lacks_since = kSent}, kSent), kSent);
   EXPECT_EQ(standby_due(waiting, {.sent_at = 9 * kSent, .lacks_since = kSent}, kSent),
             9 * kSent + 100'000);
-  // A distant standby gets one more query after that of a barrier.
-  StandbyProgress distant{.sent_at = kSent + 30, .write_horizon = kSent, .round_trip = 10'000};
-  EXPECT_EQ(standby_due(waiting, distant, kSent), kSent + 10'030);
-  distant.sent_at += distant.round_trip;
-  EXPECT_EQ(standby_due(waiting, distant, kSent), distant.sent_at + kIdleSamplePeriod);
 }
 
 } // namespace

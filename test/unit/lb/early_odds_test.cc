@@ -23,6 +23,22 @@ double early_part(double failing, double slowdown) {
   return static_cast<double>(early) / kReads;
 }
 
+TEST(EarlyOdds, ThePositionIsQueriedOnlyWhereThatHelps) {
+  EarlyOdds odds;
+  const auto queries = [&](std::int64_t round_trip) {
+    int count = 0;
+    for (int read = 0; read < kReads; ++read) count += odds.wants_position(round_trip) ? 1 : 0;
+    return count;
+  };
+  EXPECT_EQ(queries(10'000), 0);
+  odds.on_position_outdated();
+  EXPECT_EQ(queries(200), 0);
+  EXPECT_EQ(queries(10'000), 256);
+  odds.on_query_failed();
+  odds.on_position_outdated();
+  EXPECT_EQ(queries(10'000), 0);
+}
+
 TEST(EarlyOdds, ReadsGoEarlyWhileTheirFailuresCostLittle) {
   struct Case {
     double failing, slowdown, least, most;
