@@ -37,8 +37,10 @@ std::string set_text_of_bytes(std::string_view parameter, std::string_view value
 
 // Startup packets are read as they are, whatever the client_encoding.
 std::string startup_text(std::string_view parameter, std::string_view value) {
-  return is_ascii(value) ? set_text(parameter, value, false)
-                         : set_text_of_bytes(parameter, value, "SQL_ASCII");
+  if (!is_ascii(value)) return set_text_of_bytes(parameter, value, "SQL_ASCII");
+  // Most clients have one, and SET costs the server less. It reads the values of lists differently.
+  if (parameter == "application_name") return "SET application_name = " + sql_literal(value);
+  return set_text(parameter, value, false);
 }
 
 std::size_t entry_memory(const SessionState::Entry& entry) {
