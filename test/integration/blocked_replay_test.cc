@@ -121,7 +121,8 @@ TEST_F(BlockedReplayTest, waiting_and_new_reads_leave_the_standby_until_it_repla
 }
 
 TEST_F(BlockedReplayTest, the_setting_keeps_the_reads_there) {
-  start({{"backend_weight2", "0"}, {"avoid_blocked_standbys", "off"}});
+  // A strict read would leave the standby because it lacks a commit.
+  start({{"backend_weight2", "0"}, {"avoid_blocked_standbys", "off"}, {"causal_reads", "global"}});
   Connection client = warm_client();
   Connection report = begin_report(1);
   // A change of the table could send the read to the primary for another reason.

@@ -99,8 +99,8 @@ protected:
 INSTANTIATE_TEST_SUITE_P(Pooling, CausalTest, testing::Values("session", "transaction"),
                          [](const auto& mode) { return std::string(mode.param); });
 
-TEST_P(CausalTest, a_client_reads_its_own_writes_by_default) {
-  Pgweir weir(cluster_, with(""));
+TEST_P(CausalTest, a_client_reads_its_own_writes) {
+  Pgweir weir(cluster_, with("session"));
   Connection client(weir.conninfo());
   expect_every_kind_of_write(weir, client, client);
 
@@ -139,7 +139,7 @@ TEST_P(CausalTest, a_transaction_on_a_standby_moves_to_see_a_later_write) {
   Connection writer(weir.conninfo());
   Connection reader(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(reader, kSum));
-  reader.must("BEGIN");
+  reader.must("BEGIN READ ONLY"); // only the primary could lock the table's children
   EXPECT_GT(weir.node_of(reader, kSum), 0);
   const PausedReplay paused(cluster_);
   writer.must(kInsert);

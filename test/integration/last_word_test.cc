@@ -49,6 +49,9 @@ protected:
                 {"backend_port0", std::to_string(primary_.port())},
                 {"backend_port1", std::to_string(standby_.port())},
                 {"backend_weight2", "0"},
+                // The messages of a reset for the next client would be counted too.
+                {"num_init_children", "1"},
+                {"default_pool_size", "1"},
                 {"query_wait_timeout", "60"}}};
   std::optional<RawClient> client_{weir_.port()};
 

@@ -76,12 +76,13 @@ TEST_P(ReusedConnectionTest, a_long_statement_sets_and_reads_custom_parameters_t
 
   // Its connection is chosen before its end has arrived.
   visit_as_tenant("SET LOCAL app.tenant = 'a'");
-  connect().must(read + padding);
-  expect_logged("set isolate_custom_settings = on");
+  EXPECT_EQ(connect().value(read + padding), "t");
 }
 
 TEST_P(ReusedConnectionTest, a_late_read_of_an_unset_parameter_is_reported_or_null) {
-  start_pool({{"default_pool_size", "1"}, {"load_balance_mode", "off"}});
+  start_pool({{"default_pool_size", "1"},
+              {"load_balance_mode", "off"},
+              {"isolate_custom_settings", "off"}});
   const auto read_after = [&](const std::string& first, const std::string& read) {
     visit_as_tenant("SET LOCAL app.tenant = 'a'");
     Connection job = connect();
@@ -90,7 +91,7 @@ TEST_P(ReusedConnectionTest, a_late_read_of_an_unset_parameter_is_reported_or_nu
   };
   read_after("BEGIN; SELECT 1", "SELECT current_setting('app.tenant', true)");
   expect_logged("set isolate_custom_settings = on");
-  weir_->set("isolate_custom_settings", "on");
+  weir_->set("isolate_custom_settings", "");
   weir_->reload();
   for (const char* first : {"BEGIN; SELECT 1", "BEGIN; SET LOCAL app.other = 1", "LISTEN job"}) {
     EXPECT_EQ(read_after(first, "SELECT count(*) FROM doc"), "2") << first;
