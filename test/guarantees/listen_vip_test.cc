@@ -25,7 +25,8 @@ protected:
 };
 
 TEST_F(ListenVipTest, only_delegate_ip_may_be_absent) {
-  Pgweir weir(*cluster_, {{"listen_addresses", "'127.0.0.1," + vip_ + "'"}}, Pgweir::Unstarted{});
+  Pgweir weir(*cluster_, {{"listen_addresses", "'127.0.0.1," + vip_ + "'"}, {"auth_type", "trust"}},
+              Pgweir::Unstarted{});
   weir.launch();
   EXPECT_FALSE(weir.wait_ready());
   EXPECT_TRUE(weir.logged("cannot listen on " + vip_));

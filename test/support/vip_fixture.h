@@ -51,6 +51,7 @@ protected:
                      {"use_watchdog", "on"},
                      {"wd_authkey", "'a secret of the tests'"},
                      {"delegate_ip", "'" + vip_ + "'"},
+                     {"auth_type", "trust"}, // the clients are on another machine
                      {"admin_users", "'app'"},
                      {"auto_promote", "on"},
                      {"recovery_user", "'postgres'"},
