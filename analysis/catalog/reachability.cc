@@ -177,7 +177,11 @@ private:
     const bool is_child =
         std::ranges::count(relation.dependencies, ObjectKind::Parent, &ObjectId::kind) > 0;
     out_.locks_late |= callers_.any || (is_child && !is_root(relation));
-    // A parent shows the rows of its children, so the whole family has one name.
+    add_family(relation, written);
+  }
+
+  // A parent shows the rows of its children, so the whole family has one name.
+  void add_family(const CatalogObject& relation, bool written) {
     std::set<ObjectId> ancestors;
     for (std::vector family{&relation}; !family.empty();) {
       const CatalogObject* member = family.back();

@@ -21,6 +21,15 @@ void add_baseline_name(BackendGroup& group, const std::string& name) {
   names.push_back(name);
 }
 
+void adopt(Backend& backend, Baseline baseline) {
+  const bool is_empty = backend.home->route->connect_query.empty() && baseline.values.empty();
+  backend.baseline = is_empty ? Baseline{} : std::move(baseline);
+  backend.home->warned_of_baseline = false;
+  for (const auto& [name, value] : backend.baseline.values) {
+    if (parser::is_custom_setting_name(name)) add_baseline_name(*backend.home, name);
+  }
+}
+
 // Of the `candidates`, only those that are set are remembered. `is_scanned`: they include the
 // names in the database's functions.
 void query_baseline(const BackendServices& services, Backend& backend,
@@ -33,15 +42,8 @@ void query_baseline(const BackendServices& services, Backend& backend,
     const auto encoding = backend.parameters.find("client_encoding");
     backend.baseline = {.kind = Baseline::Kind::Unknown};
     if (findings && encoding != backend.parameters.end()) {
-      backend.baseline = Baseline::of(*findings, asked, encoding->second);
-      const bool is_empty =
-          backend.home->route->connect_query.empty() && backend.baseline.values.empty();
-      if (is_empty) backend.baseline = {};
+      adopt(backend, Baseline::of(*findings, asked, encoding->second));
       if (is_scanned) backend.home->scanned_for = backend.home->route->connect_query;
-      backend.home->warned_of_baseline = false;
-      for (const auto& [name, value] : backend.baseline.values) {
-        if (parser::is_custom_setting_name(name)) add_baseline_name(*backend.home, name);
-      }
     } else if (!result.lost && !std::exchange(backend.home->warned_of_baseline, true)) {
       log::warning("cannot read what connect_query of database \"{}\" has set, so connections are "
                    "reset after each client that has settings: {}",

@@ -194,35 +194,39 @@ Move OutsideScript::refreshing_read() {
 }
 
 Move OutsideScript::next(char state, bool outsider_waits) {
-  const bool idle = state == 'I';
-  if (idle) may_have_old_definition_ = false;
-  const auto choose = [&]() -> Move {
-    if (may_have_old_definition_ && state == 'T') return refreshing_read();
-    // A change is most telling right before a read, and right after one in a transaction.
-    if (is_outsiders(last_) && state != 'E' && random_.chance(70))
-      return statement(Action::Read, subject_.reads);
-    if (state == 'E' && random_.chance(60)) return statement(Action::Session, {"ROLLBACK"});
-    if (!outsider_waits && random_.chance(holds_locks(state) ? 50 : 12)) return change(state);
-    if (state == 'E' || random_.chance(15)) return {Action::Session, general_.step(state)};
-    if (has_changed_ && random_.chance(50)) {
-      has_changed_ = false;
-      return {Action::CatchUp, {}};
-    }
-    if (idle && random_.chance(35)) return statement(Action::Session, kBegins);
-    if (!idle && random_.chance(25))
-      return statement(Action::Session, {"COMMIT", "COMMIT", "ROLLBACK"});
-    const bool by_neighbor = idle && random_.chance(30);
-    const Action other = by_neighbor ? Action::Neighbor : Action::Session;
-    if (random_.chance(15)) {
-      has_changed_ = true;
-      return statement(other, subject_.writes);
-    }
-    if (random_.chance(15)) return statement(other, kStateReads);
-    return statement(by_neighbor ? Action::Neighbor : Action::Read, subject_.reads);
-  };
-  Move move = choose();
+  if (state == 'I') may_have_old_definition_ = false;
+  Move move = choose(state, outsider_waits);
   last_ = move.action;
   return move;
+}
+
+Move OutsideScript::choose(char state, bool outsider_waits) {
+  if (may_have_old_definition_ && state == 'T') return refreshing_read();
+  // A change is most telling right before a read, and right after one in a transaction.
+  if (is_outsiders(last_) && state != 'E' && random_.chance(70))
+    return statement(Action::Read, subject_.reads);
+  if (state == 'E' && random_.chance(60)) return statement(Action::Session, {"ROLLBACK"});
+  if (!outsider_waits && random_.chance(holds_locks(state) ? 50 : 12)) return change(state);
+  if (state == 'E' || random_.chance(15)) return {Action::Session, general_.step(state)};
+  if (has_changed_ && random_.chance(50)) {
+    has_changed_ = false;
+    return {Action::CatchUp, {}};
+  }
+  return client_move(state == 'I');
+}
+
+Move OutsideScript::client_move(bool idle) {
+  if (idle && random_.chance(35)) return statement(Action::Session, kBegins);
+  if (!idle && random_.chance(25))
+    return statement(Action::Session, {"COMMIT", "COMMIT", "ROLLBACK"});
+  const bool by_neighbor = idle && random_.chance(30);
+  const Action other = by_neighbor ? Action::Neighbor : Action::Session;
+  if (random_.chance(15)) {
+    has_changed_ = true;
+    return statement(other, subject_.writes);
+  }
+  if (random_.chance(15)) return statement(other, kStateReads);
+  return statement(by_neighbor ? Action::Neighbor : Action::Read, subject_.reads);
 }
 
 std::string OutsideScript::undo() const {

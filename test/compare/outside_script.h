@@ -40,6 +40,8 @@ public:
 
 private:
   Move change(char state);
+  Move choose(char state, bool outsider_waits);
+  Move client_move(bool idle);
   Move refreshing_read();
   bool holds_locks(char state) const { return state == 'T' && last_ == Action::Read; }
   Move statement(Action action, const std::vector<std::string>& from);

@@ -93,7 +93,7 @@ std::string causal_reads_lines(const InitPlan& plan) {
   const char* effect = mode == "global"    ? "a read sees every earlier write through this pgweir"
                        : mode == "session" ? "a read sees the earlier writes of its own client"
                                            : "a read may miss even its own client's writes";
-  const std::string line = fmt::format("causal_reads = {:<18} # {}\n", mode, effect);
+  std::string line = fmt::format("causal_reads = {:<18} # {}\n", mode, effect);
   // Without WAL positions the lag is unknown, and a threshold would keep every read on the primary.
   if (!plan.has_wal_positions) return line;
   return line + "delay_threshold_by_time = 5s      # a standby that lags more gets no reads\n"
@@ -133,6 +133,13 @@ std::string lookup_sql(const InitPlan& plan, std::string_view secret) {
   }
   return out;
 }
+
+constexpr std::string_view kChoicesWithoutPositions =
+    "The server does not report WAL positions, so pgweir cannot tell whether a standby has a write,\n"
+    "and all reads of tables run on the primary. To use the standbys, choose one of these:\n"
+    "  causal_reads = session   a client reads on standbys until it writes; it may miss other clients' writes\n"
+    "  causal_reads = off       a read may miss any recent write\n"
+    "  standby_port = 9998      only the clients of that port read on standbys, and may miss recent writes";
 
 } // namespace
 
@@ -244,13 +251,7 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
   note(
       (plan.creates_monitor_role() || plan.creates_lookup_role()) && !plan.privileges.set_verifiers,
       "The server refuses hashed passwords, so the SQL contains them in clear text. Delete it after use.");
-  note(
-      !plan.has_wal_positions && plan.causal_reads.empty(),
-      "The server does not report WAL positions, so pgweir cannot tell whether a standby has a write,\n"
-      "and all reads of tables run on the primary. To use the standbys, choose one of these:\n"
-      "  causal_reads = session   a client reads on standbys until it writes; it may miss other clients' writes\n"
-      "  causal_reads = off       a read may miss any recent write\n"
-      "  standby_port = 9998      only the clients of that port read on standbys, and may miss recent writes");
+  note(!plan.has_wal_positions && plan.causal_reads.empty(), kChoicesWithoutPositions);
   note(
       !plan.has_wal_positions && plan.causal_reads == "session",
       "The server does not report WAL positions, so a client that has written reads on the primary\n"

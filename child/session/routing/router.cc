@@ -260,12 +260,7 @@ lb::Placement Router::avoid_stale_standbys(const Batch& batch, const RoutePlan& 
   if (only_fetches && core_.transaction.on_standby()) return {};
   // It arrives again once it has its locks.
   if (core_.transaction.on_standby() && split_.needs_primary_first(batch, plan)) return {};
-  lb::Visibility wanted;
-  if (core_.attempt.target().repeatable) { // its later statements may read any table
-    wanted = causal_.wanted_by_snapshot();
-  } else {
-    for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
-  }
+  const lb::Visibility wanted = wanted_by(plan);
   if (wanted.barrier_us != 0 && may_read_early(batch, plan))
     causal_.plan_early_read(core_.attempt, batch);
   const bool is_checked_later =
@@ -300,6 +295,14 @@ bool Router::may_read_early(const Batch& batch, const RoutePlan& plan) const {
                            !portals_end_with(batch);
   return is_alone && is_repeatable && !keeps_state && ReplayCheck::covers(core_.attempt) &&
          !plan.any(std::not_fn(only_reads));
+}
+
+lb::Visibility Router::wanted_by(const RoutePlan& plan) const {
+  // Its later statements may read any table.
+  if (core_.attempt.target().repeatable) return causal_.wanted_by_snapshot();
+  lb::Visibility wanted;
+  for (const RoutePlan::Entry& entry : plan.entries) wanted.add(wanted_by(entry));
+  return wanted;
 }
 
 lb::Visibility Router::wanted_by(const RoutePlan::Entry& entry) const {

@@ -82,6 +82,7 @@ private:
   lb::Placement avoid_stale_standbys(const Batch& batch, const RoutePlan& plan);
   bool may_read_early(const Batch& batch, const RoutePlan& plan) const;
   void apply_dry_run();
+  lb::Visibility wanted_by(const RoutePlan& plan) const;
   lb::Visibility wanted_by(const RoutePlan::Entry& entry) const;
   bool must_move(const lb::Target& target, const lb::NodeSet& behind) const;
 

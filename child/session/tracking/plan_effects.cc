@@ -44,6 +44,12 @@ bool may_change_search_path(const SessionCore& core, const RoutePlan& plan) {
   return by_statement || (core.transaction.deferred() && core.state.has_savepoints());
 }
 
+bool may_create_in_temp(const SessionCore& core) {
+  const auto path = core.state.literal("search_path");
+  return path ? path->find("pg_temp") != std::string_view::npos
+              : core.client.shares_connections() && core.state.has_set("search_path");
+}
+
 bool may_hide_relation(const SessionCore& core, const RoutePlan& plan) {
   const auto hides = [&](const lb::NamedEffect& effect) {
     return effect.change == lb::NamedChange::CreateTemp &&

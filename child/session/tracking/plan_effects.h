@@ -10,6 +10,8 @@ namespace weir::child {
 
 // The batch may run with another search path than the one for which it was resolved.
 bool may_change_search_path(const SessionCore& core, const RoutePlan& plan);
+// A table without a schema is temporary if the search path starts with pg_temp.
+bool may_create_in_temp(const SessionCore& core);
 // The batch may create a temporary relation with the name of a permanent one.
 bool may_hide_relation(const SessionCore& core, const RoutePlan& plan);
 // Call before a connection is acquired for the batch.

@@ -165,11 +165,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
   if (effects.lasting_temp) pins_.add_lasting_temp();
   if (effects.temp_view) pins_.add_temp_view();
   if (effects.temp_unclear && pins_.has(Pin::Temporary)) pins_.lose_temp_names();
-  // A table without a schema is temporary if the search path starts with pg_temp.
-  const auto path = core_.state.literal("search_path");
-  if (effects.changes_catalog &&
-      (path ? path->find("pg_temp") != std::string_view::npos
-            : client_.shares_connections() && core_.state.has_set("search_path"))) {
+  if (effects.changes_catalog && may_create_in_temp(core_)) {
     pins_.add(Pin::Temporary);
     pins_.lose_temp_names();
   }
