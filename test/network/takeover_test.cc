@@ -101,10 +101,9 @@ protected:
 
   void make(int machine) {
     // The servers are reached by their Unix sockets, which links between machines do not matter to.
-    Settings settings{{"listen_addresses", "'*'"},
-                      {"port", "9999"},
-                      {"use_watchdog", "on"},
-                      {"wd_authkey", "'a secret of the tests'"},
+    Settings settings{{"listen_addresses", "'*'"},      {"port", "9999"},
+                      {"auth_type", "trust"}, // the clients are on another machine
+                      {"use_watchdog", "on"},           {"wd_authkey", "'a secret of the tests'"},
                       {"delegate_ip", "'" + vip_ + "'"}};
     for (int node = 0; node < kNodes; ++node)
       settings["backend_hostname" + std::to_string(node)] = "'" + cluster_.socket_folder() + "'";
