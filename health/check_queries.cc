@@ -298,12 +298,9 @@ constexpr std::array kQueryTexts{
           answer.facts.lost_slots.assign(row.text(0));
           answer.facts.awaited_slots.assign(row.text(1));
         }},
-    // Any client can choose that name, so only a superuser's session counts.
     QueryText{CheckQuery::Patroni, "look for Patroni's sessions",
               "SELECT pg_catalog.count(*) > 0, EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
-              "pg_catalog.max(a.state_change)) * 1000 FROM pg_catalog.pg_stat_get_activity(NULL) a "
-              "JOIN pg_catalog.pg_roles r ON r.oid = a.usesysid WHERE r.rolsuper "
-              "AND a.application_name IN ('Patroni', 'Patroni heartbeat')",
+              "pg_catalog.max(a.state_change)) * 1000 {}",
               [](ResultRow row, ProbeAnswer& answer) {
                 answer.facts.has_patroni = row.is_true(0);
                 answer.facts.patroni_idle_ms = row.duration(1);
@@ -363,6 +360,7 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
   if (query == CheckQuery::Sessions)
     return fmt::format(fmt::runtime(sql), target.lazy_logins.from, target.lazy_logins.to,
                        kReplayWaitsSql);
+  if (query == CheckQuery::Patroni) return fmt::format(fmt::runtime(sql), kFromPatroniSessions);
   if (query == CheckQuery::ReplayBlockers)
     return fmt::format(fmt::runtime(sql), with_replay_blockers(),
                        shmem::BlockedReplay().lock_waiters.size());

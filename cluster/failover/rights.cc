@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/session_sql.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::cluster {
@@ -15,7 +16,7 @@ constexpr Milliseconds kLimit{10000};
 
 // Before release 15 only superusers may say ALTER SYSTEM, and there is no
 // has_parameter_privilege(): query_to_xml() looks at its text when it runs.
-constexpr const char* kQuestion =
+constexpr std::string_view kQuestion =
     "SELECT current_user, "
     "pg_catalog.has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'EXECUTE'), "
     "pg_catalog.has_function_privilege('pg_catalog.pg_reload_conf()', 'EXECUTE'), "
@@ -23,15 +24,15 @@ constexpr const char* kQuestion =
     "r.rolsuper OR (pg_catalog.current_setting('server_version_num')::pg_catalog.int4 >= 150000 AND pg_catalog.query_to_xml("
     "'SELECT pg_catalog.has_parameter_privilege(''primary_conninfo'', ''ALTER SYSTEM'') AS may', true, true, '')::pg_catalog.text LIKE '%true%'), "
     "r.rolsuper OR r.rolreplication, "
-    "EXISTS (SELECT FROM pg_catalog.pg_stat_activity a WHERE a.application_name ILIKE 'patroni%'), "
+    "EXISTS (SELECT {}), "
     "NOT pg_catalog.pg_is_in_recovery() AND (SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'default_transaction_read_only') = 'on', "
     "pg_catalog.current_setting('allow_alter_system', true) = 'off' " // null before PostgreSQL 17
     "FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
 
 } // namespace
 
-const char* rights_query() {
-  return kQuestion;
+std::string rights_query() {
+  return fmt::format(kQuestion, kFromPatroniSessions);
 }
 
 std::optional<Rights> rights_in(const SqlRows& rows) {
@@ -74,7 +75,7 @@ void RightsReporter::look(int node, const ServerLogin& login, bool promotes) {
   asked.whom = std::move(whom);
   asked.promotes = promotes;
   asked.query = std::make_unique<ServerQuery>(loop_, login);
-  asked.query->ask(kQuestion, kLimit,
+  asked.query->ask(rights_query(), kLimit,
                    [this, node](const Result<SqlRows>& rows) { learn(node, rows); });
 }
 

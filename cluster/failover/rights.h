@@ -29,7 +29,7 @@ struct Rights {
 };
 
 // The query for a server's Rights, and its result; nothing if the rows are malformed.
-const char* rights_query();
+std::string rights_query();
 std::optional<Rights> rights_in(const SqlRows& rows);
 
 // What is missing and how to grant it; empty: nothing is. Pure.

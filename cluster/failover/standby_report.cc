@@ -1,35 +1,42 @@
 #include "cluster/failover/standby_report.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "common/base/session_sql.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::cluster {
 namespace {
 
-constexpr const char* kStandbyQuestion =
-    "SELECT EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE application_name ILIKE 'patroni%'), "
+constexpr const char* kStandbyColumns =
     "EXISTS (SELECT FROM pg_catalog.pg_stat_replication), w.pid IS NOT NULL, w.last_msg_receipt_time, "
     "(EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - w.last_msg_receipt_time) * 1000)::pg_catalog.int8, "
     "w.sender_host, w.sender_port, s.setting "
     "FROM pg_catalog.pg_settings s LEFT JOIN pg_catalog.pg_stat_wal_receiver w "
     "ON w.status IS NULL OR w.status = 'streaming' WHERE s.name = 'wal_receiver_timeout'";
 
-constexpr const char* kActivityQuestion =
-    "SELECT EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE application_name ILIKE 'patroni%'), "
+constexpr const char* kActivityColumns =
     "EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE backend_type = 'walsender'), "
     "EXISTS (SELECT FROM pg_catalog.pg_stat_activity WHERE backend_type = 'walreceiver' "
     "AND COALESCE(wait_event, '') NOT ILIKE 'libpq%'), NULL, NULL, NULL, NULL, NULL "
     "WHERE pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')";
 
+std::string question(std::string_view columns) {
+  return fmt::format("SELECT EXISTS (SELECT {}), {}", kFromPatroniSessions, columns);
+}
+
 } // namespace
 
 void ask_standby(ServerQuery& query, Milliseconds limit, ServerQuery::Done done) {
-  query.ask(kStandbyQuestion, limit, [&query, limit, done = std::move(done)](Result<SqlRows> rows) {
-    if (rows || rows.error().sqlstate == sqlstate::kConnectionFailure) return done(std::move(rows));
-    query.ask(kActivityQuestion, limit, done);
-  });
+  query.ask(question(kStandbyColumns), limit,
+            [&query, limit, done = std::move(done)](Result<SqlRows> rows) {
+              if (rows || rows.error().sqlstate == sqlstate::kConnectionFailure)
+                return done(std::move(rows));
+              query.ask(question(kActivityColumns), limit, done);
+            });
 }
 
 std::optional<StandbyReport> standby_report(int node, const SqlRows& rows) {

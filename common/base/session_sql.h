@@ -1,11 +1,17 @@
-// SQL that finds the sessions which keep a standby from replaying its WAL. The role needs
-// pg_read_all_stats; without it the queries return nothing.
+// SQL that finds sessions on a server: Patroni's, and those which keep a standby from replaying its
+// WAL. The latter need pg_read_all_stats; without it the queries return nothing.
 #pragma once
 
 #include <string>
 #include <string_view>
 
 namespace weir {
+
+// A FROM clause with the sessions `a` of Patroni's daemon. Any client can choose such a name, so
+// only a superuser's session counts.
+inline constexpr std::string_view kFromPatroniSessions =
+    "FROM pg_catalog.pg_stat_get_activity(NULL) a JOIN pg_catalog.pg_roles p ON p.oid = a.usesysid "
+    "WHERE p.rolsuper AND a.application_name IN ('Patroni', 'Patroni heartbeat')";
 
 // An expression for the row `alias` of pg_stat_get_activity(), such as
 // 'server process 123 (user "app", application "psql")'.

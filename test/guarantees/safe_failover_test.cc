@@ -122,6 +122,19 @@ TEST_F(SafeFailoverTest, patroni_is_noticed_before_an_automatic_promotion) {
   EXPECT_FALSE(promoted());
 }
 
+TEST_F(SafeFailoverTest, no_client_passes_for_patroni) {
+  start();
+  std::vector<Connection> clients;
+  for (int node = 0; node < kNodes; ++node) {
+    clients.emplace_back(cluster_.conninfo(node) + " application_name='Patroni heartbeat'");
+    clients.emplace_back(cluster_.conninfo(node, "postgres") + " application_name=patronite-web");
+  }
+  cluster_.kill_hard(0);
+  expect_logged("failover complete");
+  EXPECT_TRUE(writes());
+  EXPECT_FALSE(weir_->logged("Patroni"));
+}
+
 TEST_F(SafeFailoverTest, patroni_is_noticed_before_a_switchover) {
   start();
   const Connection patroni(cluster_.conninfo(0, "postgres") + " application_name=Patroni");

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "cluster/standbys/conninfo.h"
+#include "common/base/session_sql.h"
 #include "common/base/sql_literal.h"
 #include "common/config/loader.h"
 #include "common/config/topology.h"
@@ -25,8 +26,7 @@ bool needs_rejoin(const config::Config& config, const SetupConnection& server) {
                                !config.primary_failover_command.empty() ||
                                !config.recovery_1st_stage_command.empty();
   if (!config.auto_promote || has_own_scripts || config::configured_nodes(config) < 2) return false;
-  return server.text("SELECT 1 FROM pg_stat_activity WHERE application_name ILIKE 'patroni%'")
-      .empty();
+  return server.text(fmt::format("SELECT 1 {}", kFromPatroniSessions)).empty();
 }
 
 // pg_rewind needs them on the old primary and on the new one. Without them, rejoin copies all data.
