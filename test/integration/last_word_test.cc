@@ -51,7 +51,7 @@ protected:
                 {"backend_weight2", "0"},
                 // The messages of a reset for the next client would be counted too.
                 {"num_init_children", "1"},
-                {"default_pool_size", "1"},
+                {"default_pool_size", GetParam() == std::string("session") ? "20" : "1"},
                 {"query_wait_timeout", "60"}}};
   std::optional<RawClient> client_{weir_.port()};
 
