@@ -9,6 +9,7 @@ constexpr std::int64_t kBusyPeriod = 5'000;
 constexpr std::int64_t kUnawaitedPeriod = 50'000;
 constexpr std::int64_t kLaggingPeriod = 100'000;
 constexpr std::int64_t kShortestGap = 200;
+constexpr std::int64_t kGapPerRead = 500;
 constexpr std::int64_t kLagPerPoll = 8; // the longer a standby lags, the less a delay matters
 constexpr std::int64_t kDelayPerSample = 3;
 
@@ -26,9 +27,11 @@ std::int64_t primary_due(const SampleDemand& demand, std::int64_t sent_at, std::
     if (request >= sent_at) due = std::min(due, std::max(sent_at + period, request + 1));
   }
   if (demand.barrier < sent_at) return due;
-  const std::int64_t gap =
+  // A few reads would each wait for the whole gap, although most then run on the primary.
+  const std::int64_t longest_gap =
       std::clamp(demand.replay_delay / kDelayPerSample, kShortestGap, 2 * kBusyPeriod);
-  return std::min(due, reads > 1 || gap > kShortestGap ? sent_at + gap : sent_at);
+  const std::int64_t further_reads = std::max<std::int64_t>(reads, 1) - 1;
+  return std::min(due, sent_at + std::min(longest_gap, further_reads * kGapPerRead));
 }
 
 std::int64_t standby_due(const SampleDemand& demand, const StandbyProgress& standby,

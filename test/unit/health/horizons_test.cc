@@ -209,6 +209,10 @@ TEST(SampleSchedule, OneReadIsSampledAtOnceAndManyShareSpacedSamples) {
   EXPECT_EQ(primary_due(waiting, kSent, 1), kSent);
   EXPECT_GE(primary_due(waiting, kSent, 2), kSent + 200);
   EXPECT_LE(primary_due(waiting, kSent, 100'000), kSent + 1'000);
+  const SampleDemand lagging{.barrier = kSent + 20, .period = 50'000, .replay_delay = 15'000};
+  EXPECT_EQ(primary_due(lagging, kSent, 1), kSent);
+  EXPECT_EQ(primary_due(lagging, kSent, 3), kSent + 1'000);
+  EXPECT_EQ(primary_due(lagging, kSent, 100), kSent + 5'000);
   EXPECT_EQ(primary_due({.write = kSent + 5, .period = 50'000}, kSent, 0), kSent + 50'000);
   EXPECT_EQ(primary_due({.barrier = kSent - 1}, kSent, 9), kSent + kIdleSamplePeriod);
 
