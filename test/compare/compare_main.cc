@@ -202,7 +202,11 @@ public:
   }
   bool has_split_transactions() const { return transaction_reads_.on_standby > 0; }
 
-  long statements() const { return statements_; }
+  // Timing decides how many reads reach the lagging standbys, so a short run may have to go on.
+  void scripts(long& index, long wanted) {
+    const auto limit = [&] { return has_used_standbys() ? wanted : 4 * wanted; };
+    while (statements_ < limit() && faults() < options_.faults) script(index++);
+  }
   long faults() const { return faults_; }
 
   void summary() const {
@@ -373,7 +377,7 @@ int compare(const Options& options) {
     if (options.script >= 0) {
       run.script(options.script);
     } else {
-      while (run.statements() < per_file && run.faults() < options.faults) run.script(index++);
+      run.scripts(index, per_file);
     }
     run.summary();
     const bool lacks_standby_reads = options.script < 0 && !run.has_used_standbys();
