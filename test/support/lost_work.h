@@ -13,7 +13,9 @@ inline constexpr const char* kInDoubt = "closed, with an unknown outcome";
 // After a statement has failed: kNoEffect or kInDoubt if pgweir has closed the connection with such
 // a message. Otherwise some other text, for the report of the test.
 inline std::string loss_of(const Connection& client) {
-  const std::string error = client.error();
+  // libpq makes a notice of an error that arrives between two statements.
+  const std::string error =
+      client.error() + (client.notices().empty() ? "" : client.notices().back());
   const auto says = [&](const char* words) { return error.find(words) != std::string::npos; };
   if (client.ok()) return "connected: " + error;
   if (says("the outcome of the request is unknown")) return kInDoubt;
