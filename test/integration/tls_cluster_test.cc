@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "test/support/http_port.h"
+#include "test/support/ini_fixture.h"
 #include "test/support/paths.h"
 #include "test/support/pending.h"
 #include "test/support/shown.h"
