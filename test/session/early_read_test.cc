@@ -143,14 +143,12 @@ TEST_F(EarlyRead, a_read_after_a_replayed_commit_takes_one_round_trip) {
   for (const char* begin :
        {"", "BEGIN READ ONLY", "SET default_transaction_isolation = 'repeatable read'"}) {
     client_->query(begin);
-    int quick = 0;
     for (int read = 0; read < 8; ++read) {
       const std::string value = commit_outside();
       const Time start = stage_->now();
       EXPECT_EQ(client_->query(kRead), row(value, *begin == 'B' ? 'T' : 'I'));
-      quick += stage_->now() - start < 3 * kRoundTrip / 2 ? 1 : 0;
+      EXPECT_LT(stage_->now() - start, 3 * kRoundTrip / 2) << begin << ", read " << read;
     }
-    EXPECT_GE(quick, 6) << begin; // the others set up a connection on each standby
     if (*begin == 'B') client_->query("COMMIT");
   }
   pause_standbys();

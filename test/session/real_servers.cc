@@ -30,13 +30,17 @@ RealServers::RealServers(const Cluster& cluster) : cluster_(cluster) {
   direct(0).must("SELECT pg_reload_conf()");
 }
 
+Connection& RealServers::direct(int node) {
+  if (node == 0) flushed_.clear();
+  return direct_.at(static_cast<std::size_t>(node));
+}
+
 void RealServers::on_time(Time now) {
   constexpr std::chrono::milliseconds kWalWriterDelay{200};
   if (now - wal_written_at_ < kWalWriterDelay) return;
   wal_written_at_ = now;
   direct(0).must("SELECT pg_logical_emit_message(true, 'test', '') "
                  "WHERE pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn()");
-  flushed_.clear();
 }
 
 void RealServers::before_request(int node) {

@@ -17,8 +17,9 @@ public:
   explicit RealServers(const Cluster& cluster);
 
   int port(int node) const { return cluster_.port(node); }
-  // A superuser's direct connection to the database "app".
-  Connection& direct(int node) { return direct_.at(static_cast<std::size_t>(node)); }
+  // A superuser's direct connection to the database "app". Use it at once: before_request() then
+  // also waits for what it has written.
+  Connection& direct(int node);
 
   // Call it before a server gets a message. A standby then has replayed all WAL that the primary
   // had flushed after its last message, unless its replay is paused.
