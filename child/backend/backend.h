@@ -244,6 +244,8 @@ public:
   bool has_unknown_settings_for(std::uint64_t session) const {
     return ran_code_for != 0 && ran_code_for != session;
   }
+  // It was opened before this child knew whether its database has a login event trigger.
+  bool may_lack_baseline = false;
   // The only session, by its number, that may have drawn from sequences here; 0: none has.
   // kSeveral: more than one.
   static constexpr std::uint64_t kSeveral = ~std::uint64_t{0};

@@ -191,14 +191,11 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
 
 void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>& row,
                                   std::uint64_t changes) {
-  const bool knew_trigger = info_->has_login_trigger;
   std::optional<LoginFindings> found = read_defaults(row, identity_.key.user, *info_);
   if (!found) return;
   info_->defaults_known = true;
   info_->defaults_unreadable = false;
   note_fingerprint(std::move(found->fingerprint), changes);
-  // It was opened before that was known, so its baseline lacks what the trigger has set.
-  if (info_->has_login_trigger && !knew_trigger) backend_->taint(CloseCause::UnknownState);
   if (found->major_version > parser::kGrammarVersion &&
       !services_.runtime.context().mapping->status().warned_of_newer_server.exchange(true))
     log::warning("the server runs PostgreSQL {}, but this build parses the SQL of PostgreSQL {}; "

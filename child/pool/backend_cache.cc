@@ -326,14 +326,26 @@ std::optional<CloseCause> BackendCache::obstacle_to_reuse(const Backend& backend
   return std::nullopt;
 }
 
+// A reset would lose what a login event trigger has set, unless the baseline has it.
+void BackendCache::check_baseline(Backend& backend) const {
+  if (!backend.may_lack_baseline) return;
+  const LoginInfo* login = services_.logins.find(backend.key().target());
+  if (login == nullptr || !login->defaults_known) return;
+  backend.may_lack_baseline = false;
+  if (login->has_login_trigger && backend.baseline.kind == Baseline::Kind::Login)
+    backend.taint(CloseCause::UnknownState);
+}
+
 void BackendCache::release(std::unique_ptr<Backend> backend) {
   backend->hold.reset();
+  check_baseline(*backend);
   if (const auto cause = obstacle_to_reuse(*backend)) return discard(std::move(backend), *cause);
   reset(std::move(backend));
 }
 
 void BackendCache::give_back(std::unique_ptr<Backend> backend) {
   backend->hold.reset();
+  check_baseline(*backend);
   backend->needs_reset |= !can_return_to_baseline(*backend);
   if (backend->needs_reset || services_.runtime.config().server_reset_query_always)
     return release(std::move(backend));

@@ -117,6 +117,7 @@ private:
                                            std::vector<std::unique_ptr<Backend>>::iterator which);
   // Why the connection cannot be cached; nothing if it can.
   std::optional<CloseCause> obstacle_to_reuse(const Backend& backend) const;
+  void check_baseline(Backend& backend) const;
   // The part of that which can change while the pool has the connection.
   std::optional<CloseCause> obstacle_in_pool(const Backend& backend) const;
   bool is_fit_to_cache(const Backend& backend) const;

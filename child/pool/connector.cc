@@ -110,6 +110,7 @@ void Connector::run_connect_query(Attempt& attempt) {
   if (sql.empty()) {
     const LoginInfo* login = services_.logins.find(attempt.backend->key().target());
     const bool has_trigger = login != nullptr && login->has_login_trigger;
+    attempt.backend->may_lack_baseline = login == nullptr || !login->defaults_known;
     return has_trigger ? read_baseline(attempt) : compare_defaults(attempt);
   }
   query(attempt, sql, [this, &attempt](const InternalResult& result) {

@@ -203,6 +203,7 @@ void LoginCache::merge(LoginInfo& info, const PairFacts& facts, ParameterList& r
   info.defaults_known = true;
   info.search_path = facts.search_path;
   info.timeouts = facts.timeouts;
+  info.has_login_trigger = facts.has_login_trigger;
   info.serializable_default = facts.serializable_default;
   info.unusual_isolation = facts.unusual_isolation;
   info.repeatable_default = facts.repeatable_default;

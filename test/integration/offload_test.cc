@@ -363,9 +363,10 @@ TEST_P(OffloadTest, only_the_clients_own_idle_time_counts) {
 TEST_P(OffloadTest, features_of_postgresql_17) {
   if (std::stoi(super_.value("SHOW server_version_num")) < 170000)
     GTEST_SKIP() << "transaction_timeout and login triggers need PostgreSQL 17";
-  super_.must("CREATE FUNCTION hello() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN "
-              "SET work_mem = '7MB'; PERFORM set_config('app.who', 'hello', false); END$$;"
-              "CREATE EVENT TRIGGER hello ON login EXECUTE FUNCTION hello()");
+  super_.must(
+      "CREATE FUNCTION hello() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN "
+      "SET work_mem = '7MB'; PERFORM pg_catalog.set_config('app.who', 'hello', false); END$$;"
+      "CREATE EVENT TRIGGER hello ON login EXECUTE FUNCTION hello()");
   Pgweir weir(cluster_, with());
   Connection client(weir.conninfo());
   ASSERT_TRUE(weir.reaches_standby(client, kRead));
