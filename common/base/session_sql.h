@@ -18,9 +18,10 @@ inline constexpr std::string_view kFromPatroniSessions =
 std::string session_name_sql(std::string_view alias);
 
 // A condition on such a row: it is the startup process, and waits for a recovery conflict.
+// PostgreSQL 19 has renamed BufferPin to BufferCleanup.
 inline constexpr std::string_view kReplayWaitsSql =
     "backend_type = 'startup' AND (wait_event_type IN ('Lock', 'BufferPin') "
-    "OR wait_event LIKE 'RecoveryConflict%')";
+    "OR wait_event = 'BufferCleanup' OR wait_event LIKE 'RecoveryConflict%')";
 
 // A WITH clause that defines these:
 //   locks     the relation locks
