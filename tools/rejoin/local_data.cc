@@ -88,6 +88,8 @@ std::string LocalData::rewind_obstacle() const {
 std::string LocalData::private_configuration() const {
   std::string text = "listen_addresses = ''\nport = 5432\nmax_replication_slots = 1000\n"
                      "min_wal_size = 2GB\nmax_wal_size = 4GB\nautovacuum = off\n";
+  // Before PostgreSQL 18, max_replication_slots limits the origins too.
+  if (server_.version() >= 18) text += setting_line("max_active_replication_origins", "1000");
   const Settings recorded{{"wal_level", "wal_level"},
                           {"wal_log_hints", "wal_log_hints"},
                           {"max_connections", "max_connections"},
