@@ -115,7 +115,8 @@ TEST_F(RejoinFilesTest, wal_that_cannot_be_archived_is_kept) {
 
 TEST_F(RejoinFilesTest, a_rewind_uses_wal_that_only_the_archive_has) {
   shell("mkdir archive");
-  configure(0, "restore_command = 'cp ../archive/%f %p'");
+  // pgBackRest reads that file.
+  configure(0, "restore_command = 'test -s global/pg_control && cp ../archive/%f %p'");
   configure(1, "wal_keep_size = 0");
   allow_rewind();
   fill_segments(0, 1);

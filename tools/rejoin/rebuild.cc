@@ -199,7 +199,10 @@ bool Rebuild::rewind() {
   if (!server_.setting("restore_command").empty())
     program.argv.emplace_back("--restore-target-wal");
   program.directory = server_.directory(); // restore_command may have relative paths
-  return run_program(program).ok && has_wal_to_replay();
+  workspace_.lend_control_file();
+  const bool is_usable = run_program(program).ok && has_wal_to_replay();
+  workspace_.take_back_control_file();
+  return is_usable;
 }
 
 // pg_rewind succeeds even if WAL that the server must replay first is gone from both servers.
@@ -215,8 +218,10 @@ bool Rebuild::has_wal_to_replay() const {
   for (std::uint64_t at = *start - *start % size; at < primary.lsn; at += size) {
     const std::string segment = segment_to_replay(primary.history, at, size);
     if (!fs::exists(workspace_.scratch() / "pg_wal" / segment) &&
-        !archive_has(options_, server_, segment))
+        !archive_has(options_, server_, segment)) {
+      say("neither server nor the archive has the WAL file {}", segment);
       return false;
+    }
   }
   return true;
 }

@@ -9,6 +9,7 @@ namespace weir::rejoin {
 namespace {
 
 constexpr const char* kWorkspaceName = "pgweir_rejoin";
+constexpr const char* kLentMark = "pgweir_lent"; // in a directory "global" that has no data
 
 bool is_cluster_data(const fs::path& entry) {
   return std::ranges::count(kDataEntries, entry.filename().string()) > 0;
@@ -39,7 +40,7 @@ bool Workspace::directory_is_empty() const {
 
 bool Workspace::directory_has_data() const {
   const bool wal_stays = places().contains("pg_wal");
-  return fs::exists(data_ / "PG_VERSION") &&
+  return fs::exists(data_ / "PG_VERSION") && !fs::exists(data_ / "global" / kLentMark) &&
          std::ranges::any_of(entries_of(data_), [wal_stays](const fs::path& entry) {
            return is_cluster_data(entry) && !(wal_stays && entry.filename() == "pg_wal");
          });
@@ -84,6 +85,21 @@ void Workspace::begin_rewind() const {
     for (const fs::path& entry : place_contents(name, place, version())) move_into(entry, inner);
     set_symlink(link_to_place(scratch(), name), inner);
   }
+}
+
+void Workspace::lend_control_file() const {
+  const fs::path lent = root_ / "lent";
+  fs::remove_all(lent);
+  fs::create_directory(lent, data_);
+  fs::copy_file(scratch() / "global/pg_control", lent / "pg_control");
+  write_text(lent / kLentMark, "");
+  rename_durably(lent, data_ / "global");
+}
+
+void Workspace::take_back_control_file() const {
+  if (!fs::exists(data_ / "global" / kLentMark)) return;
+  rename_durably(data_ / "global", root_ / "lent");
+  fs::remove_all(root_ / "lent");
 }
 
 void Workspace::install(const fs::path& finished) const {
@@ -134,6 +150,7 @@ void Workspace::restore_foreign() const {
 }
 
 void Workspace::recover() const {
+  take_back_control_file();
   for (const fs::path& intact : {root_ / "moving", old_data()}) {
     // Releases up to 0.9.0 also staged the user's directories whose names begin with pg_.
     for (const fs::path& entry : entries_of(intact)) {

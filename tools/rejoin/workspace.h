@@ -40,6 +40,10 @@ public:
   void stage(const DataLayout& layout) const;
   // Moves old_data() to scratch(), and the contents of its places to their annexes.
   void begin_rewind() const;
+  // After begin_rewind(). pgBackRest's restore_command reads the control file in the data
+  // directory, so a copy is there between these two calls. A server cannot start from it.
+  void lend_control_file() const;
+  void take_back_control_file() const;
   // Moves the contents of one of the three directories into the data directory.
   void install(const fs::path& finished) const;
   // After an interruption or a failure, puts complete data back if there is any.
