@@ -108,7 +108,7 @@ TEST_F(RejoinFilesTest, wal_that_cannot_be_archived_is_kept) {
                    "archive_command failed: cp:"));
   EXPECT_EQ(shell("ls n1/pg_replslot"), "");
   configure(0, "archive_command = 'tail -f /dev/null'");
-  EXPECT_TRUE(ends(rejoin(0, {"--full-copy", "--keep", "never", "--no-start", "--timeout", "1"}), 0,
+  EXPECT_TRUE(ends(rejoin(0, {"--full-copy", "--keep", "never", "--no-start", "--timeout", "1"}), 1,
                    "3 WAL files were not archived, because archive_command timed out"));
   EXPECT_EQ(shell("ls n0.unarchived.*"), names);
 }
@@ -148,23 +148,28 @@ TEST_F(RejoinFilesTest, other_files_stay_beside_linked_wal_and_tablespaces) {
   EXPECT_EQ(fs::read_symlink(data(0) + "/pg_wal"), "../wal");
 }
 
-TEST_F(RejoinFilesTest, losses_are_named_and_the_copy_has_the_unlogged_rows) {
+TEST_F(RejoinFilesTest, losses_are_named_and_the_copy_has_the_slot_and_the_unlogged_rows) {
   sql(0, "CREATE UNLOGGED TABLE cache AS SELECT 7 AS v");
-  sql(0, "SELECT pg_create_logical_replication_slot('capture', 'pgoutput')");
+  sql(0, "SELECT pg_create_logical_replication_slot('capture', 'test_decoding')");
+  sql(0, "SELECT pg_logical_emit_message(true, 'unread', '')");
   cluster_.wait_replayed();
   cluster_.stop(0);
   cluster_.promote(1);
   configure(
       0,
       "recovery_target_time = '2020-01-01'\nrecovery_target_action = promote\nrecovery_target_timeline = current");
-  EXPECT_TRUE(ends(rejoin(0, {"--dry-run"}), 0, "deletes the rows of unlogged tables"));
-  ASSERT_TRUE(ends(rejoin(0, {"--keep", "always"}), 0, "deletes the logical slot \"capture\""));
+  EXPECT_TRUE(ends(rejoin(0, {"--dry-run"}), 0, "would keep the old data"));
+  EXPECT_TRUE(ends(rejoin(0, {"--dry-run", "--keep", "never"}), 0, "deletes the rows of unlogged"));
+  ASSERT_TRUE(ends(rejoin(0), 0, "deletes the logical slot \"capture\""));
   sql(1, "INSERT INTO events VALUES ('new')");
   expect_follows(0, "new");
   ASSERT_EQ(kept().size(), 1U);
   ASSERT_EQ(pg_ctl(kept()[0], {"start", "-l", kept()[0] + "/log"}).code, 0);
   Connection old("host=" + kept()[0] + " port=5432 user=postgres dbname=postgres");
   EXPECT_EQ(old.value("SELECT v FROM cache"), "7");
+  EXPECT_EQ(old.value("SELECT count(*) FROM pg_logical_slot_peek_changes('capture', NULL, NULL) "
+                      "WHERE data LIKE '%unread%'"),
+            "1");
   EXPECT_FALSE(old.exec("DELETE FROM cache").ok());
 }
 

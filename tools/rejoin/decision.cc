@@ -287,9 +287,11 @@ Plan choose_method(const MethodFacts& facts) {
     return {Method::BaseBackup, false, "there is no data"};
   const bool has_own_commits =
       facts.divergence != Divergence::None && facts.divergence != Divergence::NoCommits;
+  const bool has_other_data = facts.has_unlogged_rows || facts.has_own_slots;
   const auto by = [&](Method method, std::string reason) {
     const bool unique = has_own_commits || facts.may_be_restored;
-    const bool keep = facts.keep == Keep::Always || (facts.keep == Keep::IfUnique && unique);
+    const bool keep =
+        facts.keep == Keep::Always || (facts.keep == Keep::IfUnique && (unique || has_other_data));
     return Plan{method, keep, std::move(reason), facts.keep == Keep::Wal && unique,
                 facts.divergence == Divergence::Restored};
   };
@@ -300,7 +302,8 @@ Plan choose_method(const MethodFacts& facts) {
   if (!facts.primary_has_wal)
     return by(Method::BaseBackup, "the primary has removed WAL that this server needs");
   if (facts.divergence == Divergence::None)
-    return {Method::Follow, facts.keep == Keep::Always && facts.has_unlogged_rows,
+    return {Method::Follow,
+            (facts.keep == Keep::Always || facts.keep == Keep::IfUnique) && has_other_data,
             "this server has not diverged"};
   if (!facts.rewind_obstacle.empty()) return by(Method::BaseBackup, facts.rewind_obstacle);
   return by(Method::Rewind, "this server has diverged");

@@ -94,6 +94,7 @@ struct MethodFacts {
   bool full_copy = false;
   Keep keep = Keep::IfUnique;
   bool has_unlogged_rows = false;
+  bool has_own_slots = false; // logical ones that the primary lacks
   // Neither an operator nor a comparison of the WAL shows that this former primary is no restored
   // backup, with commits before the fork point.
   bool may_be_restored = false;

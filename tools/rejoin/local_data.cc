@@ -51,9 +51,9 @@ std::uint64_t LocalData::segment_size() const {
   return number_in(value_of(control_, "Bytes per WAL segment"));
 }
 
-std::vector<std::string> LocalData::logical_slots() const {
+std::vector<std::string> logical_slots_in(const fs::path& directory) {
   std::vector<std::string> names;
-  for (const fs::path& slot : entries_of(server_.directory() / "pg_replslot")) {
+  for (const fs::path& slot : entries_of(directory / "pg_replslot")) {
     if (!slot.has_extension() && is_logical_slot(read_text(slot / "state")))
       names.push_back(slot.filename());
   }

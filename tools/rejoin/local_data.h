@@ -6,6 +6,9 @@
 
 namespace weir::rejoin {
 
+// Of a data directory.
+std::vector<std::string> logical_slots_in(const fs::path& directory);
+
 class LocalData {
 public:
   explicit LocalData(const LocalServer& server);
@@ -23,7 +26,7 @@ public:
   // A postgresql.conf with which this data can be recovered, and which opens no TCP port.
   std::string private_configuration() const;
   std::uint64_t segment_size() const;
-  std::vector<std::string> logical_slots() const;
+  std::vector<std::string> logical_slots() const { return logical_slots_in(server_.directory()); }
   // The timeline in pgweir's mark of a chosen primary, or 0.
   std::uint64_t chosen_up_to() const;
 

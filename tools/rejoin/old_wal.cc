@@ -70,7 +70,7 @@ Status OldWal::check(bool keeps_diverged) const {
   return files.empty() ? Status{} : check_room(files);
 }
 
-Status OldWal::archive() const {
+Result<fs::path> OldWal::archive() const {
   if (unarchived_.empty()) return {};
   std::string reason = archive_obstacle();
   const std::string command = reason.empty() ? server_.setting("archive_command") : "";
@@ -88,7 +88,7 @@ Status OldWal::archive() const {
     const Monotonic began = monotonic_now();
     const Finished run =
         run_as_server(options_, server_, wal_command(command, name, "pg_wal/" + name));
-    if (run.ok) {
+    if (run.ok || archive_has(options_, server_, name)) {
       write_text(archive_status(file, ".done"), "");
       fs::remove(archive_status(file, ".ready"));
       continue;
@@ -100,10 +100,9 @@ Status OldWal::archive() const {
   }
   if (left.empty()) return {};
   say("warning: {} WAL files were not archived, because {}", left.size(), reason);
-  return keep(left, "unarchived").map([](const fs::path& kept) {
-    say("warning: they are kept in {}. Archive them or take a new base backup: a restore of an "
-        "earlier backup ends at the first missing file",
-        kept.string());
+  return keep(left, "unarchived").map([this](const fs::path& kept) {
+    say("warning: they are kept in {}", kept.string());
+    return is_related_ ? kept : fs::path(); // otherwise they are not part of this history
   });
 }
 

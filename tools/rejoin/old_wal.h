@@ -18,8 +18,9 @@ public:
   // Whether the files that will certainly be kept have room. Changes nothing.
   Status check(bool keeps_diverged) const;
 
-  // The server must be stopped for these two. What cannot be archived is kept.
-  Status archive() const;
+  // The server must be stopped for these two. What the archive still lacks is kept, in the
+  // directory that archive() returns. That is empty if the archive has no gap.
+  Result<fs::path> archive() const;
   Status keep_diverged() const;
 
 private:

@@ -142,8 +142,8 @@ void Rebuild::prepare_old_data() const {
 }
 
 // The copy starts as a standby without a primary, and only its owner can connect. A standby cannot
-// read unlogged tables and deletes their files, so a copy that has some is only read-only by
-// default.
+// read logical slots or unlogged tables, and deletes the files of those. So a copy that has some is
+// only read-only by default.
 void Rebuild::seal(const fs::path& copy) const {
   write_text(copy / "standby.signal", "");
   write_text(copy / "pg_hba.conf", "local all all trust\n");
@@ -156,7 +156,9 @@ void Rebuild::seal(const fs::path& copy) const {
   settings += setting_line("max_logical_replication_workers", "0") +
               setting_line("default_transaction_read_only", "on");
   write_text(copy / "postgresql.conf", settings);
-  if (layout_.has_unlogged_rows && data_->shut_down_cleanly()) fs::remove(copy / "standby.signal");
+  const bool has_slots = data_->ran_as_primary() && !logical_slots_in(copy).empty();
+  if (has_slots || (layout_.has_unlogged_rows && data_->shut_down_cleanly()))
+    fs::remove(copy / "standby.signal");
 }
 
 Status Rebuild::keep_by_copying() {

@@ -51,6 +51,10 @@ Plan StandbySetup::make_plan() const {
   facts.has_unlogged_rows = loses_unlogged_rows();
   facts.divergence = Divergence::NoData;
   if (!data_) return choose_method(facts);
+  facts.has_own_slots =
+      data_->ran_as_primary() && std::ranges::any_of(data_->logical_slots(), [this](auto& slot) {
+        return !primary_.slot(slot).exists;
+      });
   const auto [divergence, needed_from, is_verified] = data_->compare_with(primary_);
   facts.divergence = divergence;
   facts.may_be_restored = options_.is_unattended() && data_->ran_as_primary() && !is_verified;
@@ -115,12 +119,13 @@ void StandbySetup::print_plan(const Plan& plan) const {
     const bool survives = primary_.slot(slot).exists;
     say_once(fmt::format("{}: rejoining deletes the logical slot \"{}\" on this server; {}",
                          survives ? "note" : "warning", slot,
-                         survives
-                             ? "the primary has a slot of that name"
+                         survives ? "the primary has a slot of that name"
+                         : plan.keep
+                             ? "the primary lacks it, so only the kept copy has its unread changes"
                              : "the primary lacks it, so its consumer loses the unread changes"));
   }
   if (loses_unlogged_rows() && !plan.keep)
-    say_once("warning: rejoining deletes the rows of unlogged tables; --keep always keeps a copy");
+    say_once("warning: rejoining deletes the rows of unlogged tables");
 }
 
 Status StandbySetup::check_old_wal(const Plan& plan) const {
@@ -209,7 +214,9 @@ Status StandbySetup::carry_out(const Plan& plan) {
   print_plan(plan);
   if (data_) {
     const OldWal wal(options_, server_, *data_, primary_.peer(), plan);
-    WEIR_TRY(wal.archive());
+    const Result<fs::path> unarchived = wal.archive();
+    if (!unarchived) return fail(unarchived.error());
+    unarchived_ = *unarchived;
     if (plan.keep_wal) WEIR_TRY(wal.keep_diverged());
   }
   if (plan.moves_data()) WEIR_TRY(replace_data(plan));
@@ -240,6 +247,14 @@ Status StandbySetup::replace_data(const Plan& plan) {
   if (!data_) configure(server_.version() == 0 ? *finished : server_.directory());
   workspace_.install(*finished);
   return {};
+}
+
+Status StandbySetup::check_archive() const {
+  if (unarchived_.empty()) return {};
+  return failure(fmt::format("this server has rejoined, but the archive lacks the WAL files in {}",
+                             unarchived_.string()),
+                 "Archive them or take a new base backup: a restore of an earlier backup ends at "
+                 "the first missing file.");
 }
 
 void StandbySetup::configure(const fs::path& directory) const {

@@ -18,6 +18,8 @@ public:
   Status convert();
   // After convert() and the server's start.
   Status await_streaming();
+  // After convert(). Fails if that has left a gap in the WAL archive.
+  Status check_archive() const;
 
 private:
   void read_data();
@@ -42,6 +44,7 @@ private:
   DataLayout layout_;
   std::string slot_;
   std::string name_;
+  fs::path unarchived_; // see OldWal::archive()
   // The plan is made again after the server has stopped, and only its changes are printed.
   mutable std::set<std::string> printed_;
 };

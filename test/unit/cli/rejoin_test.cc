@@ -276,8 +276,15 @@ TEST(RejoinDecisionTest, ChoosesTheMethod) {
       {{Divergence::None, true, "", false, Keep::Always, true}, Method::Follow, true},
       {{Divergence::Unrelated, true, ""}, Method::BaseBackup, true},
       {{Divergence::Restored, true, ""}, Method::BaseBackup, true},
-      {{Divergence::None, false, "", false, Keep::IfUnique, false, true}, Method::BaseBackup, true},
-      {{Divergence::None, true, "", false, Keep::IfUnique, true, true}, Method::Follow, false},
+      {{Divergence::None, false, "", false, Keep::IfUnique, false, false, true},
+       Method::BaseBackup,
+       true},
+      {{Divergence::None, true, "", false, Keep::IfUnique, false, false, true},
+       Method::Follow,
+       false},
+      {{Divergence::None, true, "", false, Keep::IfUnique, true}, Method::Follow, true},
+      {{Divergence::NoCommits, true, "", false, Keep::IfUnique, false, true}, Method::Rewind, true},
+      {{Divergence::None, true, "", false, Keep::Never, true, true}, Method::Follow, false},
       {{Divergence::NoData, true, "", false, Keep::Always}, Method::BaseBackup, false},
   };
   for (std::size_t row = 0; row < cases.size(); ++row) {
