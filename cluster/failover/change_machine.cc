@@ -16,6 +16,7 @@ constexpr Milliseconds kClearanceLife = 2s;
 constexpr Milliseconds kObjectionLife = 5s;
 constexpr Milliseconds kFirstRetry = 10s; // doubles with each failure, five times
 constexpr Milliseconds kFailedCommandGrace = 10s;
+constexpr Milliseconds kOtherChoice = 3s;
 constexpr Milliseconds kSeenAfterPromote = 10s;
 constexpr Milliseconds kLeastAfterDrain = 5s; // for the steps up to the promotion
 constexpr Milliseconds kUnchangedFor = 1s;    // longer than a promotion can go unnoticed
@@ -199,6 +200,12 @@ private:
       outage_.unchanged_since = facts_.now;
     } else if (facts_.now - *outage_.unchanged_since >= kUnchangedFor) {
       return give_up("the failover command has promoted nothing, and the primary is back");
+    }
+    // The command may have chosen another standby, which needs a moment to become writable.
+    const bool has_ended = state_.step == Verifying && facts_.now - state_.since >= kOtherChoice;
+    if (has_ended && facts_.target_lost) {
+      outage_.command_ran = false;
+      return await_target();
     }
     const bool failed =
         facts_.task == TaskState::Uncertain && facts_.now - state_.since >= kFailedCommandGrace;

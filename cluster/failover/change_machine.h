@@ -70,7 +70,7 @@ struct Outage {
   std::optional<Monotonic>
       unchanged_since; // of ChangeFacts::unchanged, after the command has ended
   int failures = 0;
-  bool command_ran = false;  // its effect is unknown, so it never runs twice
+  bool command_ran = false;  // its effect is unknown, so it runs again only if its target is lost
   std::vector<int> excluded; // standbys that could not be promoted in this attempt
   // Any of these may return writable. Only the first that does is used.
   std::vector<int> contenders;
