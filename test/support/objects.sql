@@ -36,7 +36,6 @@ INSERT INTO parted SELECT i, 'part ' || i FROM generate_series(1, 100) i;
 CREATE MATERIALIZED VIEW matv AS SELECT id, v FROM plain WHERE id <= 10;
 CREATE VIEW vw AS SELECT id, v FROM plain;
 CREATE UNLOGGED TABLE unlogged_t (id int PRIMARY KEY, v text);
-INSERT INTO unlogged_t SELECT i, 'unlogged ' || i FROM generate_series(1, 10) i;
 CREATE TABLE secured (id int PRIMARY KEY, v text);
 INSERT INTO secured SELECT i, 'secured ' || i FROM generate_series(1, 10) i;
 ALTER TABLE secured ENABLE ROW LEVEL SECURITY;
