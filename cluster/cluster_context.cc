@@ -4,6 +4,8 @@
 
 #include "cluster/etcd_coordinator.h"
 #include "common/base/log.h"
+#include "common/config/modes.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -66,7 +68,7 @@ void ClusterContext::note_patroni() {
 shmem::FailoverMode ClusterContext::failover_mode() const {
   using enum shmem::FailoverMode;
   if (host.holds_failover() || pause.paused() || drains.holds_failover()) return Paused;
-  if (has_script(NodeEvent::PrimaryLost)) return Command;
+  if (config::fails_over_by_command(config())) return Command;
   if (managed_by_patroni()) return Patroni;
   return config().auto_promote && config().backends.size() > 1 ? Armed : Off;
 }
@@ -77,7 +79,9 @@ FailoverPolicy ClusterContext::failover_policy() const {
     if (backend.discovered) policy.discovered.push_back(static_cast<int>(policy.priorities.size()));
     policy.priorities.push_back(backend.promote_priority);
   }
-  if (synchronous_mode() != SynchronousMode::Off) policy.synchronous = synchronous.state().set;
+  // While the mode cannot begin, the set is empty and proves nothing.
+  if (config::modes_of(config()).synchronous_commits && !managed_by_patroni())
+    policy.synchronous = synchronous.state().set;
   policy.is_strict = synchronous_mode() == SynchronousMode::Strict;
   return policy;
 }

@@ -66,6 +66,7 @@ void ClusterController::tick() {
 
 void ClusterController::reloaded() {
   reporter_.reloaded();
+  keeper_.reloaded();
   cluster_.publish();
 }
 

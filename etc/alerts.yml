@@ -249,7 +249,7 @@ groups:
           summary: "pgweir reports {{ $labels.code }}. SHOW WARNINGS has the cause and the remedy."
           manual: doc/troubleshooting.md#first-steps
       - alert: PgweirWarning
-        expr: pgweir_warning{code=~"budget_disconnected|check_login_fails|check_query_fails|database_disabled|descriptor_limit|failover_paused|failover_risk|logical_slot|member_absent|member_disk_low|node_avoided|node_full|paused|replay_blocked|standby_refuses_login|statement_limited|work_dir_unwritable"} == 1
+        expr: pgweir_warning{code=~"auto_promote_unset|budget_disconnected|check_login_fails|check_query_fails|database_disabled|descriptor_limit|failover_paused|failover_risk|logical_slot|member_absent|member_disk_low|node_avoided|node_full|paused|replay_blocked|standby_refuses_login|statement_limited|work_dir_unwritable"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:

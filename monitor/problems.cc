@@ -138,6 +138,7 @@ void check_commits(const shmem::FailoverStatus& now, Problems& out) {
     add<SynchronousModeFails>(out, now.synchronous_problem.view());
   if (!now.slot_problem.view().empty()) add<LogicalSlot>(out, now.slot_problem.view());
   if (!now.hang_risk.view().empty()) add<FailoverRisk>(out, now.hang_risk.view());
+  if (now.lacks_choice) add<AutoPromoteUnset>(out);
   if (!now.missing_rights.view().empty()) add<MissingRights>(out, now.missing_rights.view());
 }
 

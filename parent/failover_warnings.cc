@@ -6,6 +6,7 @@
 #include "cluster/scripts/node_commands.h"
 #include "cluster/standbys/conninfo.h"
 #include "common/base/ascii.h"
+#include "common/base/findings.h"
 #include "common/config/topology.h"
 #include "common/security/service_password.h"
 #include "common/security/token_source.h"
@@ -52,14 +53,8 @@ std::vector<std::string> failover_warnings(const config::Config& config) {
   std::vector<std::string> warnings;
   const bool has_standbys = config::knows_roles(config) && config.backends.size() > 1;
   const bool by_command = cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
-  const bool any_is_exempt = std::ranges::any_of(
-      config.backends, [](const auto& node) { return !node.allow_to_failover; });
-  if (has_standbys && config.auto_promote && !by_command &&
-      !config.sources.contains("auto_promote"))
-    warnings.emplace_back(
-        std::string(any_is_exempt ? "unless the primary has DISALLOW_TO_FAILOVER, " : "") +
-        "automatic promotion is armed, because auto_promote is not set and defaults to on. Unlike "
-        "Pgpool-II, pgweir promotes a standby without a failover_command. Set auto_promote to on or off");
+  if (config::lacks_promotion_choice(config))
+    warnings.push_back(findings::finding<findings::Kind::AutoPromoteUnset>().message());
   const std::string state_directory = config.resolve_path(config.work_dir);
   const bool fences = has_standbys && (config.auto_promote || by_command);
   if ((fences || config.use_watchdog) && is_volatile(state_directory))

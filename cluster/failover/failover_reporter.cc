@@ -7,6 +7,7 @@
 
 #include "common/admin/show_failover.h"
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 
@@ -111,6 +112,7 @@ shmem::FailoverStatus FailoverReporter::status() {
   using enum shmem::FailoverMode;
   shmem::FailoverStatus status;
   status.mode = cluster_.failover_mode();
+  status.lacks_choice = status.mode == Off && config::lacks_promotion_choice(cluster_.config());
   if (status.mode != Armed && status.mode != Command) return status;
   if (cluster_.coordinator->alone() && !cluster_.can_fence_peer()) {
     status.mode = Alone;
@@ -126,7 +128,7 @@ shmem::FailoverStatus FailoverReporter::status() {
 
 std::string FailoverReporter::obstacle(bool by_command) {
   const ChangeState& state = change_.state();
-  std::string of_standbys = readiness_.look(state.primary.number(), by_command);
+  std::string of_standbys = readiness_.look(state.primary.number(), by_command, keeper_.problem());
   const bool replaces_primary =
       state.step > ChangeStep::Probing && state.step != ChangeStep::Repointing;
   if (replaces_primary)

@@ -77,10 +77,14 @@ std::string promotion_obstacle(const shmem::NodeView& view,
   }
   if (!has_candidate) return "no standby can be promoted" + obstacles;
   if (!policy.synchronous || view.primary < 0) return {};
-  return proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
+  std::string gap = proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
+  if (gap.empty() || facts.synchronous_problem.empty()) return gap;
+  return "synchronous_mode does not work: " + facts.synchronous_problem;
 }
 
-std::string PromotionReadiness::look(int primary, bool by_command) {
+std::string PromotionReadiness::look(int primary, bool by_command,
+                                     std::string synchronous_problem) {
+  facts_.synchronous_problem = std::move(synchronous_problem);
   const shmem::NodeView& view = cluster_.view();
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
   facts_.now_ms = monotonic_milliseconds(monotonic_now());

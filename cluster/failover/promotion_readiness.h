@@ -19,6 +19,7 @@ struct ReadinessFacts {
   std::uint64_t primary_lsn = 0;
   std::int64_t now_ms = 0;
   std::map<int, std::string> errors; // by node: why its rehearsal failed
+  std::string synchronous_problem = {};
 };
 
 // Empty if a standby could be promoted. The text stays the same as long as its cause does. Pure.
@@ -33,7 +34,7 @@ public:
   explicit PromotionReadiness(const ClusterContext& cluster) : cluster_(cluster) {}
 
   // Call about once a second. Returns promotion_obstacle(). `by_command`: a script promotes.
-  std::string look(int primary, bool by_command);
+  std::string look(int primary, bool by_command, std::string synchronous_problem);
   // See cluster::missing_rights(). A standby could be promoted without them, but not followed.
   std::string missing_rights() const;
   // The configuration has changed.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -17,7 +18,8 @@ constexpr Monotonic::duration kLongestRepointPause = std::chrono::minutes(5);
 void Followers::repoint(NodeId primary, NodeId replaced, bool requested) {
   failed_.clear();
   if (cluster_.has_script(NodeEvent::Follow)) return run_script(primary, replaced);
-  if (!requested && (!cluster_.config().auto_promote || cluster_.managed_by_patroni())) return;
+  const bool repoints = config::repoints_standbys(cluster_.config());
+  if (!requested && (!repoints || cluster_.managed_by_patroni())) return;
   std::vector<int> standbys;
   for (int id = 0; id < cluster_.view().count; ++id) {
     const shmem::Node& node = cluster_.view().at(id);
@@ -69,7 +71,8 @@ void Followers::start(int primary, const std::vector<int>& standbys) {
 }
 
 void Followers::repoint_latecomers(bool settled) {
-  const bool is_our_job = cluster_.coordinator->leads() && cluster_.config().auto_promote &&
+  const bool is_our_job = cluster_.coordinator->leads() &&
+                          config::repoints_standbys(cluster_.config()) &&
                           !cluster_.managed_by_patroni() && !cluster_.has_script(NodeEvent::Follow);
   const bool paused = cluster_.failover_mode() == shmem::FailoverMode::Paused;
   if (!settled || !is_our_job || paused) return latecomers_.clear();

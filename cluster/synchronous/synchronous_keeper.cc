@@ -4,6 +4,7 @@
 
 #include "cluster/server_setting.h"
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -87,6 +88,8 @@ void SynchronousKeeper::remove_list(int id) {
 
 std::string SynchronousKeeper::problem() const {
   if (synchronous_mode_of(cluster_.config().synchronous_mode) == SynchronousMode::Off) return {};
+  if (cluster_.managed_by_patroni() && config::implies_synchronous_mode(cluster_.config()))
+    return {};
   if (cluster_.managed_by_patroni())
     return "it is refused, because Patroni manages the servers. Use Patroni's synchronous_mode instead";
   if (cluster_.synchronous.member_lacks_mode())

@@ -14,6 +14,7 @@ public:
 
   // `paused`: a switchover has closed the primary.
   void update(bool paused);
+  void reloaded();
   // Why the mode does not work as configured; empty if it does.
   std::string problem() const;
 

@@ -5,6 +5,7 @@
 #include "common/base/ascii.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -97,7 +98,7 @@ void SynchronousSession::lock() {
       problem_ = "";
     else if (monotonic_now() - opened_at_ > kStepPatience)
       problem_ =
-          "another pgweir manages the synchronous standbys. Use the watchdog, or set synchronous_mode = off in all proxies but one";
+          "another pgweir manages the synchronous standbys. Use the watchdog, or turn auto_promote and synchronous_mode off in all proxies but one";
   });
 }
 
@@ -114,6 +115,14 @@ void SynchronousSession::poll() {
 void SynchronousSession::act(PrimaryReport report) {
   const ReplicationLayout layout = cluster_.layout();
   if (layout.mode == SynchronousMode::Off) return next_.arm(kSenderPeriod); // just reloaded
+  const bool has_stronger_list = parse_synchronous_list(report.list).required > 1;
+  if (has_stronger_list && config::implies_synchronous_mode(cluster_.config())) {
+    const SynchronousSet own = cluster_.synchronous.state().set;
+    if (own.timeline != 0) cluster_.synchronous.offer({own.version + 1, 0, {}});
+    problem_ = "it would weaken synchronous_standby_names, which requires several standbys. Set "
+               "synchronous_mode = off to keep that list, or on to replace it";
+    return next_.arm(kSenderPeriod);
+  }
   senders_.identify(report, layout.replicas);
   // Commits or the next failover wait for the first standby.
   const bool hurries = report.at - opened_at_ < SynchronousChoice::kLastStandbyPatience &&

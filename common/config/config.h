@@ -21,6 +21,7 @@ struct BackendConfig {
   double weight = 0;
   std::string data_directory;
   std::string application_name;
+  std::string site;
   std::int64_t promote_priority = 1; // 0: it is never promoted without being named
   bool allow_to_failover = true;
   bool always_primary = false;

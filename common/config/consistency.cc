@@ -143,6 +143,12 @@ void settle_server_tls(Config& config) {
     config.server_tls_sslmode = "verify-full";
 }
 
+void settle_promotion(Config& config) {
+  if (!promotes_standbys(config)) return;
+  if (config.sources.emplace("synchronous_mode", "auto_promote").second)
+    config.synchronous_mode = "on";
+}
+
 std::vector<Conflict> settle_budget(Config& config) {
   std::vector<Conflict> conflicts;
   if (const auto overlap = index_tenants(config.settings))

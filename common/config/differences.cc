@@ -60,11 +60,6 @@ void add_listeners(const Config& config, DifferenceList& list) {
 
 // These can lose data or give a wrong result.
 void add_pgpool_hazards(const Config& config, DifferenceList& list) {
-  if (configured_nodes(config) > 1 && knows_roles(config) && !has_failover_command(config))
-    list.add_default(
-        "auto_promote", "off",
-        "pgweir promotes a standby when the primary fails, also a standby with "
-        "DISALLOW_TO_FAILOVER. Pgpool-II promotes nothing without a failover_command.");
   const bool has_half_votes = config.enable_consensus_with_half_votes;
   if (is_pair(config) && has_half_votes && config.wd_fence_command.empty())
     list.add(

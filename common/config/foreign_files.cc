@@ -118,17 +118,6 @@ void keep_sessions_on_one_node(Config& config) {
     config.load_balance_algorithm = "weighted";
 }
 
-// With these settings, Pgpool-II never fails over.
-void honor_disabled_failover(Config& config) {
-  const bool checks_health = std::ranges::any_of(
-      config.backends, [](const BackendConfig& node) { return node.health_check_period > 0; });
-  const bool has_trigger =
-      checks_health || config.failover_on_backend_error || config.failover_on_backend_shutdown;
-  if (has_trigger || has_failover_command(config) || !config.auto_promote) return;
-  if (config.sources.emplace("auto_promote", "failover_on_backend_error").second)
-    config.auto_promote = false;
-}
-
 // Applications of Pgpool-II put a comment before a read that must be current.
 void keep_pgpool_comment_rule(Config& config) {
   if (is_pgpool_file(config) &&
@@ -218,7 +207,6 @@ Config defaults_for(const Config& config) {
 
 void keep_pgpool_meanings(Config& config) {
   keep_sessions_on_one_node(config);
-  honor_disabled_failover(config);
   keep_pgpool_comment_rule(config);
 }
 

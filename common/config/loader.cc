@@ -91,6 +91,7 @@ public:
       warn(request_.path, 0, "server_tls_ca_file: using the file \"system\", not the system's CAs");
     }
     settle_server_tls(config_);
+    settle_promotion(config_);
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
     warn_of_patterns("cache_safe_memqcache_table_list", config_.cache_safe_memqcache_table_list,

@@ -140,7 +140,6 @@ constexpr std::pair<std::string_view, std::string_view> kPgBouncerDefaults[] = {
     {"tcp_defer_accept", "1"},
     // PgBouncer does not have these parameters, but it behaves like this.
     {"auth_pam_service", "pgbouncer"},
-    {"auto_promote", "off"},
     {"child_life_time", "0"},
     {"error_compatibility", "pgbouncer"},
     {"fair_pool_sharing", "off"},

@@ -7,8 +7,24 @@
 
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
+#include "common/config/foreign_files.h"
 
 namespace weir::config {
+namespace {
+
+bool may_have_standbys(const Config& config) {
+  return knows_roles(config) && (configured_nodes(config) > 1 || config.backend_discovery != "off");
+}
+
+// With these settings, Pgpool-II never fails over.
+bool disables_failover(const Config& config) {
+  const bool checks_health = std::ranges::any_of(
+      config.backends, [](const BackendConfig& node) { return node.health_check_period > 0; });
+  return !checks_health && !config.failover_on_backend_error &&
+         !config.failover_on_backend_shutdown;
+}
+
+} // namespace
 
 int configured_nodes(const Config& config) {
   return static_cast<int>(std::ranges::count_if(config.backends, &BackendConfig::is_configured));
@@ -16,6 +32,47 @@ int configured_nodes(const Config& config) {
 
 bool has_failover_command(const Config& config) {
   return !config.failover_command.empty() || !config.primary_failover_command.empty();
+}
+
+bool fails_over_by_command(const Config& config) {
+  const bool is_off = is_pgpool_file(config) && disables_failover(config) && !config.auto_promote;
+  return has_failover_command(config) && !is_off;
+}
+
+bool promotes_standbys(const Config& config) {
+  return config.auto_promote && may_have_standbys(config) && !has_failover_command(config);
+}
+
+bool repoints_standbys(const Config& config) {
+  return config.sources.contains("auto_promote") ? config.auto_promote
+                                                 : fails_over_by_command(config);
+}
+
+bool lacks_promotion_choice(const Config& config) {
+  const bool has_choice = config.sources.contains("auto_promote") || has_failover_command(config);
+  const bool any_may_fail_over = std::ranges::any_of(config.backends, [](const auto& node) {
+    return node.is_configured() && node.allow_to_failover;
+  });
+  const bool never_promotes = config.dialect != Dialect::Native || disables_failover(config) ||
+                              (has_nodes(config) && !any_may_fail_over);
+  return may_have_standbys(config) && !has_choice && !never_promotes;
+}
+
+bool implies_synchronous_mode(const Config& config) {
+  const auto source = config.sources.find("synchronous_mode");
+  return source != config.sources.end() && source->second == "auto_promote";
+}
+
+std::vector<std::string> sites_of(const Config& config) {
+  const auto first = std::ranges::find_if(config.backends, &BackendConfig::is_configured);
+  const bool has_several = std::ranges::any_of(config.backends, [&](const BackendConfig& node) {
+    return node.is_configured() && node.site != first->site;
+  });
+  std::vector<std::string> sites;
+  for (const BackendConfig& node : config.backends) {
+    if (has_several) sites.push_back(node.site);
+  }
+  return sites;
 }
 
 bool knows_roles(const Config& config) {

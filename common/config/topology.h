@@ -2,7 +2,9 @@
 #pragma once
 
 #include <chrono>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/base/result.h"
 #include "common/config/config.h"
@@ -17,6 +19,19 @@ bool knows_roles(const Config& config);
 
 // A script of the operator replaces a lost primary.
 bool has_failover_command(const Config& config);
+// That script runs without an operator. A file of Pgpool-II can turn off all that would start it.
+bool fails_over_by_command(const Config& config);
+// pgweir itself chooses and promotes a standby.
+bool promotes_standbys(const Config& config);
+// After a failover, pgweir points the standbys to the new primary.
+bool repoints_standbys(const Config& config);
+// The file has standbys, and does not say who replaces a lost primary.
+bool lacks_promotion_choice(const Config& config);
+// synchronous_mode is on only because of auto_promote.
+bool implies_synchronous_mode(const Config& config);
+
+// backend_siteN by node. Empty if all nodes are in one site.
+std::vector<std::string> sites_of(const Config& config);
 
 // How long the addresses of a server's host name are used before it is resolved again.
 std::chrono::seconds server_name_ttl(const Config& config);

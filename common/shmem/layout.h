@@ -54,6 +54,7 @@ enum class FailoverMode : std::uint8_t { Off, Armed, Command, Paused, Patroni, A
 struct FailoverStatus {
   FailoverMode mode = FailoverMode::Off;
   bool has_patroni = false;  // it manages the servers, whatever the mode
+  bool lacks_choice = false; // it is Off only because auto_promote is not set
   FixedText<400> obstacle;   // why it is Blocked
   bool lossless = false;     // a failover now would keep every acknowledged commit
   FixedText<400> loss_cause; // why not; empty: unknown

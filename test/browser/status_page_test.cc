@@ -20,6 +20,7 @@ TEST_F(StatusPageTest, the_page_follows_a_failover) {
   Cluster cluster;
   Connection(cluster.conninfo(0, "postgres")).must(R"(CREATE DATABASE "<b>x")");
   Pgweir weir(cluster, with({{"auto_promote", "on"},
+                             {"synchronous_mode", "off"},
                              {"recovery_user", "'postgres'"},
                              {"backend_promote_priority2", "0"}}));
   Connection client(weir.conninfo("app", "<b>x"));

@@ -39,6 +39,7 @@ public:
                                      Settings{{"login_cache_ttl", "1s"},
                                               {"pool_mode", std::string("'") + GetParam() + "'"},
                                               {"auto_promote", "on"},
+                                              {"synchronous_mode", "off"},
                                               {"recovery_user", "'postgres'"},
                                               {"admin_users", "'postgres'"},
                                               {"health_check_max_retries", "1"},

@@ -99,7 +99,7 @@ TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable
   const Output init = run(setup.command(
       {weir.binary(), "-f", "pgweir.conf", "init", "--auto-promote", first.conninfo()}));
   EXPECT_TRUE(has_text(init.out, "Patroni manages the servers, so auto_promote is off"));
-  EXPECT_TRUE(has_text(read_file(setup.path("pgweir.conf")), "synchronous_mode = off"));
+  EXPECT_TRUE(has_text(read_file(setup.path("pgweir.conf")), "auto_promote = off"));
 
   Connection client(weir.conninfo("postgres", "postgres"));
   client.must("CREATE TABLE rows (n int)");

@@ -52,7 +52,8 @@ TEST_F(RejoinEvidenceTest, a_failover_marks_the_new_primary_once_the_role_may) {
   cluster_.stop(2);
   const Pgweir weir(cluster_, {{"recovery_user", "'promoter'"},
                                {"recovery_database", "'postgres'"},
-                               {"auto_promote", "on"}});
+                               {"auto_promote", "on"},
+                               {"synchronous_mode", "off"}});
   expect_marks(0, "");
   cluster_.kill_hard(0);
   expect_soon("the reason is logged", [&] {

@@ -17,6 +17,7 @@ class SafeFailoverTest : public testing::Test {
 protected:
   void start(Settings settings = {}) {
     settings.insert({{"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"recovery_user", "'postgres'"},
                      {"promote_delay", "100"},
                      {"admin_users", "'app'"},
@@ -194,15 +195,14 @@ TEST(SafeFailoverStart, the_defaults_are_reported_and_the_state_is_persistent) {
   how.argv = {weir.binary(), "--check-config", weir.config_file()};
   const Output checked = run(how);
   EXPECT_EQ(checked.code, 0);
-  EXPECT_NE(checked.out.find("warning: automatic promotion is armed"), std::string::npos)
-      << checked.out;
+  EXPECT_NE(checked.out.find("warning: auto_promote is not set"), std::string::npos) << checked.out;
   EXPECT_FALSE(std::filesystem::exists(weir.folder() + "/state"));
   weir.launch({}, how);
   const std::string status =
       weir.folder() + "/state/" + std::to_string(weir.port()) + "/pgpool_status";
   expect_soon("the primary is stored",
               [&] { return read_file(status).find("# primary:") != std::string::npos; });
-  EXPECT_TRUE(weir.logged("because auto_promote is not set"));
+  EXPECT_TRUE(weir.logged("auto_promote is not set"));
   ASSERT_TRUE(weir.wait_ready());
   weir.reload();
   EXPECT_FALSE(weir.logged("needs a restart"));

@@ -126,6 +126,7 @@ void Deployment::start_proxies(const Settings& overrides, unsigned seed) {
   if (watchdog) {
     common["use_watchdog"] = "on";
     common["auto_promote"] = "on";
+    common["synchronous_mode"] = "off"; // the servers have their own list
     common["recovery_user"] = "'postgres'";
     for (unsigned id = 0; id < count; ++id) {
       common[fmt::format("hostname{}", id)] = "'127.0.0.1'";

@@ -18,6 +18,7 @@ protected:
     weir_ = std::make_unique<Pgweir>(cluster_, Settings{{"admin_users", "'app'"},
                                                         {"recovery_user", "'postgres'"},
                                                         {"auto_promote", "on"},
+                                                        {"synchronous_mode", "off"},
                                                         {"backend_promote_priority2", "0"},
                                                         {"promote_delay", "100"}});
   }

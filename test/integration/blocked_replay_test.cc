@@ -52,8 +52,10 @@ protected:
     Connection(cluster_.conninfo(0, "postgres", "postgres"))
         .must("GRANT EXECUTE ON FUNCTION pg_promote, pg_reload_conf TO promoter");
     cluster_.wait_replayed();
-    return {
-        {"recovery_user", "promoter"}, {"recovery_database", "postgres"}, {"auto_promote", "on"}};
+    return {{"recovery_user", "promoter"},
+            {"recovery_database", "postgres"},
+            {"auto_promote", "on"},
+            {"synchronous_mode", "off"}};
   }
 };
 

@@ -231,6 +231,7 @@ TEST(DiscoverySlowTest, a_discovered_standby_is_promoted_only_if_that_is_allowed
   Cluster cluster;
   Pgweir weir(cluster, discovering({{"backend_discovery_port", std::to_string(cluster.port(1))},
                                     {"auto_promote", "on"},
+                                    {"synchronous_mode", "off"},
                                     {"promote_delay", "100"},
                                     {"recovery_user", "'postgres'"}}));
   expect_reads_on(weir, address(cluster.port(1)));

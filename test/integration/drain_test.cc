@@ -80,6 +80,7 @@ TEST_F(DrainTest, reads_and_logins_continue_while_the_primary_restarts) {
          {"delay_threshold", "100000000"},
          {"sr_check_period", "1"},
          {"auto_promote", "on"},
+         {"synchronous_mode", "off"},
          {"auth_user", "pgweir_auth"},
          {"auth_dbname", "app"},
          {"auth_query", "'SELECT * FROM pgweir_auth.lookup($1)'"}});
@@ -144,6 +145,7 @@ TEST_P(DrainLoadTest, every_server_restarts_without_an_error) {
   start({{"pool_mode", GetParam()},
          {"causal_reads", "global"},
          {"auto_promote", "on"},
+         {"synchronous_mode", "off"},
          {"default_pool_size", shares ? "2" : "20"},
          {"log_per_node_statement", "off"}});
   Writers writers(weir_->conninfo(), "rows", 8, std::chrono::milliseconds(2));

@@ -54,8 +54,8 @@ TEST(ExistingFilesTest, a_renamed_pgpool_conf_keeps_its_routing_and_lists_its_di
   const Output output = run(check);
   EXPECT_EQ(output.code, 0);
   for (const char* part : {"log_statement: \"ddl\" is not a Boolean value; use on or off; using on",
-                           "pcp.conf:1: no PCP login can use this line", " 1. pgweir promotes",
-                           "Closest to Pgpool-II: auto_promote = off"})
+                           "pcp.conf:1: no PCP login can use this line", "auto_promote is not set",
+                           "differences from Pgpool-II"})
     EXPECT_TRUE(contains(output.out, part)) << part << '\n' << output.out;
 }
 

@@ -15,6 +15,7 @@ protected:
   // Node 1 is promoted as soon as one check of the primary is refused.
   void start(Settings settings = {}) {
     settings.insert({{"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"promote_delay", "0"},
                      {"health_check_max_retries", "0"},
                      {"backend_promote_priority2", "0"},

@@ -17,8 +17,10 @@ using Clock = std::chrono::steady_clock;
 class FailoverTest : public testing::Test {
 public:
   void start(Settings settings = {}) {
-    settings.insert(
-        {{"auto_promote", "on"}, {"recovery_user", "'postgres'"}, {"query_wait_timeout", "60"}});
+    settings.insert({{"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
+                     {"recovery_user", "'postgres'"},
+                     {"query_wait_timeout", "60"}});
     sql(0, "CREATE TABLE failover_rows (id text); ALTER TABLE failover_rows OWNER TO app");
     cluster_.wait_replayed();
     weir_ = std::make_unique<Pgweir>(cluster_, settings);

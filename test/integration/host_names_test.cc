@@ -44,6 +44,7 @@ protected:
                      {"num_init_children", "1"},
                      {"health_check_max_retries", "0"},
                      {"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"promote_delay", "0"},
                      {"recovery_user", "'postgres'"}});
     weir_.emplace(*cluster_, settings, Pgweir::Unstarted{});

@@ -36,7 +36,7 @@ TEST_F(IncidentStatusTest, a_switchover_raises_no_false_warning) {
 }
 
 TEST_F(IncidentStatusTest, it_names_the_lost_primary_and_the_next_step) {
-  start({{"auto_promote", "on"}, {"promote_delay", "60000"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}, {"promote_delay", "60000"}});
   expect_soon("armed", [&] { return console("SHOW POOL_FAILOVER").value() == "armed"; });
   cluster_.kill_hard(0);
   expect_status("was the primary, and does not answer. A standby is promoted in");

@@ -78,6 +78,7 @@ protected:
     settings.insert({{"admin_users", "'app'"},
                      {"recovery_user", "'postgres'"},
                      {"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"num_init_children", "1"},
                      {"http_port", http_.number()}});
     weir_ = std::make_unique<Pgweir>(cluster_, settings, Pgweir::Unstarted{});

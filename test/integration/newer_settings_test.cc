@@ -58,6 +58,7 @@ TEST_F(NewerSettingsTest, allow_alter_system_off_is_named) {
                                {"backend_promote_priority2", "0"},
                                {"health_check_max_retries", "0"},
                                {"auto_promote", "on"},
+                               {"synchronous_mode", "off"},
                                {"promote_delay", "0"},
                                {"admin_users", "'app'"},
                                {"recovery_user", "'postgres'"}});

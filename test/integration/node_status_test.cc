@@ -28,7 +28,7 @@ protected:
 TEST_F(NodeStatusTest, failover_works_with_serializable_as_the_default) {
   for (int node = 0; node < kNodes; ++node)
     configure(node, "default_transaction_isolation", "serializable");
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   expect_failover();
 }
 
@@ -39,7 +39,7 @@ TEST_F(NodeStatusTest, reads_and_failover_work_without_pg_stat_wal_receiver) {
          "CREATE VIEW pg_catalog.pg_stat_wal_receiver AS SELECT * FROM unsupported(); "
          "GRANT SELECT ON pg_stat_wal_receiver TO PUBLIC");
   cluster_.wait_replayed();
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   const std::string error =
       "the health check cannot read pg_stat_wal_receiver: not on this service (SQLSTATE 0A000)";
   ASSERT_TRUE(expect_reason(1, error));
@@ -72,8 +72,10 @@ TEST_F(NodeStatusTest, every_query_but_the_role_may_fail_and_is_tried_again) {
 }
 
 TEST_F(NodeStatusTest, armed_means_that_a_promotion_could_happen_now) {
-  start(
-      {{"auto_promote", "on"}, {"recovery_user", "'weir_check'"}, {"recovery_database", "'app'"}});
+  start({{"auto_promote", "on"},
+         {"synchronous_mode", "off"},
+         {"recovery_user", "'weir_check'"},
+         {"recovery_database", "'app'"}});
   ASSERT_TRUE(expect_promotion("blocked", "node 1 does not let \"weir_check\" call pg_promote()"));
   expect_metric("failover_armed 0");
   expect_metric("failover_blocked 1");

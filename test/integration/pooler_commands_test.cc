@@ -183,6 +183,7 @@ TEST(PausedRestartTest, a_restart_of_the_primary_gives_no_error_and_no_failover)
   const Pgweir weir(cluster, {{"pool_mode", "transaction"},
                               {"admin_users", "'postgres'"},
                               {"auto_promote", "on"},
+                              {"synchronous_mode", "off"},
                               {"promote_delay", "100ms"},
                               {"log_per_node_statement", "off"},
                               {"server_login_retry", "1"}});

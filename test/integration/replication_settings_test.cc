@@ -168,7 +168,7 @@ TEST_F(ReplicationSettingsTest, failover_slots_wait_only_for_the_synchronous_sta
 
 TEST_F(ReplicationSettingsTest, a_list_that_would_hang_is_refused_or_reported) {
   configure_all("synchronous_standby_names", "n1");
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   const std::string risk = "commits on node 1 would wait";
   expect_status("warnings", risk);
   EXPECT_TRUE(has_text(doctor(), risk));
@@ -188,7 +188,7 @@ TEST_F(ReplicationSettingsTest, a_list_that_would_hang_is_refused_or_reported) {
 TEST_F(ReplicationSettingsTest, an_asynchronous_standby_does_not_replace_the_synchronous_one) {
   configure(0, "synchronous_standby_names", "FIRST 1 (n2)");
   expect_value(0, "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'", "1");
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   expect_status("warnings", "replication would be asynchronous with node 2 as the primary");
   stall_sender("n1");
   ASSERT_TRUE(insert());
@@ -201,7 +201,7 @@ TEST_F(ReplicationSettingsTest, an_asynchronous_standby_does_not_replace_the_syn
 
 TEST_F(ReplicationSettingsTest, a_delayed_standby_is_not_promoted) {
   configure(1, "recovery_min_apply_delay", "1h");
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   EXPECT_TRUE(has_text(doctor(), "node 1: is delayed"));
   expect_status("data_loss", "possible: replication is asynchronous");
   cluster_.kill_hard(0);
@@ -226,7 +226,10 @@ TEST_F(ReplicationSettingsTest, a_primary_that_the_command_did_not_replace_is_us
 
 // psycopg sends no ROLLBACK after a failed BEGIN, so it would get 25P02 forever.
 TEST_F(ReplicationSettingsTest, a_begin_in_the_extended_protocol_survives_a_failover) {
-  start({{"auto_promote", "on"}, {"load_balance_mode", "off"}, {"pool_mode", "transaction"}});
+  start({{"auto_promote", "on"},
+         {"synchronous_mode", "off"},
+         {"load_balance_mode", "off"},
+         {"pool_mode", "transaction"}});
   expect_status("automatic_promotion", "armed");
   Connection client(weir_->conninfo());
   client.must("SELECT 1");
@@ -242,9 +245,12 @@ TEST_F(ReplicationSettingsTest, a_begin_in_the_extended_protocol_survives_a_fail
 }
 
 TEST_F(ReplicationSettingsTest, a_file_that_turns_failover_off_promotes_nothing) {
-  start({{"auto_promote", ""}, {"health_check_period", ""}, {"failover_on_backend_error", "off"}});
+  start({{"dialect", "pgpool"},
+         {"auto_promote", ""},
+         {"failover_command", "'true'"},
+         {"failover_on_backend_error", "off"}});
   expect_logged("automatic promotion is off");
-  weir_->set("auto_promote", "on");
+  weir_->set("health_check_period", "1");
   weir_->reload();
   expect_status("automatic_promotion", "armed");
 }

@@ -320,7 +320,9 @@ TEST_P(RoutesTest, a_promotion_never_lets_a_standby_client_write) {
 }
 
 TEST_P(RoutesTest, a_failover_never_lets_a_standby_client_write) {
-  start_routes({{"auto_promote", "on"}, {"app_name_redirect_preference_list", "'one:1,two:2'"}});
+  start_routes({{"auto_promote", "on"},
+                {"synchronous_mode", "off"},
+                {"app_name_redirect_preference_list", "'one:1,two:2'"}});
   expect_soon("armed", [&] { return console("SHOW POOL_FAILOVER").value() == "armed"; });
   Connection clients[] = {reader("application_name=one"), reader("application_name=two")};
   ASSERT_EQ(node_of(clients[0]), 1);

@@ -61,7 +61,7 @@ TEST_F(SecondPrimaryTest, a_standby_that_lacks_commits_is_detached_until_an_oper
 }
 
 TEST_F(SecondPrimaryTest, a_promotion_while_pgweir_is_stopped_replaces_nothing) {
-  start({{"load_balance_mode", "off"}, {"auto_promote", "on"}});
+  start({{"load_balance_mode", "off"}, {"auto_promote", "on"}, {"synchronous_mode", "off"}});
   stop_streaming(1);
   ASSERT_TRUE(insert());
   expect_stored_primary();

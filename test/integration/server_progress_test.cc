@@ -83,7 +83,7 @@ TEST_F(ServerProgressTest, a_candidate_that_fails_does_not_block_the_next) {
 }
 
 TEST_F(ServerProgressTest, commits_that_wait_for_stalled_storage_are_reported) {
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   expect_metric("commits_blocked 0");
   EXPECT_TRUE(has_text(console("PROMOTE NODE 1 FORCE").message, "use SWITCHOVER"));
   Connection client(weir_->conninfo());
@@ -135,7 +135,7 @@ TEST_F(ServerProgressTest, a_stall_during_a_change_of_the_list_keeps_the_proof) 
 }
 
 TEST_F(ServerProgressTest, promote_stall_timeout_replaces_a_stalled_primary) {
-  start({{"auto_promote", "on"}, {"promote_stall_timeout", "1"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}, {"promote_stall_timeout", "1"}});
   ASSERT_TRUE(insert());
   cluster_.wait_replayed();
   provoke("@outage");
@@ -147,7 +147,7 @@ TEST_F(ServerProgressTest, promote_stall_timeout_replaces_a_stalled_primary) {
 }
 
 TEST_F(ServerProgressTest, an_invalidated_logical_slot_is_reported) {
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   EXPECT_TRUE(has_text(doctor(), "node 0: has no limit on the WAL"));
   sql(0, "SELECT pg_create_logical_replication_slot('cdc', 'pgoutput')");
   configure(0, "wal_keep_size", "0");

@@ -53,6 +53,7 @@ TEST_F(ServiceSettingsTest, the_owner_of_the_database_cannot_run_code_as_a_servi
   as_owner(kTraps);
   start({{"causal_reads", "global"},
          {"auto_promote", "on"},
+         {"synchronous_mode", "off"},
          {"sr_check_user", "postgres"},
          {"auth_user", "postgres"},
          {"auth_query", "'SELECT usename, passwd FROM pg_shadow WHERE usename = $1'"}},

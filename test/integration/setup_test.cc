@@ -77,14 +77,12 @@ TEST(SetupTest, doctor_reports_a_repeated_node_and_an_unusable_virtual_ip) {
   EXPECT_TRUE(has(sick.out, "PROBLEM  an interface in the network of 203.0.113.9")) << sick.out;
 }
 
-TEST(SetupTest, check_config_reports_cr_line_ends_and_an_exempt_primary) {
-  const Pgweir weir(Cluster::shared(),
-                    {{"auto_promote", ""}, {"backend_flag0", "'DISALLOW_TO_FAILOVER'"}},
-                    Pgweir::Unstarted{});
+TEST(SetupTest, check_config_reports_cr_line_ends_and_a_missing_choice) {
+  const Pgweir weir(Cluster::shared(), {{"auto_promote", ""}}, Pgweir::Unstarted{});
   weir.add_file("pcp.conf", "# users\rop:0123456789abcdef0123456789abcdef\r");
   const std::string said = run({.argv = {weir.binary(), "--check-config", weir.config_file()}}).out;
   EXPECT_TRUE(has(said, "pcp.conf: a line contains a carriage return")) << said;
-  EXPECT_TRUE(has(said, "unless the primary has DISALLOW_TO_FAILOVER")) << said;
+  EXPECT_TRUE(has(said, "auto_promote is not set, so no standby is promoted")) << said;
 }
 
 TEST(SetupTest, remove_node_refuses_the_primary) {

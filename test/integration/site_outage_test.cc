@@ -7,7 +7,10 @@ namespace {
 using SiteOutageTest = NodeFixture;
 
 TEST_F(SiteOutageTest, the_standby_that_had_more_wal_is_awaited) {
-  start({{"auto_promote", "on"}, {"promote_startup_delay", "600"}, {"health_check_period", "1"}});
+  start({{"auto_promote", "on"},
+         {"synchronous_mode", "off"},
+         {"promote_startup_delay", "600"},
+         {"health_check_period", "1"}});
   cluster_.wait_replayed();
   cluster_.kill_hard(1);
   ASSERT_TRUE(insert());
@@ -39,7 +42,7 @@ TEST_F(SiteOutageTest, the_standby_that_had_more_wal_is_awaited) {
 }
 
 TEST_F(SiteOutageTest, a_restart_of_all_servers_causes_no_failover) {
-  start({{"auto_promote", "on"}, {"health_check_period", "1"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}, {"health_check_period", "1"}});
   ASSERT_TRUE(insert());
   cluster_.wait_replayed();
   for (const int node : {0, 1, 2}) cluster_.freeze(node);

@@ -28,7 +28,8 @@ protected:
     start({{"pool_mode", "transaction"},
            {"causal_reads_timeout", "1s"},
            {"predict_writes", "off"},
-           {"auto_promote", "on"}});
+           {"auto_promote", "on"},
+           {"synchronous_mode", "off"}});
     for (unsigned seed = 1; seed <= 4; ++seed)
       clients_.emplace_back([this, seed](const std::stop_token& stop) {
         std::mt19937 random(seed);

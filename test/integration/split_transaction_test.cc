@@ -436,7 +436,10 @@ TEST_F(SplitTransactionTest, a_drain_gives_up_nothing_without_a_timeout_nor_does
 }
 
 TEST_F(SplitTransactionTest, it_can_write_on_a_connection_from_before_the_promotion) {
-  start_pool({{"auto_promote", "on"}, {"backend_promote_priority2", "0"}, {"primary_weight", "1"}});
+  start_pool({{"auto_promote", "on"},
+              {"synchronous_mode", "off"},
+              {"backend_promote_priority2", "0"},
+              {"primary_weight", "1"}});
   Connection client = connect();
   const std::string read = std::string("/*pgweir: node=1*/ ") + kRead;
   ASSERT_TRUE(weir_->reaches_standby(client, read));

@@ -57,6 +57,7 @@ TEST_F(StaleStandbyTest, a_standby_that_stops_receiving_loses_its_reads_without_
 
 TEST_F(StaleStandbyTest, no_failover_command_runs_for_a_node_that_its_follow_command_has_stopped) {
   start({{"auto_promote", "on"},
+         {"synchronous_mode", "off"},
          {"backend_promote_priority2", "0"},
          {"standby_failover_command", "'echo lost %d'"},
          {"follow_primary_command", "'[ %d = 0 ] || sleep 600'"}});
@@ -78,6 +79,7 @@ TEST_F(StaleStandbyTest, pcp_reports_a_failed_follow_command) {
 
 TEST_F(StaleStandbyTest, pcp_shows_a_stranded_standby_as_down) {
   start({{"auto_promote", "on"},
+         {"synchronous_mode", "off"},
          {"backend_promote_priority2", "0"},
          {"follow_primary_command", "'exit 1'"}});
   const auto is = [this](const std::string& status) {

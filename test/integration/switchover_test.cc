@@ -239,7 +239,7 @@ TEST_P(SwitchoverTest, the_target_dies) {
 }
 
 TEST_P(SwitchoverTest, the_primary_dies_and_it_becomes_a_failover) {
-  start({{"auto_promote", "on"}, {"health_check_max_retries", "0"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}, {"health_check_max_retries", "0"}});
   Writers writers(weir_->conninfo(), "moved");
   expect_soon("all write", [&] { return writers.went_on(0); });
   from_primary(1, "SELECT pg_wal_replay_pause()");
@@ -270,7 +270,7 @@ TEST_P(SwitchoverTest, the_primary_dies_and_it_becomes_a_failover) {
 }
 
 TEST_P(SwitchoverTest, the_primary_is_detached) {
-  start({{"auto_promote", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}});
   Writers writers(weir_->conninfo(), "moved");
   expect_soon("all write", [&] { return writers.went_on(0); });
   Connection desk(console());

@@ -273,6 +273,7 @@ protected:
     settings.insert({{"use_watchdog", "on"},
                      {"admin_users", "'app'"},
                      {"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"recovery_user", "'postgres'"},
                      {"promote_delay", "100"},
                      {"promote_startup_delay", "0"}});

@@ -90,6 +90,7 @@ struct ServerTlsTest : testing::Test {
                     {"auth_type", "trust"}, // the servers' trust in a certificate admits no client
                     {"pool_mode", "transaction"},
                     {"auto_promote", "on"},
+                    {"synchronous_mode", "off"},
                     {"recovery_user", "postgres"},
                     {"admin_users", "postgres"}});
     return files.for_clients(changes);
@@ -228,7 +229,7 @@ TEST_F(ServerTlsTest, a_server_without_tls_causes_no_failover) {
 }
 
 TEST_F(ServerTlsTest, a_reload_replaces_connections_that_use_the_old_certificate) {
-  start();
+  start({{"synchronous_mode", "on"}});
   Connection client(conninfo());
   client.must("SELECT txid_current()");
   Identity renewed = files.ca.issue("renewed");

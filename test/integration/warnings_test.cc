@@ -36,6 +36,7 @@ protected:
                      {"hostname0", "'127.0.0.1'"},
                      {"hostname1", "'127.0.0.2'"},
                      {"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"admin_users", "'app'"},
                      {"recovery_user", "'postgres'"}});
     return settings;

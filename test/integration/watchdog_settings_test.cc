@@ -42,7 +42,7 @@ TEST(WatchdogSettingsTest, a_pair_on_the_database_machines_gets_a_warning) {
   const std::string pair = "use_watchdog = on\nwd_authkey = 'a secret'\nsr_check_user = 'pgweir'\n"
                            "hostname0 = 'a.invalid'\nhostname1 = 'b.invalid'\n"
                            "backend_hostname0 = 'c.invalid'\nbackend_hostname1 = 'b.invalid'\n"
-                           "backend_port0 = 5432\nbackend_port1 = 5432\n";
+                           "backend_port0 = 5432\nbackend_port1 = 5432\nauto_promote = on\n";
   const auto warns = [&](const std::string& more) {
     folder.write("pgweir.conf", pair + more);
     const Output output = run(folder.command({program, "--check-config", "pgweir.conf"}));

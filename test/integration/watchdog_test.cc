@@ -31,9 +31,10 @@ public:
       GTEST_SKIP() << "etcd is not installed";
   }
   void make(Settings more = {}) {
-    Settings settings{{"use_watchdog", "on"},        {"admin_users", "'app'"},
-                      {"auto_promote", "on"},        {"recovery_user", "'postgres'"},
-                      {"health_check_timeout", "3"}, {"query_wait_timeout", "60"}};
+    Settings settings{{"use_watchdog", "on"},          {"admin_users", "'app'"},
+                      {"auto_promote", "on"},          {"synchronous_mode", "off"},
+                      {"recovery_user", "'postgres'"}, {"health_check_timeout", "3"},
+                      {"query_wait_timeout", "60"}};
     for (int id = 0; id < 3; ++id) {
       const std::string n = std::to_string(id);
       settings["hostname" + n] = "'127.0.0.1'";

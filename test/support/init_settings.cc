@@ -9,7 +9,6 @@ Settings init_settings(const Cluster& cluster) {
                     {"pid_file_name", "'pgweir.pid'"},
                     {"logfile", "'pgweir.log'"},
                     {"auto_promote", "off"},
-                    {"synchronous_mode", "off"},
                     {"sr_check_user", "'weir_check'"},
                     {"sr_check_database", "'app'"},
                     {"recovery_database", "'app'"},

@@ -54,6 +54,7 @@ protected:
                      {"auth_type", "trust"}, // the clients are on another machine
                      {"admin_users", "'app'"},
                      {"auto_promote", "on"},
+                     {"synchronous_mode", "off"},
                      {"recovery_user", "'postgres'"},
                      {"health_check_timeout", "3"},
                      {"log_per_node_statement", "off"},

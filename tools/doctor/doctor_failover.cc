@@ -51,8 +51,9 @@ DoctorFailover::DoctorFailover(const config::Config& config, DoctorReport& repor
 void DoctorFailover::add_node(int id, const SetupConnection& server, bool standby,
                               const std::string& admin) {
   const shmem::ReplicationFacts facts = health::read_replication_facts(server.get());
-  if (layout_.mode != cluster::SynchronousMode::Off) check_mode(id, server, admin);
-  if (layout_.mode != cluster::SynchronousMode::Off && !facts.allows_alter_system)
+  const bool manages_list = layout_.mode != cluster::SynchronousMode::Off && !facts.has_patroni;
+  if (manages_list) check_mode(id, server, admin);
+  if (manages_list && !facts.allows_alter_system)
     report_.problem(fmt::format("node {}: synchronous_mode needs ALTER SYSTEM", id),
                     "set allow_alter_system = on");
   if (promotes() && !facts.has_patroni) check_mark(id, server, admin);
@@ -155,7 +156,7 @@ void DoctorFailover::conclude() {
     standby.candidate = standby.candidate && standby.facts.can_replay();
   }
   if (layout_.primary.has_patroni) {
-    if (is_managed)
+    if (is_managed && !config::implies_synchronous_mode(config_))
       report_.problem("synchronous_mode is refused, because Patroni manages the servers",
                       "turn it off, and use Patroni's synchronous_mode");
     return;

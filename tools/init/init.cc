@@ -133,9 +133,7 @@ void print_existing_roles(const InitPlan& plan, const std::string& passwords) {
     fmt::print(stderr,
                "With causal_reads = global, a read may miss a write through another proxy.\n");
   if (plan.promotes())
-    fmt::print(
-        stderr,
-        "Without use_watchdog, set auto_promote = off in all proxies but one, and synchronous_mode too.\n");
+    fmt::print(stderr, "Without use_watchdog, set auto_promote = off in all proxies but one.\n");
 }
 
 } // namespace

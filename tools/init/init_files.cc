@@ -187,16 +187,18 @@ std::string init_config(const InitPlan& plan) {
 listen_addresses = {listen}
 port = 9999
 http_port = 9797                  # status page and metrics, on loopback
-{causal_reads}auto_promote = {}                # on: promote a standby when the primary fails
-synchronous_mode = {}            # on: commits wait for a standby; doc/failover.md lists what a failover can still lose
-
+{causal_reads}auto_promote = {}                # on: commits wait for a standby, which is promoted if the primary fails
+{}
 # The passwords of pgweir's own roles are in the file pool_passwd.
 sr_check_user = {:<17} # health checks and catalog lookups
 sr_check_database = {database}
 recovery_database = {database}
 {authentication}
 )",
-      plan.promotes() ? "on " : "off", plan.manages_standbys() ? "on " : "off",
+      plan.promotes() ? "on " : "off",
+      plan.promotes() && !plan.manages_standbys()
+          ? "synchronous_mode = off            # your own synchronous_standby_names stays\n"
+          : "",
       conf_value(plan.has_monitor_role() ? "pgweir" : plan.user),
       fmt::arg("listen",
                plan.has_members() ? "'*'" : "'localhost'    # '*' for all; set up TLS first"),

@@ -43,10 +43,6 @@ TEST(Differences, depend_on_the_file) {
       {kPgpool + "load_balance_mode = off", safe, false},
       {kPgBouncer, safe, false},
       {kPgBouncer + "pool_mode = transaction", safe, true},
-      {kPgpool, "auto_promote = off", true},
-      {kPgpool + "auto_promote = on", "auto_promote = off", false},
-      {kPgpool + "failover_command = 'x'", "auto_promote = off", false},
-      {kPgpool + "backend_clustering_mode = raw", "auto_promote = off", false},
       {kPgpool + "failover_command = 'x'", "failover_command_timeout = 0", true},
       {kPgpool, "failover_command_timeout = 0", false},
       {kPgpool, pcp, true},
@@ -61,8 +57,7 @@ TEST(Differences, depend_on_the_file) {
       {kPgBouncer, "shared_listen = on", false},
       {kPgBouncer + "pool_mode = transaction", "shared_listen = on", true},
       {kPgBouncer + "[users]\nann = pool_mode=transaction", "shared_listen = on", true},
-      {kPgBouncer + "client_idle_timeout = 5", "client_idle_timeout = 0", true},
-      {kPgBouncer, "auto_promote = off", false}};
+      {kPgBouncer + "client_idle_timeout = 5", "client_idle_timeout = 0", true}};
   for (const Case& one : cases)
     EXPECT_EQ(std::ranges::count(restoring_lines(one.file), one.line), one.is_listed ? 1 : 0)
         << one.line << " for\n"
@@ -101,9 +96,9 @@ TEST(Differences, a_pair_with_half_votes_learns_that_one_member_does_not_fail_ov
 TEST(Differences, the_report_begins_with_the_most_dangerous) {
   const std::string pgpool = differences_report(loaded(kPgpool));
   EXPECT_TRUE(pgpool.starts_with("/c/main.conf: differences from Pgpool-II, the most dangerous "
-                                 "first:\n\n 1. pgweir promotes a standby"))
+                                 "first:\n\n 1. After a function"))
       << pgpool;
-  EXPECT_NE(pgpool.find("\n    Closest to Pgpool-II: auto_promote = off\n\n 2. "),
+  EXPECT_NE(pgpool.find("\n    Closest to Pgpool-II: default_pool_size = 32\n\n 3. "),
             std::string::npos);
   const std::string pgbouncer = differences_report(loaded(kPgBouncer + "pool_mode = transaction"));
   EXPECT_LT(pgbouncer.find(" pool has 3,"), pgbouncer.find(" 2. ")) << pgbouncer;
