@@ -103,6 +103,8 @@ void EtcdCoordinator::apply_decisions() {
   const AgreedNodes* const before = applied_ ? &*applied_ : nullptr;
   for (const NodeProposal& decision : orders(nodes_.view(), before, word_.nodes)) {
     if (decision.node != switching_) apply_decision(decision, nodes_);
+    if (decision.wish == NodeWish::Fence && word_.candidate < 0 && before != nullptr)
+      nodes_.follow_fence(decision.node);
   }
   applied_ = word_.nodes;
   applied_serial_ = word_.serial;

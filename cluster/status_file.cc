@@ -208,6 +208,14 @@ std::int64_t pause_stamp_in(std::string_view text) {
   return std::max<std::int64_t>(number_behind<std::int64_t>(kPauseLine, text), 0);
 }
 
+std::string holder_text(const std::string& holder) {
+  return holder.empty() ? "" : fmt::format("{} {}\n", kHolderLine, holder);
+}
+
+std::string holder_in(std::string_view text) {
+  return fmt::format("{}", fmt::join(words_behind(kHolderLine, text), " "));
+}
+
 std::string synchronous_text(const SynchronousRecord& record) {
   if (record == SynchronousRecord{}) return {};
   return fmt::format("{} {} {}\n", kSynchronousLine, record.local ? "local" : "shared",

@@ -53,6 +53,8 @@ struct SynchronousRecord {
 };
 std::string synchronous_text(const SynchronousRecord& record);
 SynchronousRecord synchronous_in(std::string_view text);
+std::string holder_text(const std::string& holder);
+std::string holder_in(std::string_view text);
 std::string own_list_text(std::string list);
 std::string own_list_in(std::string_view text);
 // The file names none of its servers, or one of BACKENDS.

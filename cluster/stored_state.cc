@@ -13,11 +13,14 @@ void StoredState::restore(const config::Config& config, bool discard) {
   without_nodes_ = config.backends.empty();
   if (without_nodes_) return;
   const std::string text = file_.read();
-  // The servers keep their lists, so this is not discarded.
+  // These describe the servers, so they are not discarded.
   if (may_describe(text, config.backends)) {
     synchronous_ = synchronous_in(text);
     own_list_ = own_list_in(text);
+    list_holder_ = holder_in(text);
+    primary_ = last_primary_in(text);
   }
+  if (primary_) nodes_.remember(*primary_);
   if (discard) {
     save();
     return;
@@ -31,11 +34,7 @@ void StoredState::restore(const config::Config& config, bool discard) {
   const std::vector<std::int64_t> drains = drain_stamps_in(text, config.backends);
   for (int id = 0; std::cmp_less(id, drains.size()); ++id)
     nodes_.set_drain(id, {drains[static_cast<std::size_t>(id)], false});
-  if (may_describe(text, config.backends)) {
-    pause_.merge(pause_stamp_in(text));
-    primary_ = last_primary_in(text);
-  }
-  if (primary_) nodes_.remember(*primary_);
+  if (may_describe(text, config.backends)) pause_.merge(pause_stamp_in(text));
   nodes_.update(config);
 }
 
@@ -48,8 +47,8 @@ bool StoredState::save(const SynchronousRecord& record) {
   return false;
 }
 
-// Each write of the file waits for the disk, so the confirmed position is stored only now and then,
-// and at once when the primary is lost.
+// Each write of the file waits for the disk, so the positions are stored only now and then, and at
+// once when the primary is lost.
 void StoredState::update_primary() {
   constexpr std::chrono::seconds kPositionPeriod{5};
   const shmem::NodeView& view = nodes_.view();
@@ -59,18 +58,26 @@ void StoredState::update_primary() {
     if (server_name(view.at(id)) == primary_->server && lost.timeline == primary_->timeline)
       primary_->confirmed_lsn = std::max(primary_->confirmed_lsn, lost.replication.confirmed_lsn);
   }
-  if (view.primary < 0 || !all_checked(view)) return;
+  const RequiredWal& required = nodes_.required_wal();
+  if (view.primary < 0 && primary_ && primary_->timeline == required.timeline)
+    primary_->replicated_lsn = required.lsn;
+  if (view.primary < 0 || !all_checked(view) || nodes_.awaits_positions()) return;
   LastPrimary now = last_primary(view, seen);
   if (now.timeline == 0) return;
+  if (now.timeline == required.timeline) now.replicated_lsn = required.lsn;
   const bool has_same_timeline =
       primary_ && primary_->timeline == now.timeline && primary_->system == now.system;
   // After a restart, it may be a copy from before the stored position.
-  const bool is_same = has_same_timeline && (primary_->started_at == now.started_at ||
-                                             seen.at(static_cast<std::size_t>(view.primary)).lsn >=
-                                                 primary_->confirmed_lsn);
-  if (is_same &&
-      (now.confirmed_lsn <= primary_->confirmed_lsn || monotonic_now() < position_due_at_)) {
+  const std::uint64_t lsn = seen.at(static_cast<std::size_t>(view.primary)).lsn;
+  const bool is_same =
+      has_same_timeline && (primary_->started_at == now.started_at ||
+                            lsn >= std::max(primary_->confirmed_lsn, primary_->replicated_lsn));
+  if (is_same) now.confirmed_lsn = std::max(now.confirmed_lsn, primary_->confirmed_lsn);
+  const bool has_moved = is_same && (now.confirmed_lsn > primary_->confirmed_lsn ||
+                                     now.replicated_lsn > primary_->replicated_lsn);
+  if (is_same && (!has_moved || monotonic_now() < position_due_at_)) {
     now.confirmed_lsn = primary_->confirmed_lsn;
+    now.replicated_lsn = primary_->replicated_lsn;
   } else {
     position_due_at_ = monotonic_now() + kPositionPeriod;
   }
@@ -98,7 +105,8 @@ bool StoredState::save() {
   update_primary();
   update_own_list();
   return file_.write(status_text(view) + history_text(primary_, pause_.stamp()) +
-                     synchronous_text(synchronous_) + own_list_text(own_list_));
+                     synchronous_text(synchronous_) + holder_text(list_holder_) +
+                     own_list_text(own_list_));
 }
 
 } // namespace weir::cluster

@@ -24,6 +24,10 @@ public:
   const std::optional<LastPrimary>& primary() const { return primary_; }
   // What ALTER SYSTEM had set on the primary before synchronous_mode began; empty if nothing.
   const std::string& own_list() const { return own_list_; }
+  // The server process in which this pgweir last locked the list of synchronous standbys, as its ID
+  // and start time. The next save() stores it.
+  const std::string& list_holder() const { return list_holder_; }
+  void set_list_holder(const std::string& holder) { list_holder_ = holder; }
 
 private:
   void update_primary();
@@ -36,6 +40,7 @@ private:
   Monotonic position_due_at_{};
   SynchronousRecord synchronous_;
   std::string own_list_;
+  std::string list_holder_;
   bool without_nodes_ = false; // since the start
 };
 

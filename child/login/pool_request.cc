@@ -27,10 +27,11 @@ void PoolRequest::start() {
   if (node < 0 && key_.replication.empty()) node = servers->login_node();
   if (node < 0 && services_.cluster.nothing_reachable() &&
       !services_.control.state().paused(key_.database))
-    return fail(nothing_is_reachable());
+    return fail(nothing_is_reachable(services_.cluster.nodes()));
   if (node < 0)
-    return wait_for_node(make_fatal(sqlstate::kCannotConnectNow, "no server can be reached",
-                                    "No node is known to be usable."));
+    return wait_for_node(make_fatal(
+        sqlstate::kCannotConnectNow, "no server can be reached",
+        refused_primary_or(services_.cluster.nodes(), "No node is known to be usable.")));
   AcquireRequest request;
   request.key = &key_;
   request.node = node;

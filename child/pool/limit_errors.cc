@@ -154,11 +154,18 @@ Error is_isolated() {
       "Connect to another pgweir instance, or to the virtual IP.");
 }
 
-Error nothing_is_reachable() {
+std::string refused_primary_or(const shmem::NodeView& view, std::string_view otherwise) {
+  const auto* refused = std::ranges::find_if(view.nodes, &shmem::Node::needs_force);
+  if (refused == view.nodes.end()) return std::string(otherwise);
+  return fmt::format("Node {} is not used, because {}.", refused - view.nodes.begin(),
+                     refused->reason.view());
+}
+
+Error nothing_is_reachable(const shmem::NodeView& view) {
   return make_error(
       sqlstate::kCannotConnectNow,
       "server login has been failing, cached error: no node can be reached (server_login_retry)",
-      "No node has been reachable for the duration of server_login_wait.",
+      refused_primary_or(view, "No node has been reachable for the duration of server_login_wait."),
       "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason.");
 }
 

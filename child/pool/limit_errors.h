@@ -8,6 +8,7 @@
 #include "common/config/config.h"
 #include "common/config/effective.h"
 #include "common/ledger/ledger.h"
+#include "common/shmem/views/node_view.h"
 
 namespace weir::child {
 
@@ -27,8 +28,10 @@ Error statement_overloads_pool(std::uint64_t fingerprint, std::int64_t connectio
 Error statement_is_limited(std::uint64_t fingerprint, std::int32_t limit);
 // More connections, or names of databases and users, than pgweir keeps account of.
 Error no_room_in_ledger();
+// For an error's detail: why a writable node is not the primary, if there is such a node.
+std::string refused_primary_or(const shmem::NodeView& view, std::string_view otherwise);
 // No node has been reachable for server_login_wait.
-Error nothing_is_reachable();
+Error nothing_is_reachable(const shmem::NodeView& view);
 // Of a write that would have to wait for a primary.
 Error is_isolated();
 

@@ -185,7 +185,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
   if (healthy.empty() && stopped >= 0)
     return nothing(fmt::format(
         "node {0} had stopped streaming before the primary was lost, and may lack "
-        "acknowledged writes. Start the old primary, or accept the loss with PROMOTE NODE {0}",
+        "acknowledged writes. Start the old primary, or accept the loss with PROMOTE NODE {0} FORCE",
         stopped));
   if (healthy.empty() && barred)
     return nothing(
@@ -238,12 +238,12 @@ FailoverPlan choose(const shmem::NodeView& view, const std::vector<Observation>&
   if (const int silent = silent_confirmer(observations, facts.lost); silent >= 0)
     return nothing(fmt::format(
         "node {} is unavailable, and may be the only synchronous standby that has the latest "
-        "commits. Start it or the old primary, or accept the loss with PROMOTE NODE",
+        "commits. Start it or the old primary, or accept the loss with PROMOTE NODE n FORCE",
         silent));
   if (policy.max_lag > 0 && lag > policy.max_lag) {
     return nothing(fmt::format(
         "the best standby, node {}, lacks {} bytes of the primary's WAL, and "
-        "promote_max_lag is {}. Start the old primary, or accept the loss with PROMOTE NODE",
+        "promote_max_lag is {}. Start the old primary, or accept the loss with PROMOTE NODE n FORCE",
         best.id, lag, policy.max_lag));
   }
   return {

@@ -31,6 +31,8 @@ struct LastPrimary {
   std::vector<std::string> standbys; // that were streaming
   std::int64_t started_at = 0;       // of its postmaster, in epoch microseconds; 0: unknown
   std::uint64_t confirmed_lsn = 0;   // see ReplicationFacts
+  std::uint64_t replicated_lsn = 0;  // see RequiredWal
+  std::string logical_slots = {};    // see ReplicationFacts
   bool operator==(const LastPrimary&) const = default;
 };
 std::string server_name(const shmem::Node& node);

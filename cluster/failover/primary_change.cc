@@ -365,12 +365,10 @@ void PrimaryChange::check() {
       [judge, done = task_verdict()](const std::string& objection) { done(judge(objection)); });
 }
 
-// With synchronous_mode, PROMOTE NODE needs the same proof as a failover. It is repeated after the
-// fence, because the primary may have recovered and committed meanwhile.
+// PROMOTE NODE needs the proof of synchronous_mode, or else the test for a new primary. That is
+// repeated after the fence, because the primary may have recovered and committed meanwhile.
 void PrimaryChange::require_proof() {
-  const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous;
-  if (!set || command_.request.action != NodeAction::PromoteStandby)
-    return task_end()(TaskState::Done, {});
+  if (command_.request.action != NodeAction::PromoteStandby) return task_end()(TaskState::Done, {});
   if (!cluster_.view().has(state_.primary.number()) || !cluster_.view().has(state_.target.number()))
     return task_end()(TaskState::Failed, "a reload has removed one of the nodes");
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
@@ -383,9 +381,7 @@ void PrimaryChange::require_proof() {
     return cluster_.check_all();
   if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
   task_end()(TaskState::Failed,
-             fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE",
-                         proof.gap.empty() ? "it may lack acknowledged commits" : proof.gap,
-                         state_.target));
+             fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE", loss, state_.target));
 }
 
 void PrimaryChange::probe() {

@@ -1,5 +1,7 @@
 #include "cluster/nodes/next_view.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <map>
 #include <tuple>
@@ -56,8 +58,8 @@ struct ViewBuilder {
     std::vector<int> writable;
     for (int id = 0; id < view.count; ++id) {
       const shmem::Node& node = view.at(id);
-      if (node.usable() && node.role == NodeRole::Primary && !node.overtaken())
-        writable.push_back(id);
+      const bool is_barred = node.overtaken() || incumbent.withheld.contains(id);
+      if (node.usable() && node.role == NodeRole::Primary && !is_barred) writable.push_back(id);
     }
     return writable;
   }
@@ -200,9 +202,10 @@ struct ViewBuilder {
     node.status = NodeStatus::Suspect;
     node.saturated = false; // its connections are closed
     node.reason.assign(why_not_primary(id, candidates));
+    node.needs_force = view.primary < 0 && (node.overtaken() || incumbent.withheld.contains(id));
   }
 
-  std::string_view why_not_primary(int id, const std::vector<int>& candidates) const {
+  std::string why_not_primary(int id, const std::vector<int>& candidates) const {
     const shmem::Node& node = view.at(id);
     const auto timeline = [&](int of) { return seen(of).timeline; };
     if (view.primary >= 0 && view.at(view.primary).always_primary &&
@@ -213,22 +216,22 @@ struct ViewBuilder {
       return "it is the old primary, and is read-only: run \"pgweir rejoin\" on its machine";
     // The target of a switchover is writable a moment early, and is not fenced.
     if (view.primary >= 0 && node.fenced() && timeline(id) >= std::max(timeline(view.primary), 1U))
-      return "it is writable, but another node is the primary and may have commits that it lacks: "
-             "rebuild it, or choose it with pcp_promote_node";
+      return fmt::format("it is writable, but another node is the primary and may have commits "
+                         "that it lacks: rebuild it, or choose it with PROMOTE NODE {} FORCE",
+                         id);
     if (view.primary >= 0 && node.fenced())
       return "it is writable, but another node is the primary: run \"pgweir rejoin\" on its machine";
     if (view.primary >= 0) return "it is writable, but another node is the primary";
-    constexpr std::string_view kUndecided =
-        "it is writable, but another node may be the primary: waiting for the health checks";
-    if (node.fenced() && incumbent.awaits_checks) return kUndecided;
-    if (node.overtaken())
-      return "it lacks the commits of a newer primary: start that "
-             "primary, or accept the loss with ATTACH NODE";
+    if (node.fenced() && incumbent.awaits_checks) return std::string(kAwaitsChecksReason);
+    if (node.overtaken()) return overtaken_reason(id);
     if (node.fenced())
-      return "it is fenced, and no other node has become the "
-             "primary yet: run ATTACH NODE to use it again";
+      return fmt::format("it is fenced, and no other node has become the primary yet: run "
+                         "PROMOTE NODE {} to use it again",
+                         id);
     if (node.admin != NodeAdmin::Ready) return "it is detached, and no other node is the primary";
-    if (incumbent.awaits_checks || candidates.size() < 2) return kUndecided;
+    if (!incumbent.awaits_checks && incumbent.withheld.contains(id))
+      return incumbent.withheld.at(id);
+    if (incumbent.awaits_checks || candidates.size() < 2) return std::string(kAwaitsChecksReason);
     if (std::ranges::count(candidates, timeline(id), timeline) > 1)
       return "it is writable, and so is another node on the same "
              "timeline: writes are blocked until one of them is detached";

@@ -48,29 +48,46 @@ NodeDecision may_detach(const shmem::NodeView& view, int id, bool streaming, int
   return {true, {}, true};
 }
 
-// SWITCHOVER: the servers change their roles. Else pgweir is only told which of several servers
-// that can be written to is the right one.
+// No other server can have commits that the node lacks.
+bool is_uncontested(const shmem::NodeView& view, int node) {
+  for (int id = 0; id < view.count; ++id) {
+    const shmem::Node& other = view.at(id);
+    const bool is_standby =
+        other.status == shmem::NodeStatus::Up && other.role == shmem::NodeRole::Standby;
+    if (id != node && other.status != shmem::NodeStatus::Unused && !is_standby) return false;
+  }
+  return !view.at(node).overtaken();
+}
+
+// pgweir is only told which of the writable servers is the right one.
+NodeDecision may_choose(const shmem::NodeView& view, int id, bool is_forced) {
+  const shmem::Node& node = view.at(id);
+  if (node.admin != NodeAdmin::Ready && !node.fenced())
+    return refuse(fmt::format("node {} is detached", id));
+  if (is_forced || is_uncontested(view, id)) return accept();
+  return refuse(fmt::format("another server may have commits that node {0} lacks. To accept their "
+                            "loss, run PROMOTE NODE {0} FORCE",
+                            id));
+}
+
+// `switchover`: the servers change their roles.
 NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, bool streaming) {
   if (!streaming)
     return refuse("promotion requires backend_clustering_mode = streaming_replication");
   if (id == view.primary)
     return refuse(
         fmt::format("specified node is already primary node, can't promote node id {}", id));
+  if (!switchover && is_writable(view, id)) return may_choose(view, id, false);
   const shmem::Node& node = view.at(id);
-  const bool fenced_rival = !switchover && node.fenced() && node.role == shmem::NodeRole::Primary;
-  if (node.admin != NodeAdmin::Ready && !fenced_rival)
-    return refuse(fmt::format("node {} is detached", id));
-  if (!switchover) {
-    if (node.role == shmem::NodeRole::Primary && node.status != shmem::NodeStatus::Down)
-      return accept();
-    if (view.primary < 0)
-      return refuse(fmt::format("node {} is a standby, and this command does not promote "
-                                "a server. Use -s (--switchover) to promote it",
-                                id));
+  if (node.admin != NodeAdmin::Ready) return refuse(fmt::format("node {} is detached", id));
+  if (!switchover && view.primary < 0)
+    return refuse(fmt::format("node {} is a standby, and this command does not promote "
+                              "a server. Use -s (--switchover) to promote it",
+                              id));
+  if (!switchover)
     return refuse(fmt::format("node {} is a standby, so it cannot accept writes. "
                               "Use -s (--switchover) to make it the primary",
                               id));
-  }
   if (view.primary < 0)
     return refuse(fmt::format("there is no primary to switch over from; see SHOW "
                               "POOL_NODES. If the primary is down, run PROMOTE NODE {}",
@@ -92,9 +109,12 @@ NodeDecision may_promote(const shmem::NodeView& view, int id, bool switchover, b
   return accept();
 }
 
-NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool streaming) {
+NodeDecision may_promote_standby(const shmem::NodeView& view, int id, bool is_forced,
+                                 bool streaming) {
   if (!streaming)
     return refuse("promotion requires backend_clustering_mode = streaming_replication");
+  if (is_writable(view, id) && (is_forced || id != view.primary))
+    return may_choose(view, id, is_forced);
   if (view.primary >= 0 && !has_stalled_primary(view))
     return refuse(
         fmt::format("node {} is the primary: use SWITCHOVER to change that", view.primary));
@@ -120,11 +140,13 @@ int lost_primary(const shmem::NodeView& view, int last) {
   return -1;
 }
 
+bool is_writable(const shmem::NodeView& view, int id) {
+  if (!view.has(id) || view.at(id).status == shmem::NodeStatus::Down) return false;
+  return view.at(id).role == shmem::NodeRole::Primary || view.at(id).overtaken();
+}
+
 bool is_replaced_primary(const shmem::NodeView& view, int id) {
-  if (!view.has(id) || view.primary < 0 || !view.at(view.primary).usable()) return false;
-  const shmem::Node& node = view.at(id);
-  return node.fenced() && node.status != shmem::NodeStatus::Down &&
-         node.role == shmem::NodeRole::Primary;
+  return is_writable(view, id) && (view.at(id).fenced() || view.at(id).overtaken());
 }
 
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
@@ -144,7 +166,9 @@ NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& reque
     return may_promote(view, id, request.action == NodeAction::PromoteAndSwitchover, streaming);
   case NodeAction::Recover: return accept(); // recovery_plan.h knows
   case NodeAction::PromoteStandby:
-  case NodeAction::ForcePromoteStandby: return may_promote_standby(view, id, streaming);
+  case NodeAction::ForcePromoteStandby:
+    return may_promote_standby(view, id, request.action == NodeAction::ForcePromoteStandby,
+                               streaming);
   case NodeAction::PauseFailover:
   case NodeAction::ResumeFailover:
   case NodeAction::Pooler:

@@ -19,7 +19,10 @@ struct NodeDecision {
 NodeDecision decide(const shmem::NodeView& view, const shmem::NodeRequest& request, bool streaming,
                     int pid);
 
-// The node is a fenced primary that runs beside the working one, so attaching it could not help.
+// A promotion of the node changes only the node table, and no server.
+bool is_writable(const shmem::NodeView& view, int node);
+
+// The node is writable, and fenced or overtaken. ATTACH NODE must not make it the primary.
 bool is_replaced_primary(const shmem::NodeView& view, int node);
 
 // The request as a verb phrase for the log, such as "detach node 1".

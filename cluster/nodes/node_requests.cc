@@ -18,15 +18,38 @@ void refuse_request(const shmem::NodeRequest& request, const Answer& answer, std
   answer(shmem::refusal(why));
 }
 
+bool chooses_writable(const shmem::NodeView& view, const shmem::NodeRequest& request) {
+  const bool promotes = request.action == NodeAction::PromoteStandby ||
+                        request.action == NodeAction::ForcePromoteStandby;
+  return request.action == NodeAction::Promote || (promotes && is_writable(view, request.node));
+}
+
 } // namespace
 
+// etcd overrules the status file, so a restart would undo such a command.
+std::string NodeRequests::lone_objection(const shmem::NodeRequest& request) const {
+  const Coordinator& members = *cluster_.coordinator;
+  if (!cluster_.view().has(request.node) || (members.has_quorum() && !members.alone())) return {};
+  const bool detaches =
+      request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully;
+  const bool attaches = request.action == NodeAction::Attach &&
+                        cluster_.view().at(request.node).admin == NodeAdmin::Detached;
+  if (!detaches && !attaches) return {};
+  return fmt::format("{}, and could undo this later. Start the other members{}",
+                     members.alone() ? "the other member of the pair is absent"
+                                     : "etcd has no quorum",
+                     detaches ? ", or use DRAIN NODE" : "");
+}
+
 NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
-  const bool takes_away =
-      request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully ||
-      request.action == NodeAction::Drain || request.action == NodeAction::Promote;
+  const bool chooses = chooses_writable(cluster_.view(), request);
+  const bool takes_away = request.action == NodeAction::Detach ||
+                          request.action == NodeAction::DetachGracefully ||
+                          request.action == NodeAction::Drain || chooses;
   if (takes_away && change_.state().runs_command())
     return {false, "another node is being promoted; try again when that has finished", false};
-  if (request.action == NodeAction::Promote && cluster_.managed_by_patroni())
+  if (const std::string why = lone_objection(request); !why.empty()) return {false, why, false};
+  if (chooses && cluster_.managed_by_patroni())
     return {false, "Patroni manages the servers: change the primary with patronictl", false};
   if (request.action == NodeAction::Drain &&
       cluster_.synchronous_mode() == SynchronousMode::Strict) {
@@ -78,6 +101,18 @@ void NodeRequests::attach(const shmem::NodeRequest& request, const Answer& answe
   answer({true, {}});
 }
 
+std::string NodeRequests::attach_objection(int node) const {
+  const char* remedy = cluster_.managed_by_patroni()
+                           ? "let Patroni demote it, or run \"patronictl reinit\""
+                           : "run \"pgweir rejoin\" on its machine, which also attaches it";
+  if (cluster_.view().primary >= 0)
+    return fmt::format("node {} is not a standby, and node {} is the primary: {}", node,
+                       cluster_.view().primary, remedy);
+  return fmt::format("node {0} is not a standby, and another server may have commits that it "
+                     "lacks. Start the primary, or accept their loss with PROMOTE NODE {0} FORCE",
+                     node);
+}
+
 void NodeRequests::finish_attaching() {
   constexpr std::chrono::seconds kRecheckPatience{5};
   for (Attaching& one : std::exchange(attaching_, {})) {
@@ -91,12 +126,7 @@ void NodeRequests::finish_attaching() {
     if (!is_checked && monotonic_now() < one.since + kRecheckPatience) {
       attaching_.push_back(std::move(one));
     } else if (is_checked && seen.in_recovery == 0 && is_replaced_primary(cluster_.view(), node)) {
-      const char* remedy = cluster_.managed_by_patroni()
-                               ? "let Patroni demote it, or run \"patronictl reinit\""
-                               : "run \"pgweir rejoin\" on its machine, which also attaches it";
-      refuse_request(one.request, one.answer,
-                     fmt::format("node {} is not a standby, and node {} is the primary: {}", node,
-                                 cluster_.view().primary, remedy));
+      refuse_request(one.request, one.answer, attach_objection(node));
     } else {
       attach(one.request, one.answer);
     }
@@ -104,11 +134,21 @@ void NodeRequests::finish_attaching() {
 }
 
 void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answer& answer) {
-  if (cluster_.coordinator->must_forward()) return cluster_.coordinator->forward(request, answer);
+  const bool chooses = chooses_writable(cluster_.view(), request);
+  const bool is_forced = request.action == NodeAction::ForcePromoteStandby;
+  if (cluster_.coordinator->must_forward()) {
+    // The leader may already have that primary, and then decides nothing that this member learns.
+    const auto on_outcome = [this, answer, node = chooses && is_forced ? request.node : -1](
+                                const shmem::NodeOutcome& outcome) {
+      if (outcome.accepted) cluster_.nodes.admit(node);
+      answer(outcome);
+    };
+    return cluster_.coordinator->forward(request, on_outcome);
+  }
+  if (chooses) return choose_primary(request, answer);
   switch (request.action) {
   case NodeAction::Detach:
   case NodeAction::DetachGracefully: return detach_primary(request, answer);
-  case NodeAction::Promote: return choose_primary(request, answer);
   default: return change_.run(request, answer);
   }
 }
@@ -142,10 +182,24 @@ void NodeRequests::detach_primary(shmem::NodeRequest request, const Answer& answ
 
 // The operator names the right one of several writable servers. No server changes its role.
 void NodeRequests::choose_primary(const shmem::NodeRequest& request, const Answer& answer) {
-  cluster_.nodes.set_admin(request.node, NodeAdmin::Ready, request.asked_by.view());
+  const bool is_forced = request.action == NodeAction::ForcePromoteStandby;
+  if (request.node == cluster_.view().primary) return answer({true, {}});
+  if (!is_forced && !cluster_.coordinator->leads())
+    return refuse_request(request, answer, "etcd has no quorum");
+  const std::string_view by = request.asked_by.view();
+  log::warning("node {} is chosen as the primary, requested by {}", request.node, by);
+  const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
+  if (is_forced) {
+    for (const int id : standbys_ahead_of(request.node, cluster_.nodes.sight(seen)))
+      cluster_.nodes.fence(id, by);
+    cluster_.nodes.admit(request.node);
+  }
+  cluster_.nodes.set_admin(request.node, NodeAdmin::Ready, by);
   for (int id = 0; id < cluster_.view().count; ++id) {
-    if (id != request.node && cluster_.view().at(id).role == shmem::NodeRole::Primary)
-      cluster_.nodes.fence(id, request.asked_by.view());
+    const bool was_primary = cluster_.view().at(id).role == shmem::NodeRole::Primary ||
+                             (id == change_.state().primary.number() &&
+                              cluster_.view().at(id).role != shmem::NodeRole::Standby);
+    if (id != request.node && was_primary) cluster_.nodes.fence(id, by);
   }
   cluster_.publish();
   followers_.run_script(NodeId(request.node), change_.state().primary);

@@ -35,6 +35,8 @@ private:
     Answer answer;
   };
   void attach(const shmem::NodeRequest& request, const Answer& answer);
+  std::string lone_objection(const shmem::NodeRequest& request) const;
+  std::string attach_objection(int node) const;
   void finish_attaching();
   NodeDecision judge(const shmem::NodeRequest& request) const;
   void change_primary(const shmem::NodeRequest& request, const Answer& answer);

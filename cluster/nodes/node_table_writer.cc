@@ -28,7 +28,8 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
                     n.detached_by.chars, n.port, n.weight, n.status, n.admin, n.exclusion, n.role,
                     n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
                     n.saturated, n.was_away, n.frozen, n.seen_connected, n.in_transition,
-                    n.storage_stalled, n.replay_blocked, n.defaults_differ, n.endpoint);
+                    n.storage_stalled, n.replay_blocked, n.defaults_differ, n.needs_force,
+                    n.in_other_site, n.endpoint);
   };
   return a.count == b.count && a.primary == b.primary &&
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);
@@ -126,6 +127,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   const bool has_user = !config.sr_check_user.empty() || !config.health_check_user.empty();
   if (clustering == Clustering::Streaming) mark_overtaken(seen);
   update_incumbent(config, seen);
+  if (clustering == Clustering::Streaming) screen_new_primaries(seen);
   auto next = std::make_unique<shmem::NodeView>(next_view(
       view_, config.backends, clustering, has_user, seen, epoch_seconds(wall_now()), incumbent_));
   if (clustering == Clustering::Streaming && has_user && !shmem::has_client_roles(*next))
@@ -137,6 +139,7 @@ bool NodeTableWriter::update(const config::Config& config) {
     shmem::Node& primary = next->at(next->primary);
     if (config.primary_weight >= 0) primary.weight = config.primary_weight;
     note_primary(primary, seen.at(static_cast<std::size_t>(next->primary)));
+    if (!incumbent_.awaits_checks) gate_.on_primary(next->primary, *next, seen);
   }
   follow_outage(*next, view_);
   // On the other members, a switchover begins with the fencing of a working primary.
@@ -144,7 +147,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   if (view_.held || view_.successor.node >= 0 || is_deposed)
     transition_until_ = monotonic_now() + kTransition;
   if (monotonic_now() < transition_until_) explain_transition(*next, seen);
-  if (incumbent_.awaits_checks) explain_first_checks(*next, seen);
+  if (incumbent_.awaits_checks || gate_.awaits_checks()) explain_first_checks(*next, seen);
   for (const auto& [id, note] : notes_) {
     if (next->has(id) && next->at(id).detached()) next->at(id).reason.assign(note);
   }
@@ -153,6 +156,20 @@ bool NodeTableWriter::update(const config::Config& config) {
   mapping_.node_table().publish(view_);
   log_changes(*old);
   return true;
+}
+
+void NodeTableWriter::screen_new_primaries(std::vector<shmem::Observation> seen) {
+  // After a reload, the last table may have other servers than the observations.
+  seen.resize(static_cast<std::size_t>(view_.count));
+  for (std::size_t id = 0; id < seen.size(); ++id) {
+    if (!is_about(seen[id], view_.nodes[id].hostname.view(), view_.nodes[id].port)) seen[id] = {};
+  }
+  incumbent_.withheld.clear();
+  for (auto& [id, verdict] : gate_.screen(sight(seen), monotonic_milliseconds(monotonic_now()))) {
+    // That verdict must last, because the server's position grows.
+    if (verdict.fitness == Fitness::LacksWal) overtaken(id);
+    incumbent_.withheld[id] = std::move(verdict.reason);
+  }
 }
 
 void NodeTableWriter::note_primary(const shmem::Node& primary, const shmem::Observation& seen) {
@@ -261,12 +278,8 @@ void NodeTableWriter::log_changes(const shmem::NodeView& old) {
 void NodeTableWriter::set_admin(int node, shmem::NodeAdmin admin, std::string_view by) {
   if (!view_.has(node)) return;
   shmem::Node& it = view_.at(node);
-  const bool readmits = it.overtaken() && admin == shmem::NodeAdmin::Ready && !by.empty();
-  if (it.admin == admin && !readmits) return;
-  if (readmits) newest_ = {};
-  if (readmits) led_to_older_.erase(node);
+  if (it.admin == admin) return;
   it.admin = admin;
-  if (readmits) it.exclusion = shmem::Exclusion::None;
   if (!by.empty()) it.detached_by.assign(by);
   if (admin == shmem::NodeAdmin::Ready) {
     notes_.erase(node);
@@ -303,6 +316,7 @@ void NodeTableWriter::abandon_anchors() {
 }
 
 bool NodeTableWriter::announce(shmem::Successor successor) {
+  if (successor.node >= 0) gate_.waive(successor.node);
   const bool changes = std::exchange(view_.successor, successor) != successor;
   admin_changed_ = admin_changed_ || changes;
   return changes;
@@ -318,11 +332,31 @@ void NodeTableWriter::overtaken(int node) {
   admin_changed_ = true;
 }
 
+void NodeTableWriter::admit(int node) {
+  if (!view_.has(node)) return;
+  gate_.waive(node);
+  if (!view_.at(node).overtaken()) return;
+  view_.at(node).exclusion = shmem::Exclusion::None;
+  newest_ = {};
+  led_to_older_.erase(node);
+  admin_changed_ = true;
+}
+
+// A fence of another node than the last primary can only be about a standby that is ahead of it.
+void NodeTableWriter::follow_fence(int node) {
+  for (int id = 0; id < view_.count && view_.primary < 0; ++id) {
+    const bool may_be_chosen = node == incumbent_.node || id == incumbent_.node;
+    if (may_be_chosen && view_.at(id).overtaken() && !view_.at(id).detached()) admit(id);
+  }
+}
+
 void NodeTableWriter::release(int node) {
   if (view_.has(node) && view_.at(node).fenced()) set_admin(node, shmem::NodeAdmin::Ready, {});
 }
 
 void NodeTableWriter::remember(const LastPrimary& primary) {
+  gate_.restore({primary.system, primary.timeline, primary.started_at,
+                 std::max(primary.confirmed_lsn, primary.replicated_lsn)});
   newest_ = {primary.system, primary.timeline};
   incumbent_server_ = primary.server;
   incumbent_.started_at = primary.started_at;

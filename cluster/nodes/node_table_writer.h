@@ -11,6 +11,7 @@
 
 #include "cluster/failover/failover_plan.h"
 #include "cluster/nodes/agreed_nodes.h"
+#include "cluster/nodes/primary_gate.h"
 #include "cluster/nodes/rival_primary.h"
 #include "cluster/nodes/standby_progress.h"
 #include "common/base/clock.h"
@@ -36,7 +37,7 @@ public:
   void hold(bool held);
   // See shmem::NodeView::abandons_anchors. No effect while the primary takes new work.
   void abandon_anchors();
-  // True if that is a change.
+  // True if that is a change. The successor need not pass the test for a new primary.
   bool announce(shmem::Successor successor);
   // Another takes the place of NODE as the primary: it is detached, and marked. As an operator's
   // word it outlives a restart.
@@ -45,6 +46,10 @@ public:
   void release(int node);
   // Known from before a restart: NODE lacks what a newer primary has written.
   void overtaken(int node);
+  // An operator accepts the loss of whatever NODE lacks.
+  void admit(int node);
+  // The leader has fenced NODE outside a failover, so it has a primary, which it may have admitted.
+  void follow_fence(int node);
   // The primary before this start. A writable server on an earlier timeline is overtaken.
   void remember(const LastPrimary& primary);
   // Until all nodes are checked, the timelines of standbys count too.
@@ -61,6 +66,13 @@ public:
   const shmem::NodeView& view() const { return view_; }
   // pgweir has just started, and still waits for the first check of some node.
   bool awaits_checks() const { return incumbent_.awaits_checks; }
+  // A writable server is not used before the next checks.
+  bool awaits_positions() const { return gate_.awaits_checks(); }
+  const RequiredWal& required_wal() const { return gate_.required(); }
+  // `seen`: observations().
+  ClusterSight sight(const std::vector<shmem::Observation>& seen) const {
+    return {view_, seen, gate_.required(), incumbent_.node, incumbent_.shared && !agreed_};
+  }
   // Clients are served, if only those that have a connection.
   bool any_serves() const;
 
@@ -73,6 +85,7 @@ private:
   void mark_overtaken(const std::vector<shmem::Observation>& observations);
   void update_incumbent(const config::Config& config,
                         const std::vector<shmem::Observation>& observations);
+  void screen_new_primaries(std::vector<shmem::Observation> seen);
   void note_primary(const shmem::Node& primary, const shmem::Observation& seen);
   void log_changes(const shmem::NodeView& old);
 
@@ -89,6 +102,7 @@ private:
   std::string incumbent_server_; // host:port, because a reload can renumber the nodes
   std::string first_server_;     // the same for Incumbent::first
   Monotonic created_at_ = monotonic_now();
+  PrimaryGate gate_;
   StandbyProgress progress_;
   Monotonic transition_until_{};
   bool heeds_standbys_ = false;

@@ -13,6 +13,7 @@ RivalArbiter::Policy NodeUpkeep::rival_policy(const ChangeState& change) const {
 }
 
 void NodeUpkeep::update(const ChangeState& change) {
+  if (cluster_.nodes.awaits_positions()) cluster_.check_all();
   rivals_.look(rival_policy(change));
   const shmem::NodeView& view = cluster_.view();
   const config::Config& config = cluster_.config();

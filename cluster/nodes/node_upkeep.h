@@ -21,7 +21,7 @@ public:
 
   // Call it when the node table may have changed, and repeatedly while busy().
   void update(const ChangeState& change);
-  bool busy() const { return rivals_.busy() || awaits_check_; }
+  bool busy() const { return rivals_.busy() || awaits_check_ || cluster_.nodes.awaits_positions(); }
   // auto_failback. `recovering` is the node that RECOVER NODE attaches itself, or -1.
   void fail_back(int recovering);
 

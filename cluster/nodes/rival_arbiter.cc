@@ -89,7 +89,7 @@ void RivalArbiter::detach() {
   log::warning(
       "node {0} became writable while node {1}, the primary, was working, and may lack its "
       "commits. Node {0} is detached. Rebuild it as a standby, or make it the primary with "
-      "\"pcp_promote_node {0}\"",
+      "PROMOTE NODE {0} FORCE",
       rival_, cluster_.view().primary);
   cluster_.nodes.fence(rival_, "the check for a second primary");
   end();

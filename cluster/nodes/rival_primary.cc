@@ -1,5 +1,7 @@
 #include "cluster/nodes/rival_primary.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <iterator>
@@ -31,6 +33,12 @@ bool may_have_rival(const shmem::NodeView& view, const std::vector<Observation>&
 }
 
 } // namespace
+
+std::string overtaken_reason(int node) {
+  return fmt::format("it lacks the commits of a newer primary or of a standby: start or promote "
+                     "that server, or accept the loss with PROMOTE NODE {} FORCE",
+                     node);
+}
 
 bool is_same_server(const Observation& a, const Observation& b) {
   return a.started_at != 0 && a.started_at == b.started_at && a.system == b.system &&

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/shmem/observations.h"
@@ -22,7 +25,14 @@ struct Incumbent {
   // With this system identifier, `node` outvotes all other nodes. 0: none.
   std::uint64_t system = 0;
   bool may_be_upgraded = false; // its drain has just ended, so any identifier is accepted
+  // The writable nodes that may not take its place yet (primary_gate.h), with the reasons.
+  std::map<int, std::string> withheld = {};
 };
+
+// Why a writable node is not the primary.
+inline constexpr std::string_view kAwaitsChecksReason =
+    "it is writable, but another node may be the primary: waiting for the health checks";
+std::string overtaken_reason(int node);
 
 // Both nodes lead to one server, as a writer endpoint and a reader endpoint without standbys do.
 bool is_same_server(const shmem::Observation& a, const shmem::Observation& b);

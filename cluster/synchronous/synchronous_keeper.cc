@@ -28,7 +28,6 @@ std::optional<std::string> list_to_restore(const std::string& own, const SqlRows
 } // namespace
 
 void SynchronousKeeper::update(bool paused) {
-  if (session_ != nullptr) own_holder_ = session_->own_holder();
   const int primary = cluster_.view().primary;
   const bool decides = cluster_.coordinator->leads() || cluster_.coordinator->alone();
   const bool acts = decides && !paused && primary >= 0 && !cluster_.nodes.awaits_checks();
@@ -46,7 +45,12 @@ void SynchronousKeeper::update(bool paused) {
     const bool has_ended = monotonic_now() >= session_->retry_at().value_or(Monotonic::max());
     if (!has_ended && session_->primary() == primary) return;
   }
-  session_ = std::make_unique<SynchronousSession>(cluster_, primary, own_holder_);
+  session_ = std::make_unique<SynchronousSession>(cluster_, primary);
+}
+
+// The reload may have renewed the certificate with which the session has logged in.
+void SynchronousKeeper::reloaded() {
+  if (!cluster_.config().server_tls_cert_file.empty()) session_.reset();
 }
 
 // Standbys have lists too, from their time as the primary or from a copy of it.

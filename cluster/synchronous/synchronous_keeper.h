@@ -24,8 +24,7 @@ private:
 
   ClusterContext& cluster_;
   std::unique_ptr<SynchronousSession> session_;
-  std::string problem_;    // of the last session that knew
-  std::string own_holder_; // of the last session
+  std::string problem_; // of the last session that knew
   std::list<ServerQuery> removals_;
   std::optional<Monotonic> retry_removal_at_; // it has failed on the primary
 };

@@ -64,9 +64,8 @@ PrimaryReport primary_report_in(const Result<SqlRows>& rows) {
 
 } // namespace
 
-SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary, std::string own_holder)
-    : cluster_(cluster), primary_(primary), server_(cluster.host.loop, cluster.login(primary)),
-      own_holder_(std::move(own_holder)) {
+SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary)
+    : cluster_(cluster), primary_(primary), server_(cluster.host.loop, cluster.login(primary)) {
   next_.set(cluster.host.loop, [this] { locked_ ? poll() : lock(); });
   server_.on_idle_close(
       [this] { end(make_error(sqlstate::kConnectionFailure, "the connection was closed")); });
@@ -81,14 +80,14 @@ void SynchronousSession::lock() {
                             "pgweir's role is not a member of pg_monitor"));
     locked_ = first_row_text(rows) == "t";
     if (locked_) {
-      own_holder_ = first_row_text(rows, 2);
+      cluster_.stored.set_list_holder(first_row_text(rows, 2));
       return poll();
     }
     next_.arm(kSenderPeriod);
     // A server process that waits for stalled storage outlives its connection, and keeps the lock.
     // Nobody else has changed the list then, so the stored set still holds.
     const std::string holder = first_row_text(rows, 3);
-    if (holder == own_holder_ && !holder.empty()) return;
+    if (holder == cluster_.stored.list_holder() && !holder.empty()) return;
     // The holder stores its set where this pgweir cannot read it.
     const SynchronousSet own = cluster_.synchronous.state().set;
     if (!cluster_.coordinator->has_members() && own.timeline != 0)

@@ -15,12 +15,9 @@ namespace weir::cluster {
 
 class SynchronousSession {
 public:
-  // `own_holder` is the last session's.
-  SynchronousSession(ClusterContext& cluster, int primary, std::string own_holder);
+  SynchronousSession(ClusterContext& cluster, int primary);
 
   int primary() const { return primary_; }
-  // The server process in which this pgweir last took the lock, as its ID and start time.
-  const std::string& own_holder() const { return own_holder_; }
   // Set when the session has ended: the time to open the next one.
   std::optional<Monotonic> retry_at() const { return retry_at_; }
   // For the operator. Empty if all is well; no value until that is known.
@@ -48,7 +45,6 @@ private:
   const int primary_;
   const Monotonic opened_at_ = monotonic_now();
   ServerQuery server_;
-  std::string own_holder_;
   Timer next_;
   bool locked_ = false;
   SenderCheck senders_;

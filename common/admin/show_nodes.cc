@@ -66,8 +66,9 @@ Rowset show_nodes(const shmem::NodeView& nodes, std::span<const NodeFacts> facts
         id < std::ssize(facts) ? facts[static_cast<std::size_t>(id)] : NodeFacts{};
     const shmem::Observation& seen = known.observation;
     const bool is_drained = node.drain.active() && !node.detached();
-    const std::string_view reason =
-        is_drained ? "receives no new transactions until ATTACH NODE" : node.reason.view();
+    const std::string_view reason = is_drained && !node.needs_force
+                                        ? "receives no new transactions until ATTACH NODE"
+                                        : node.reason.view();
     out.add(id, node.hostname.view(), node.port, status_text(node), pg_status_text(seen),
             weight_text(node.weight, total), role_text(nodes, id, streaming), pg_role_text(seen),
             known.selects, id == load_balance_node ? "true" : "false",

@@ -183,7 +183,8 @@ TEST_F(SafeFailoverTest, a_primary_on_an_earlier_timeline_is_not_used_after_a_re
   weir_->launch();
   expect_logged("it lacks the commits of a newer primary");
   EXPECT_FALSE(writes());
-  EXPECT_TRUE(console("ATTACH NODE 0").ok());
+  EXPECT_FALSE(console("ATTACH NODE 0").ok());
+  EXPECT_TRUE(console("PROMOTE NODE 0 FORCE").ok());
   expect_soon("the operator has accepted the loss", [this] { return writes(); });
 }
 

@@ -74,6 +74,7 @@ TEST_F(DegradedTest, no_node_at_start_then_one_arrives) {
   RawClient early(weir.port());
   early.send(msg::startup({{"user", "app"}, {"database", "app"}}));
   cluster_.start(0);
+  cluster_.start(1); // without a record, only a standby shows that node 0 was not replaced
   const auto answer = early.read(std::chrono::seconds(30));
   ASSERT_TRUE(answer.has_value()) << "who came before the node has waited for it";
   EXPECT_EQ(answer->tag, 'R');

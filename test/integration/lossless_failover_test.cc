@@ -356,6 +356,9 @@ TEST_F(LosslessFailoverTest, the_primary_is_restored_to_a_point_in_time) {
   cluster_.start(0);
   expect_value(0, "SELECT pg_is_in_recovery()", "f");
   configure(0, "recovery_target", "");
+  expect_soon("the restore is noticed",
+              [this] { return bool(has_text(console("SHOW POOL_NODES").text(), "0 FORCE")); });
+  notice_of("PROMOTE NODE 0 FORCE");
   notice_of("ATTACH NODE 0");
   ASSERT_TRUE(insert());
   for (const int node : {1, 2}) {

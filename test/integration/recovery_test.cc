@@ -125,8 +125,9 @@ protected:
     install_extension(0, rewind);
     cluster_.wait_replayed();
     start();
-    cluster_.stop(1);
     cluster_.stop(2);
+    cluster_.wait_replayed({1});
+    cluster_.stop(1);
     sql(0, "INSERT INTO diverged SELECT 'only here ' || i FROM generate_series(1, 5000) i");
     cluster_.kill_hard(0);
     cluster_.start(1);

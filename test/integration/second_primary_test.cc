@@ -54,8 +54,8 @@ TEST_F(SecondPrimaryTest, a_standby_that_lacks_commits_is_detached_until_an_oper
   relaunch();
   EXPECT_EQ(count(), "2");
 
-  const Output chosen = run_pcp(*weir_, {"pcp_promote_node", "1"});
-  EXPECT_EQ(chosen.code, 0) << chosen.out;
+  EXPECT_NE(run_pcp(*weir_, {"pcp_promote_node", "1"}).code, 0);
+  EXPECT_TRUE(console("PROMOTE NODE 1 FORCE").ok());
   EXPECT_EQ(count(), "0");
   expect_soon("the follow command", [&] { return weir_->logged("2 follows 1 after 0"); });
 }
@@ -137,6 +137,7 @@ TEST_F(SecondPrimaryTest, a_standby_with_all_commits_is_adopted_unless_detach_fa
 
 TEST_F(SecondPrimaryTest, a_refused_server_is_used_once_the_old_primary_follows_it) {
   start({{"load_balance_mode", "off"}});
+  cluster_.stop(2); // a standby with the row would make this a case for FORCE
   stop_streaming(1);
   ASSERT_TRUE(insert());
   cluster_.promote(1);

@@ -138,8 +138,8 @@ TEST_F(WatchdogTest, a_standby_promoted_by_mistake_is_detached_everywhere) {
                           [this] { return everywhere(1, "status") == "down down down "; }));
   EXPECT_EQ(everywhere(0, "role"), "primary primary primary ");
   const Pgweir& follower = *weirs_.at(static_cast<std::size_t>(leader() + 1) % 3);
-  const Output chosen = run_pcp(follower, {"pcp_promote_node", "1"});
-  EXPECT_EQ(chosen.code, 0) << chosen.out;
+  EXPECT_NE(run_pcp(follower, {"pcp_promote_node", "1"}).code, 0);
+  Connection(follower.conninfo("app", "pgweir")).must("PROMOTE NODE 1 FORCE");
   expect_soon("all take the operator's choice",
               [this] { return everywhere(1, "role") == "primary primary primary "; });
 }

@@ -88,7 +88,7 @@ inline std::optional<Error> admission_error(const ClientContext& client, Monoton
   }
   if (client.services.cluster.nothing_reachable() &&
       !client.services.control.state().paused(client.identity.database))
-    return nothing_is_reachable();
+    return nothing_is_reachable(client.nodes());
   if (client.now() < deadline) return std::nullopt;
   if (const int drained = client.services.cluster.drained_primary(); drained >= 0) {
     return make_error(sqlstate::kCannotConnectNow, "query_wait_timeout: the primary is drained", {},
@@ -97,7 +97,7 @@ inline std::optional<Error> admission_error(const ClientContext& client, Monoton
   }
   return make_error(
       sqlstate::kCannotConnectNow, "query_wait_timeout: no primary server was found in time",
-      "No reachable node is known to be the primary.",
+      refused_primary_or(client.nodes(), "No reachable node is known to be the primary."),
       "Run SHOW POOL_NODES on the admin console (database pgweir) to see the state of each node and the reason." +
           outage_reads_hint(client));
 }

@@ -89,6 +89,8 @@ struct Node {
   bool seen_connected = false;  // a client was served there: Pgpool's "up" as opposed to "waiting"
   std::int64_t changed_at = 0;  // epoch seconds of the last change of status or role
   bool in_transition = false;   // a change of the primary explains why it is out of service
+  bool needs_force = false;     // it is writable, and `reason` tells why it is not the primary
+  bool in_other_site = false;   // than this pgweir
   ServerEndpoint endpoint; // as the health check finds it; without a server if it cannot log in
 
   bool fenced() const { return admin == NodeAdmin::Fenced; }

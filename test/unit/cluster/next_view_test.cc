@@ -306,8 +306,8 @@ TEST(NextView, AnOvertakenPrimary) {
   alone[1].timeline = 2;
   NodeView left = next_view(both, backends(2), Clustering::Streaming, true, alone, 100);
   EXPECT_EQ(left.primary, -1);
-  EXPECT_NE(left.nodes[0].reason.view().find("ATTACH NODE"), std::string_view::npos);
-  left.nodes[0].exclusion = shmem::Exclusion::None; // an operator has attached it
+  EXPECT_NE(left.nodes[0].reason.view().find("PROMOTE NODE 0 FORCE"), std::string_view::npos);
+  left.nodes[0].exclusion = shmem::Exclusion::None; // an operator has forced it
   EXPECT_EQ(next_view(left, backends(2), Clustering::Streaming, true, alone, 100).primary, 0);
   auto rebuilt = observed("SP");
   EXPECT_FALSE(

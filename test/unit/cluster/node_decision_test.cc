@@ -116,7 +116,9 @@ TEST(NodeDecision, WhichOfTwoIsThePrimary) {
   NodeView view = six();
   view.nodes[1].role = NodeRole::Primary;
   view.nodes[1].status = NodeStatus::Suspect; // as a second one is
-  EXPECT_EQ(told(view, NodeAction::Promote, 1), "yes");
+  for (const NodeAction action : {NodeAction::Promote, NodeAction::PromoteStandby})
+    EXPECT_TRUE(told(view, action, 1).ends_with("run PROMOTE NODE 1 FORCE"));
+  EXPECT_EQ(told(view, NodeAction::ForcePromoteStandby, 1), "yes");
 }
 
 TEST(FailBack, OnlyAStandbyThatWasAwayAndStreams) {

@@ -1,0 +1,194 @@
+#include "cluster/nodes/new_primary.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+
+#include "cluster/nodes/rival_primary.h"
+#include "cluster/synchronous/commit_proof.h"
+
+namespace weir::cluster {
+namespace {
+
+using shmem::Belief;
+using shmem::Observation;
+
+const Observation& seen_of(const ClusterSight& sight, int id) {
+  return sight.seen.at(static_cast<std::size_t>(id));
+}
+
+// A position at the end of a page can be inside a record, which a promotion discards.
+std::uint64_t complete_lsn(const Observation& standby) {
+  constexpr std::uint64_t kWalPageBytes = 8192;
+  return standby.lsn % kWalPageBytes == 0 ? standby.replication.replayed : standby.lsn;
+}
+
+bool knows_timeline(const Observation& standby) {
+  return standby.timeline != 0 && !standby.timeline_may_be_higher;
+}
+
+// The standbys whose WAL counts. The loss of what a fenced or stranded one has was accepted before.
+std::vector<int> witnesses(const ClusterSight& sight, std::uint64_t system) {
+  std::vector<int> found;
+  for (int id = 0; id < sight.view.count; ++id) {
+    const Observation& seen = seen_of(sight, id);
+    const bool is_abandoned = sight.view.at(id).fenced() || sight.view.at(id).stranded() ||
+                              (seen.timeline != 0 && seen.timeline < sight.required.timeline);
+    if (seen.in_recovery == 1 && seen.system == system && !is_abandoned) found.push_back(id);
+  }
+  return found;
+}
+
+// Where its history leaves that of `timeline`. After a restart, only an upper bound is known.
+std::uint64_t end_on(std::uint32_t timeline, const Observation& server) {
+  const bool knows_fork = server.timeline > timeline && server.promoted_at_lsn != 0;
+  return knows_fork ? server.promoted_at_lsn : server.lsn;
+}
+
+// A standby that may follow `server` counts only with what it had before the check of that server.
+bool is_ahead(const Observation& standby, const Observation& server) {
+  if (knows_timeline(standby) && standby.timeline < server.timeline)
+    return complete_lsn(standby) > end_on(standby.timeline, server);
+  return complete_lsn(standby) > server.lsn && standby.lsn_moved_at_ms < server.asked_at_ms;
+}
+
+bool may_have_more_wal(int node, const ClusterSight& sight) {
+  const std::uint32_t timeline = seen_of(sight, node).timeline;
+  return sight.fresh_since_ms != 0 && std::ranges::any_of(sight.seen, [&](const Observation& one) {
+           const bool streamed_from_other =
+               one.belief == Belief::Up && one.streams && one.timeline < timeline;
+           const bool is_unchecked = one.port != 0 && one.belief == Belief::Unknown;
+           return is_unchecked || (streamed_from_other && one.asked_at_ms < sight.fresh_since_ms);
+         });
+}
+
+bool is_followed(int node, const ClusterSight& sight) {
+  const Observation& server = seen_of(sight, node);
+  return std::ranges::any_of(sight.seen, [&](const Observation& standby) {
+    const bool fits = knows_timeline(standby) ? standby.timeline == server.timeline
+                                              : !server.replication.downstream.view().empty();
+    return standby.belief == Belief::Up && standby.streams && standby.system == server.system &&
+           fits;
+  });
+}
+
+// A node that may be the primary and has never told its role; -1: there is none.
+int silent_node(const ClusterSight& sight) {
+  for (int id = 0; id < sight.view.count; ++id) {
+    const shmem::Node& node = sight.view.at(id);
+    if (node.port != 0 && !node.detached() && seen_of(sight, id).in_recovery < 0) return id;
+  }
+  return -1;
+}
+
+Fitness fitness_without_record(int node, const ClusterSight& sight) {
+  if (is_followed(node, sight)) return Fitness::Fit;
+  if (!standbys_ahead_of(node, sight).empty()) return Fitness::LacksWal;
+  return silent_node(sight) >= 0 ? Fitness::LacksEvidence : Fitness::Fit;
+}
+
+bool peer_may_disagree(int node, const ClusterSight& sight) {
+  const bool is_change = seen_of(sight, node).timeline != sight.required.timeline;
+  const bool has_stepped_down =
+      sight.view.has(sight.last_primary) && seen_of(sight, sight.last_primary).in_recovery == 1;
+  return sight.is_alone && is_change && !has_stepped_down;
+}
+
+} // namespace
+
+RequiredWal raised(const ClusterSight& sight) {
+  RequiredWal required = sight.required;
+  if (required.timeline == 0 || required.system == 0) return required;
+  const auto raise = [&required](std::uint64_t lsn, std::int64_t seen_at_ms) {
+    if (lsn <= required.lsn) return;
+    required.lsn = lsn;
+    required.seen_at_ms = seen_at_ms;
+  };
+  for (const Observation& one : sight.seen) {
+    if (one.in_recovery == 0 && required.is_of(one))
+      raise(one.replication.confirmed_lsn, one.asked_at_ms);
+  }
+  for (const int id : witnesses(sight, required.system)) {
+    const Observation& standby = seen_of(sight, id);
+    if (knows_timeline(standby) && standby.timeline == required.timeline)
+      raise(complete_lsn(standby), standby.lsn_moved_at_ms);
+  }
+  return required;
+}
+
+std::vector<int> standbys_ahead_of(int node, const ClusterSight& sight) {
+  const Observation& server = seen_of(sight, node);
+  std::vector<int> ahead = witnesses(sight, server.system);
+  std::erase_if(ahead,
+                [&](int id) { return server.lsn == 0 || !is_ahead(seen_of(sight, id), server); });
+  return ahead;
+}
+
+Fitness fitness_of(int node, const ClusterSight& sight) {
+  const Observation& server = seen_of(sight, node);
+  const RequiredWal& required = sight.required;
+  const bool has_patroni = std::ranges::any_of(
+      sight.seen, [](const Observation& one) { return one.replication.has_patroni; });
+  const bool has_positions = server.lsn != 0 && server.timeline != 0;
+  if (has_patroni || !has_positions || sight.view.at(node).always_primary) return Fitness::Fit;
+  if (required.timeline == 0) return fitness_without_record(node, sight);
+  // The nodes' vote decides between two clusters.
+  if (required.is_of(server) || required.system != server.system) return Fitness::Fit;
+  if (end_on(required.timeline, server) < required.lsn) {
+    const bool may_be_sender =
+        server.timeline == required.timeline && server.asked_at_ms <= required.seen_at_ms;
+    return may_be_sender ? Fitness::AwaitsOwnCheck : Fitness::LacksWal;
+  }
+  if (!standbys_ahead_of(node, sight).empty()) return Fitness::LacksWal;
+  if (peer_may_disagree(node, sight)) return Fitness::LacksPeer;
+  return may_have_more_wal(node, sight) ? Fitness::AwaitsStandbys : Fitness::Fit;
+}
+
+std::string unfit_reason(int node, Fitness fitness, const ClusterSight& sight) {
+  switch (fitness) {
+  case Fitness::Fit: break;
+  case Fitness::AwaitsStandbys:
+  case Fitness::AwaitsOwnCheck: return std::string(kAwaitsChecksReason);
+  case Fitness::LacksWal: return overtaken_reason(node);
+  case Fitness::LacksEvidence:
+    return fmt::format("it is writable, but node {} has not answered and may be a newer primary: "
+                       "start that node, or run PROMOTE NODE {} FORCE",
+                       silent_node(sight), node);
+  case Fitness::LacksPeer:
+    return fmt::format("it is writable, but the absent member may still use the old primary: "
+                       "make sure that member is off, and run PROMOTE NODE {} FORCE",
+                       node);
+  }
+  return {};
+}
+
+std::string promotion_loss(int node, const ClusterSight& sight) {
+  const Observation& target = seen_of(sight, node);
+  if (target.lsn == 0) return {};
+  const auto is_silent = [](const Observation& one) {
+    return one.port != 0 && one.in_recovery < 0;
+  };
+  if (sight.required.timeline == 0 && std::ranges::count_if(sight.seen, is_silent) > 1)
+    return "no primary has been seen, and the silent nodes may have had a failover";
+  if (knows_timeline(target) && target.timeline < sight.required.timeline)
+    return "it has not followed the last primary";
+  for (const int id : witnesses(sight, target.system)) {
+    if (complete_lsn(seen_of(sight, id)) > target.lsn)
+      return fmt::format("node {} has WAL that it lacks", id);
+  }
+  std::uint64_t acknowledged = sight.required.lsn;
+  if (sight.view.has(sight.last_primary)) {
+    const Observation& primary = seen_of(sight, sight.last_primary);
+    if (const int silent = silent_confirmer(sight.seen, sight.last_primary); silent >= 0)
+      return fmt::format("node {} is unavailable, and may alone have the latest commits", silent);
+    const bool acknowledges_late = primary.storage_wait_ms > 0 ||
+                                   (primary.synchronous && primary.replication.all_commits_wait());
+    if (!acknowledges_late && sight.required.is_of(primary))
+      acknowledged = std::max(acknowledged, primary.lsn);
+  }
+  if (acknowledged <= target.lsn) return {};
+  return fmt::format("it lacks {} bytes of the primary's WAL", acknowledged - target.lsn);
+}
+
+} // namespace weir::cluster
