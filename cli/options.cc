@@ -84,6 +84,11 @@ void declare(CLI::App& app, Options& options, Words& words) {
                  "with init: off, session, global or strict; default: strict")
       ->check(CLI::IsMember({"off", "session", "global", "strict"}))
       ->type_name("MODE");
+  app.add_option("--site", options.site, "with init: the site of this proxy")->type_name("NAME");
+  app.add_option("--node-sites", options.node_sites, "with init: the site of each server")
+      ->type_name("HOST=SITE,...")
+      ->allow_extra_args(false)
+      ->delimiter(',');
   app.add_flag("--apply", options.apply, "with init: run the SQL instead of printing it");
   app.add_option("--members", options.members,
                  "with init: the proxies that share a virtual IP, including this machine")

@@ -83,6 +83,9 @@ FailoverPolicy ClusterContext::failover_policy() const {
   if (config::modes_of(config()).synchronous_commits && !managed_by_patroni())
     policy.synchronous = synchronous.state().set;
   policy.is_strict = synchronous_mode() == SynchronousMode::Strict;
+  policy.sites = config::sites_of(config());
+  policy.accepted = config().accept_loss;
+  policy.by_command = config::has_failover_command(config());
   return policy;
 }
 
@@ -96,7 +99,8 @@ SynchronousMode ClusterContext::synchronous_mode() const {
 
 ReplicationLayout ClusterContext::layout() const {
   const std::vector<shmem::Observation> seen = nodes.observations();
-  ReplicationLayout layout{synchronous_mode(), {}, replicas_of(view(), seen, failover_policy())};
+  ReplicationLayout layout{
+      synchronous_mode(), {}, replicas_of(view(), seen, failover_policy()), config().accept_loss};
   if (view().primary >= 0) layout.primary = seen.at(NodeId(view().primary).index()).replication;
   return layout;
 }

@@ -29,6 +29,9 @@ constexpr std::string_view kPrimary = "# primary:";
 constexpr std::string_view kStreaming = "# streaming:";
 constexpr std::string_view kStartedLine = "# started:";
 constexpr std::string_view kConfirmedLine = "# confirmed:";
+constexpr std::string_view kReplicatedLine = "# replicated:";
+constexpr std::string_view kSlotsLine = "# slots:";
+constexpr std::string_view kHolderLine = "# holder:";
 constexpr std::string_view kOwnListLine = "# own-list: ";
 constexpr std::string_view kPauseLine = "# pause:";
 constexpr std::string_view kDrainLine = "# drain:";
@@ -186,6 +189,10 @@ std::string history_text(const std::optional<LastPrimary>& primary, std::int64_t
     if (primary->started_at != 0) text += fmt::format("{} {}\n", kStartedLine, primary->started_at);
     if (primary->confirmed_lsn != 0)
       text += fmt::format("{} {}\n", kConfirmedLine, primary->confirmed_lsn);
+    if (primary->replicated_lsn != 0)
+      text += fmt::format("{} {}\n", kReplicatedLine, primary->replicated_lsn);
+    if (!primary->logical_slots.empty())
+      text += fmt::format("{} {}\n", kSlotsLine, primary->logical_slots);
   }
   return pause_stamp == 0 ? text : fmt::format("{}{} {}\n", text, kPauseLine, pause_stamp);
 }
@@ -201,6 +208,8 @@ std::optional<LastPrimary> last_primary_in(std::string_view text) {
     last.standbys.emplace_back(standby);
   last.started_at = number_behind<std::int64_t>(kStartedLine, text);
   last.confirmed_lsn = number_behind<std::uint64_t>(kConfirmedLine, text);
+  last.replicated_lsn = number_behind<std::uint64_t>(kReplicatedLine, text);
+  last.logical_slots = fmt::format("{}", fmt::join(words_behind(kSlotsLine, text), " "));
   return last;
 }
 

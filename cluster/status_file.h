@@ -9,6 +9,9 @@
 //   # streaming: HOST:PORT ...
 //   # started: EPOCH_MICROSECONDS        of the primary's postmaster
 //   # confirmed: LSN                     in decimal; a standby has confirmed the WAL up to here
+//   # replicated: LSN                    the same, for the most WAL that any standby had
+//   # slots: NAME ...                    the primary's logical replication slots
+//   # holder: PID EPOCH_SECONDS          see StoredState::list_holder()
 //   # own-list: LIST                     the operator's synchronous_standby_names
 //   # pause: STAMP
 //   # drain: LINE:STAMP ...              see shmem::Drain

@@ -272,15 +272,18 @@ constexpr std::array kQueryTexts{
         CheckQuery::Logical, "list logical slots and subscriptions",
         "SELECT (SELECT pg_catalog.string_agg(slot_name, ' ' ORDER BY slot_name) "
         "FROM pg_catalog.pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary "
-        "AND (NOT pg_catalog.pg_is_in_recovery() OR pg_catalog.to_jsonb(s) @> "
-        "'{{\"synced\": true, \"invalidation_reason\": null}}')), "
+        "AND NOT pg_catalog.to_jsonb(s) @> ANY (ARRAY['{{\"wal_status\": \"lost\"}}', "
+        "'{{\"conflicting\": true}}']::pg_catalog.jsonb[]) "
+        "AND pg_catalog.to_jsonb(s) ->> 'invalidation_reason' IS NULL), "
         "pg_catalog.string_agg(subname, ', '), "
-        "pg_catalog.string_agg(subname, ', ') FILTER (WHERE {}) "
+        "pg_catalog.string_agg(subname, ', ') FILTER (WHERE {}), "
+        "EXISTS (SELECT FROM pg_catalog.pg_get_replication_slots() WHERE slot_type = 'logical') "
         "FROM pg_catalog.pg_subscription WHERE subenabled",
         [](ResultRow row, ProbeAnswer& answer) {
           answer.facts.logical_slots.assign(row.text(0));
           answer.facts.subscriptions.assign(row.text(1));
           answer.facts.lazy_subscriptions.assign(row.text(2));
+          answer.facts.has_logical_slots = row.is_true(3);
         }},
     // The columns and the setting differ between versions of PostgreSQL.
     QueryText{

@@ -98,7 +98,7 @@ NodeWatch::Targets NodeWatch::current_targets() {
     targets.fresh.identifies = has_timeline ? SightingDetail::Full : SightingDetail::RoleOnly;
   targets.kept.replay_waits = replay_.waits();
   targets.kept.lazy_logins = lazy_commits_.period();
-  targets.kept.has_logical_slots = !seen_.replication.logical_slots.view().empty();
+  targets.kept.has_logical_slots = seen_.replication.has_logical_slots;
   return targets;
 }
 

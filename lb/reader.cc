@@ -53,6 +53,19 @@ bool may_read(const ReaderInputs& in, int id) {
          !in.excluded.test(static_cast<std::size_t>(id)) && within_delay(in, id);
 }
 
+NodeSet other_sites(const ReaderInputs& in) {
+  NodeSet distant;
+  if (in.redirect.to != Redirect::To::None && in.redirect.to != Redirect::To::Standby) return {};
+  bool has_near = false;
+  for (int id = 0; id < in.view.count; ++id) {
+    const shmem::Node& node = in.view.at(id);
+    distant[static_cast<std::size_t>(id)] = node.in_other_site;
+    const bool suits = id != in.view.primary || in.redirect.to == Redirect::To::None;
+    has_near |= !node.in_other_site && node.weight > 0 && suits && may_read(in, id);
+  }
+  return has_near ? distant : NodeSet();
+}
+
 Reader choose_reader(const ReaderInputs& in) {
   const int drawn = drawn_node(in);
   if (within_delay(in, drawn)) return {drawn, drawn};

@@ -44,4 +44,7 @@ Reader choose_reader(const ReaderInputs& inputs);
 // hint names.
 bool may_read(const ReaderInputs& inputs, int id);
 
+// The nodes outside pgweir's own site, if a node in that site can take the read.
+NodeSet other_sites(const ReaderInputs& inputs);
+
 } // namespace weir::lb

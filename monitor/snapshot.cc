@@ -325,6 +325,8 @@ void SnapshotReader::add_nodes(const config::Config& config, Snapshot& snapshot)
     state.reason = valid_utf8(node.reason.view());
     state.primary = id == view_.primary;
     state.weight = node.weight;
+    if (id < std::ssize(config.backends))
+      state.site = valid_utf8(config.backends[static_cast<std::size_t>(id)].site);
     state.totals = mapping_.totals(id);
     if (view_.primary >= 0 && !state.primary && state.up())
       mapping_.observations().read_delay(id, state.lag);

@@ -27,6 +27,7 @@ struct NodeState {
   std::string address;     // host:port
   std::string_view status; // up, suspect, down, draining, drained, detached, unknown
   std::string reason;
+  std::string site;
   bool primary = false;
   double weight = 0;
   shmem::ReplicationDelay lag;

@@ -49,6 +49,7 @@ json::object node_object(const NodeState& node) {
           {"former_primary", node.former_primary},
           {"fenced", node.fenced},
           {"changed_epoch_seconds", known_or_null(node.changed_at != 0, node.changed_at)},
+          {"site", text_or_null(node.site)},
           {"weight", node.weight},
           {"connections", node.connections},
           {"lag_bytes", known_or_null(has_lag && node.lag.bytes >= 0, node.lag.bytes)},

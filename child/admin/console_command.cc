@@ -75,7 +75,7 @@ constexpr NodeVerb kNodeVerbs[] = {
     {"drain", "DRAIN", shmem::NodeAction::Drain,
      "DRAIN NODE id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes."},
     {"switchover", "SWITCHOVER", shmem::NodeAction::PromoteAndSwitchover,
-     "SWITCHOVER TO id [TIMEOUT seconds]; SHOW POOL_NODES lists the nodes."},
+     "SWITCHOVER TO id [TIMEOUT seconds] [FORCE]; SHOW POOL_NODES lists the nodes."},
     {"promote", "PROMOTE", shmem::NodeAction::PromoteStandby, "PROMOTE NODE id [FORCE]"}};
 
 // What drivers ask for and set when they connect. An empty answer: it is only set.
@@ -350,7 +350,9 @@ Result<ConsoleCommand> parse_node(Words words, std::string_view text, const Node
   bool good = words.take_word(is_switchover ? "to" : "node");
   if (is_switchover) words.take_word("node");
   good = good && read_number(words.word(), command.node);
+  command.is_forced = is_switchover && words.take_word("force");
   if (is_switchover || verb.action == Drain) good = good && read_timeout(words, command.timeout);
+  command.is_forced = command.is_forced || (is_switchover && words.take_word("force"));
   if (verb.action == Detach && words.take_word("gracefully")) command.action = DetachGracefully;
   if (verb.action == PromoteStandby && words.take_word("force"))
     command.action = ForcePromoteStandby;
@@ -394,7 +396,7 @@ std::string console_help() {
   text += "\tDETACH NODE id [GRACEFULLY]\n";
   text += "\tDRAIN NODE id [TIMEOUT seconds]\n";
   text += "\tRECOVER NODE id\n";
-  text += "\tSWITCHOVER TO id [TIMEOUT seconds]\n";
+  text += "\tSWITCHOVER TO id [TIMEOUT seconds] [FORCE]\n";
   text += "\tPROMOTE NODE id [FORCE]\n";
   text += "\tHANDOVER [TO member] [TIMEOUT seconds]\n";
   text += "\tPAUSE FAILOVER\n";

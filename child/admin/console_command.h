@@ -81,6 +81,7 @@ struct ConsoleCommand {
   shmem::NodeAction action = shmem::NodeAction::Attach; // Node
   std::int32_t node = -1;
   std::int32_t timeout = 0; // seconds, of SWITCHOVER, DRAIN or PAUSE; 0: not given
+  bool is_forced = false;   // of SWITCHOVER
 
   // Pooler: `name` is the tag, `database` is empty for all, and SET has `parameter` and `value`.
   shmem::PoolerAction pooler = shmem::PoolerAction::None;

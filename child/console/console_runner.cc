@@ -220,6 +220,7 @@ void ConsoleRunner::ask_for_node() {
   request.action = command_.action;
   request.node = command_.node;
   request.timeout = command_.timeout;
+  request.is_forced = command_.is_forced;
   request.asked_by.assign(user_.description);
   const bool asked =
       services_.node_asker.ask(request, this, [this](const shmem::NodeOutcome& outcome) {

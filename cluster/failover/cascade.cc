@@ -70,7 +70,7 @@ private:
         create_slot_sql(slot), kStatementLimit,
         [this, conninfo, slot](const Result<SqlRows>& rows) {
           constexpr std::string_view kLimitExceeded = "53400";
-          if (!rows && rows.error().sqlstate == kLimitExceeded && owner_.refuses_) {
+          if (!rows && rows.error().sqlstate == kLimitExceeded && !owner_.is_forced_) {
             owner_.objection_ = fmt::format(
                 "the target has no free replication slot for node {}. Raise its max_replication_slots, or drop a slot",
                 node_);
@@ -156,8 +156,8 @@ private:
   std::string position_; // after it has left the old primary
 };
 
-Cascade::Cascade(ClusterContext& cluster, NodeId source, NodeId target, Done done)
-    : refuses_(cluster.config().switchover_checks == "refuse"), done_(std::move(done)) {
+Cascade::Cascade(ClusterContext& cluster, NodeId source, NodeId target, bool is_forced, Done done)
+    : is_forced_(is_forced), done_(std::move(done)) {
   Replicas standbys = cluster.layout().replicas;
   std::erase_if(standbys, [&](const Replica& one) {
     return one.node == target.number() ||

@@ -18,7 +18,7 @@ class Cascade {
 public:
   using Done = std::function<void(const std::string& objection)>;
   // Begins at once. `done`: the target has received all WAL that the moved standbys have.
-  Cascade(ClusterContext& cluster, NodeId source, NodeId target, Done done);
+  Cascade(ClusterContext& cluster, NodeId source, NodeId target, bool is_forced, Done done);
   ~Cascade();
   Cascade(const Cascade&) = delete;
   Cascade& operator=(const Cascade&) = delete;
@@ -30,7 +30,7 @@ private:
   class Move;
 
   std::list<Move> moves_;
-  const bool refuses_; // switchover_checks
+  const bool is_forced_;
   std::size_t moved_ = 0;
   Done done_;
   std::string objection_;

@@ -296,6 +296,48 @@ FailoverPlan choose_proven(const shmem::NodeView& view,
                       format_lsn(best.lsn))};
 }
 
+FailoverPlan plan_by_wal(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                         const FailoverFacts& facts, const FailoverPolicy& policy) {
+  if (view.primary >= 0) return nothing({});
+  if (!view.has(facts.lost) || view.at(facts.lost).status == NodeStatus::Unused) {
+    const auto may_have_primary = [](const Observation& seen) {
+      return seen.belief != shmem::Belief::Up || seen.streams;
+    };
+    if (std::ranges::all_of(observations, may_have_primary) &&
+        std::ranges::any_of(observations, &Observation::streams))
+      return nothing(
+          "no primary has been seen since pgweir started, but the standbys are connected to one. "
+          "Check its backend_hostnameN and backend_portN, and the network to it");
+    return nothing("no primary has been seen since pgweir started, so it is unknown which server "
+                   "has the latest data. Start the primary, or run PROMOTE NODE n FORCE");
+  }
+  const Node& lost = view.at(facts.lost);
+  if (lost.status != NodeStatus::Down)
+    return wait(fmt::format("node {} is not known to be down", facts.lost));
+  if (!lost.allow_to_failover)
+    return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
+
+  if (policy.synchronous) {
+    FailoverPlan plan = choose_proven(view, observations, facts, policy,
+                                      proof_for(observations, facts, *policy.synchronous));
+    // Commits that did not wait for a standby still need the limits below.
+    const Observation& before = observations.at(static_cast<std::size_t>(facts.lost));
+    // Every server has the settings of roles and databases.
+    const auto has_lazy_commits = [](const Observation& one) {
+      return one.belief == shmem::Belief::Up && !one.replication.lazy_commits.view().empty();
+    };
+    const bool opted_out = before.asked_at_ms != 0
+                               ? !before.replication.all_commits_wait()
+                               : std::ranges::any_of(observations, has_lazy_commits);
+    if (plan.verdict != Verdict::Promote || !opted_out) return plan;
+  }
+  if (auto begun = go_on(view, facts)) return *begun;
+
+  Candidates candidates;
+  if (auto none = find_candidates(view, observations, facts, policy, candidates)) return *none;
+  return choose(view, observations, facts, policy, candidates);
+}
+
 } // namespace
 
 CommitProof proof_for(const std::vector<Observation>& observations, const FailoverFacts& facts,
@@ -322,6 +364,10 @@ Replicas replicas_of(const shmem::NodeView& view, const std::vector<Observation>
                    in_service && standby_of(id, seen, policy).priority > 0, seen.replication,
                    node.drain.active(), node.status, Monotonic(Milliseconds(seen.asked_at_ms)),
                    seen.streams, wal_of(seen)});
+    const auto site_of = [&](int of) { return policy.sites.at(static_cast<std::size_t>(of)); };
+    if (std::ssize(policy.sites) < view.count) continue;
+    all.back().site = site_of(id);
+    all.back().is_local = view.primary >= 0 && site_of(id) == site_of(view.primary);
   }
   return all;
 }
@@ -355,6 +401,7 @@ LastPrimary last_primary(const shmem::NodeView& view,
                    {},
                    primary.started_at,
                    primary.replication.confirmed_lsn};
+  last.logical_slots = primary.replication.logical_slots.view();
   for (std::size_t id = 0; id < observations.size(); ++id) {
     const Observation& seen = observations[id];
     if (seen.in_recovery == 1 && !was_disconnected(seen, primary) &&
@@ -364,47 +411,39 @@ LastPrimary last_primary(const shmem::NodeView& view,
   return last;
 }
 
+std::string failover_loss(const std::vector<Observation>& observations, const FailoverFacts& facts,
+                          int target, const FailoverPolicy& policy) {
+  const shmem::ReplicationFacts& standby =
+      observations.at(static_cast<std::size_t>(target)).replication;
+  const Observation& lost = observations.at(static_cast<std::size_t>(facts.lost));
+  shmem::ReplicationFacts primary = lost.replication;
+  bool is_synchronous = policy.synchronous || lost.synchronous;
+  if (lost.asked_at_ms == 0) {
+    primary = standby; // it has the same subscriptions
+    primary.logical_slots.assign(facts.stored ? facts.stored->logical_slots : "");
+    is_synchronous |= facts.stored && facts.stored->synchronous;
+  }
+  return losses_text(
+      unaccepted(failover_losses(primary, standby, is_synchronous), policy.accepted));
+}
+
 FailoverPlan plan_failover(const shmem::NodeView& view,
                            const std::vector<Observation>& observations, const FailoverFacts& facts,
                            const FailoverPolicy& policy) {
-  if (view.primary >= 0) return nothing({});
-  if (!view.has(facts.lost) || view.at(facts.lost).status == NodeStatus::Unused) {
-    const auto may_have_primary = [](const Observation& seen) {
-      return seen.belief != shmem::Belief::Up || seen.streams;
-    };
-    if (std::ranges::all_of(observations, may_have_primary) &&
-        std::ranges::any_of(observations, &Observation::streams))
-      return nothing(
-          "no primary has been seen since pgweir started, but the standbys are connected to one. "
-          "Check its backend_hostnameN and backend_portN, and the network to it");
-    return nothing("no primary has been seen since pgweir started, so it is unknown which server "
-                   "has the latest data. Start the primary, or run PROMOTE NODE");
+  FailoverFacts narrowed = facts;
+  std::string first_loss;
+  while (true) {
+    FailoverPlan plan = plan_by_wal(view, observations, narrowed, policy);
+    if (plan.verdict == Verdict::Nothing && !first_loss.empty()) return nothing(first_loss);
+    const bool is_final = plan.verdict != Verdict::Promote || policy.by_command ||
+                          contains(facts.told, plan.candidate);
+    const std::string loss =
+        is_final ? "" : failover_loss(observations, facts, plan.candidate, policy);
+    if (loss.empty()) return plan;
+    if (first_loss.empty())
+      first_loss = fmt::format("{}; or run PROMOTE NODE {} FORCE", loss, plan.candidate);
+    narrowed.excluded.push_back(plan.candidate);
   }
-  const Node& lost = view.at(facts.lost);
-  if (lost.status != NodeStatus::Down)
-    return wait(fmt::format("node {} is not known to be down", facts.lost));
-  if (!lost.allow_to_failover)
-    return nothing(fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.lost));
-
-  if (policy.synchronous) {
-    FailoverPlan plan = choose_proven(view, observations, facts, policy,
-                                      proof_for(observations, facts, *policy.synchronous));
-    // Commits that did not wait for a standby still need the limits below.
-    const Observation& before = observations.at(static_cast<std::size_t>(facts.lost));
-    // Every server has the settings of roles and databases.
-    const auto has_lazy_commits = [](const Observation& one) {
-      return one.belief == shmem::Belief::Up && !one.replication.lazy_commits.view().empty();
-    };
-    const bool opted_out = before.asked_at_ms != 0
-                               ? !before.replication.all_commits_wait()
-                               : std::ranges::any_of(observations, has_lazy_commits);
-    if (plan.verdict != Verdict::Promote || !opted_out) return plan;
-  }
-  if (auto begun = go_on(view, facts)) return *begun;
-
-  Candidates candidates;
-  if (auto none = find_candidates(view, observations, facts, policy, candidates)) return *none;
-  return choose(view, observations, facts, policy, candidates);
 }
 
 int successor(const shmem::NodeView& view, const std::vector<Observation>& observations,

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/synchronous/change_losses.h"
 #include "cluster/synchronous/commit_proof.h"
 #include "cluster/synchronous/replica.h"
 #include "common/shmem/observations.h"
@@ -20,6 +21,9 @@ struct FailoverPolicy {
   std::vector<int> discovered = {}; // for messages: backend_discovery_promote sets their priority
   std::optional<SynchronousSet> synchronous = {}; // with synchronous_mode
   bool is_strict = false;
+  std::vector<std::string> sites = {}; // by node; empty if all are in one
+  AcceptedLosses accepted = {};
+  bool by_command = false; // which runs whenever Pgpool-II would run it, despite change_losses.h
 };
 
 // The primary as it was last seen, which the status file keeps over a restart.
@@ -81,6 +85,10 @@ struct FailoverPlan {
 FailoverPlan plan_failover(const shmem::NodeView& view,
                            const std::vector<shmem::Observation>& observations,
                            const FailoverFacts& facts, const FailoverPolicy& policy);
+
+// What the promotion of `target` would lose beside commits and against accept_loss, with the fix.
+std::string failover_loss(const std::vector<shmem::Observation>& observations,
+                          const FailoverFacts& facts, int target, const FailoverPolicy& policy);
 
 // The proof on which that plan rests.
 CommitProof proof_for(const std::vector<shmem::Observation>& observations,

@@ -311,7 +311,8 @@ void PrimaryChange::start_task() {
   case Cascading:
     // ALTER SYSTEM would override the file that such a script writes.
     if (cluster_.has_script(NodeEvent::Follow)) return done({});
-    cascade_ = std::make_unique<Cascade>(cluster_, state_.primary, state_.target, done);
+    cascade_ = std::make_unique<Cascade>(cluster_, state_.primary, state_.target,
+                                         command_.request.is_forced, done);
     return;
   case Promoting: return promote();
   case Repointing:
@@ -376,10 +377,20 @@ void PrimaryChange::require_proof() {
                             .fresh_since_ms = monotonic_milliseconds(state_.since),
                             .stored = stored_,
                             .stored_lsn = stored_lsn()};
-  const CommitProof proof = proof_for(seen, known, *set);
-  if (proof.is_pending && monotonic_now() - state_.since < kPositionsKnown)
-    return cluster_.check_all();
-  if (proof.covers(seen.at(state_.target.index()))) return task_end()(TaskState::Done, {});
+  bool is_pending = std::ranges::any_of(seen, [&](const shmem::Observation& one) {
+    return one.belief == shmem::Belief::Up && one.streams && one.asked_at_ms < known.fresh_since_ms;
+  });
+  std::string loss = promotion_loss(state_.target.number(), cluster_.nodes.sight(seen));
+  if (const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous) {
+    const CommitProof proof = proof_for(seen, known, *set);
+    is_pending = proof.is_pending;
+    loss = proof.gap.empty() ? "it may lack acknowledged commits" : proof.gap;
+    if (proof.covers(seen.at(state_.target.index()))) loss.clear();
+  }
+  if (is_pending && monotonic_now() - state_.since < kPositionsKnown) return cluster_.check_all();
+  if (loss.empty())
+    loss = failover_loss(seen, known, state_.target.number(), cluster_.failover_policy());
+  if (loss.empty()) return task_end()(TaskState::Done, {});
   task_end()(TaskState::Failed,
              fmt::format("{}. To accept the loss, run PROMOTE NODE {} FORCE", loss, state_.target));
 }
@@ -390,8 +401,9 @@ void PrimaryChange::probe() {
   servers_ = std::make_unique<SwitchoverServers>(cluster_, state_.primary, state_.target);
   servers_->greet([this, done = task_verdict()](const std::string& error) {
     if (!error.empty()) return done(error);
-    survey_ = std::make_unique<SwitchoverSurvey>(cluster_, state_.primary, state_.target,
-                                                 limits().switchover, done);
+    survey_ =
+        std::make_unique<SwitchoverSurvey>(cluster_, state_.primary, state_.target,
+                                           command_.request.is_forced, limits().switchover, done);
   });
 }
 
@@ -498,7 +510,6 @@ void PrimaryChange::end_command(bool target_fenced) {
     });
   }
   command_.ended_at = monotonic_now();
-  if (cluster_.config().switchover_checks == "warn") answer(true, command_.reply);
 }
 
 void PrimaryChange::report_outcome() {

@@ -62,6 +62,7 @@ std::string promotion_obstacle(const shmem::NodeView& view,
   if (!view.at(facts.primary).allow_to_failover)
     return fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.primary);
   std::string obstacles;
+  std::string loss; // with a standby that has no other obstacle
   bool has_candidate = false;
   for (int id = 0; id < view.count; ++id) {
     if (id == facts.primary || view.at(id).status == shmem::NodeStatus::Unused) continue;
@@ -72,10 +73,15 @@ std::string promotion_obstacle(const shmem::NodeView& view,
                          !view.at(id).not_following();
     if (awaited && facts.now_ms - standby.asked_at_ms > kStaleCheckMs)
       return fmt::format("the WAL position of node {} is unknown: {}", id, standby.text.view());
-    has_candidate = has_candidate || obstacle.empty();
+    if (obstacle.empty()) {
+      const std::string own_loss =
+          policy.by_command ? "" : failover_loss(seen, {.lost = facts.primary}, id, policy);
+      has_candidate |= own_loss.empty();
+      if (loss.empty()) loss = own_loss;
+    }
     obstacles += fmt::format("{} node {} {}", obstacles.empty() ? ":" : ";", id, obstacle);
   }
-  if (!has_candidate) return "no standby can be promoted" + obstacles;
+  if (!has_candidate) return loss.empty() ? "no standby can be promoted" + obstacles : loss;
   if (!policy.synchronous || view.primary < 0) return {};
   std::string gap = proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
   if (gap.empty() || facts.synchronous_problem.empty()) return gap;

@@ -6,16 +6,19 @@
 #include "common/base/log.h"
 
 namespace weir::cluster {
+namespace {
 
-std::string unlogged_tables_text(std::string_view database, std::string_view tables) {
-  return fmt::format("a change of primary empties these unlogged tables in database \"{}\": {}",
-                     database, tables);
+// The hint comes first, because a long reply is cut off.
+std::string with_force_hint(const std::string& objection, NodeId target) {
+  return fmt::format("only SWITCHOVER TO {} FORCE goes on despite this: {}", target, objection);
 }
 
+} // namespace
+
 SwitchoverSurvey::SwitchoverSurvey(ClusterContext& cluster, NodeId source, NodeId target,
-                                   Milliseconds limit, Done done)
-    : cluster_(cluster), source_(source), target_(target), until_(began_ + limit / 4),
-      done_(std::move(done)), login_(cluster.login(source.number())) {
+                                   bool is_forced, Milliseconds limit, Done done)
+    : cluster_(cluster), source_(source), target_(target), is_forced_(is_forced),
+      until_(began_ + limit / 4), done_(std::move(done)), login_(cluster.login(source.number())) {
   pause_.set(cluster.host.loop, [this] { judge_settings(); });
   pause_.arm(Milliseconds::zero());
 }
@@ -33,9 +36,9 @@ void SwitchoverSurvey::judge_settings() {
     return pause_.arm(Milliseconds(20));
   }
   const std::string objection = switchover_objection(layout, *target);
-  if (!objection.empty() && cluster_.config().switchover_checks == "refuse")
-    return done_(objection + ". To switch over anyway, set switchover_checks = warn");
-  warnings_ = losses_of_promotion(layout, *target);
+  if (!objection.empty() && !is_forced_) return done_(with_force_hint(objection, target_));
+  losses_ = switchover_losses(layout.primary, target->facts);
+  warnings_ = effects_of_promotion(layout, *target);
   if (!objection.empty()) warnings_.push_back(objection);
   for (const Replica& other : layout.replicas) {
     if (cluster_.view().at(other.node).status != shmem::NodeStatus::Up)
@@ -45,8 +48,7 @@ void SwitchoverSurvey::judge_settings() {
   }
   server_ = std::make_unique<ServerQuery>(cluster_.host.loop, login_);
   server_->ask(kDatabasesQuery, kStatementLimit, [this](const Result<SqlRows>& rows) {
-    if (!rows)
-      warnings_.push_back("could not look for unlogged tables: " + rows.error().one_line());
+    if (!rows) losses_.push_back(unknown_unlogged_loss("any database: " + rows.error().one_line()));
     databases_ = rows.value_or(SqlRows{});
     next_database();
   });
@@ -54,22 +56,32 @@ void SwitchoverSurvey::judge_settings() {
 
 void SwitchoverSurvey::next_database() {
   server_.reset();
-  if (databases_.empty() || monotonic_now() > until_) {
-    if (const std::size_t count = unchecked_ + databases_.size(); count > 0)
-      warnings_.push_back(
-          fmt::format("could not look for unlogged tables in {} of the databases", count));
-    for (const std::string& warning : warnings_) log::warning("switchover: {}", warning);
-    return done_({});
-  }
+  const bool only_informs =
+      is_forced_ || std::ranges::count(cluster_.config().accept_loss, "unlogged") > 0;
+  if (databases_.empty() || (only_informs && monotonic_now() > until_)) return conclude();
   login_.database = databases_.back().at(0).value_or("");
   databases_.pop_back();
   server_ = std::make_unique<ServerQuery>(cluster_.host.loop, login_);
   server_->ask(kUnloggedTablesQuery, kStatementLimit, [this](const Result<SqlRows>& rows) {
-    if (!rows) ++unchecked_;
+    if (!rows) unchecked_.push_back(login_.database);
     if (const std::string tables = first_row_text(rows); !tables.empty())
-      warnings_.push_back(unlogged_tables_text(login_.database, tables));
+      losses_.push_back(unlogged_loss(login_.database, tables));
     next_database();
   });
+}
+
+void SwitchoverSurvey::conclude() {
+  if (!unchecked_.empty())
+    losses_.push_back(unknown_unlogged_loss(fmt::format(
+        "database \"{}\"{}", unchecked_.front(),
+        unchecked_.size() > 1 ? fmt::format(" and {} more", unchecked_.size() - 1) : "")));
+  if (!databases_.empty())
+    losses_.push_back(unknown_unlogged_loss(fmt::format("{} databases", databases_.size())));
+  const std::string refused = losses_text(unaccepted(losses_, cluster_.config().accept_loss));
+  if (!refused.empty() && !is_forced_) return done_(with_force_hint(refused, target_));
+  for (const ChangeLoss& loss : losses_) warnings_.push_back(loss.what);
+  for (const std::string& warning : warnings_) log::warning("switchover: {}", warning);
+  done_({});
 }
 
 } // namespace weir::cluster

@@ -135,6 +135,8 @@ bool NodeTableWriter::update(const config::Config& config) {
   if (clustering == Clustering::Streaming && config.avoid_blocked_standbys)
     mark_blocked_standbys(*next, seen);
   if (clustering == Clustering::Streaming) mark_other_defaults(*next, view_, seen);
+  for (int id = 0; id < next->count && !config.site.empty(); ++id)
+    next->at(id).in_other_site = config.backends[static_cast<std::size_t>(id)].site != config.site;
   if (next->primary >= 0) {
     shmem::Node& primary = next->at(next->primary);
     if (config.primary_weight >= 0) primary.weight = config.primary_weight;

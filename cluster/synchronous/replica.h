@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,8 @@ struct Replica {
   Monotonic asked_at{}; // for the rest
   bool streams = false;
   StandbyWal wal = {};
+  std::optional<std::string> site = {}; // only if the nodes are in several sites
+  bool is_local = false;                // and it is in the primary's
 
   // It can become a synchronous standby of a new primary within moments.
   bool may_follow() const {

@@ -4,8 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <iterator>
-#include <sstream>
 #include <utility>
 
 namespace weir::cluster {
@@ -23,15 +21,17 @@ std::ptrdiff_t confirmers_without(const ReplicationLayout& layout, const Synchro
   });
 }
 
+// In strict mode, no standby of the primary's site counts.
 bool has_candidate_without(const ReplicationLayout& layout, int node) {
   return std::ranges::any_of(layout.replicas, [&](const Replica& other) {
-    return other.node != node && other.up && other.candidate;
+    return other.node != node && other.up && other.candidate && !other.is_local;
   });
 }
 
-std::set<std::string> logical_slots_of(const shmem::ReplicationFacts& server) {
-  std::istringstream words{std::string(server.logical_slots.view())};
-  return {std::istream_iterator<std::string>(words), {}};
+ChangeLosses losses_with(const ReplicationLayout& layout, const Replica& target) {
+  const bool is_synchronous =
+      layout.mode != SynchronousMode::Off || list_in_effect(layout.primary).required > 0;
+  return failover_losses(layout.primary, target.facts, is_synchronous);
 }
 
 // Why pgweir cannot list or promote this standby, if the operator must change that.
@@ -52,10 +52,42 @@ std::string standby_fault(const ReplicationLayout& layout, const Replica& standb
   return {};
 }
 
+std::string commit_loss_cause(const ReplicationLayout& layout, const StandbyNames& proven) {
+  if (!layout.primary.commits_wait) return "synchronous_commit is off or local on the primary";
+  if (!layout.primary.all_commits_wait())
+    return fmt::format("synchronous_commit is off or local for the {}",
+                       layout.primary.lazy_commits.view());
+  if (layout.mode != SynchronousMode::Off) {
+    const bool has_standby = std::ranges::any_of(layout.replicas, [&](const Replica& standby) {
+      return standby.up && standby.candidate && proven.contains(standby.name()) &&
+             standby_fault(layout, standby).empty();
+    });
+    if (!has_standby) return "there is no synchronous standby, so none is promoted automatically";
+    const bool lists_local = std::ranges::any_of(layout.replicas, [&](const Replica& standby) {
+      return standby.is_local && proven.contains(standby.name());
+    });
+    return lists_local ? "a standby in the primary's site confirms commits, so the loss of that "
+                         "site can lose them"
+                       : "";
+  }
+  const SynchronousList list = list_in_effect(layout.primary);
+  if (list.required == 0) return "replication is asynchronous; see synchronous_mode";
+  if (layout.primary.confirming < 0)
+    return "the synchronous standbys are unknown without pg_monitor";
+  const auto known = std::ranges::count_if(layout.replicas, [&](const Replica& standby) {
+    const bool confirms = list.matches(standby.name()) && !cascades(standby, layout.replicas);
+    return standby.up && confirms && !standby.facts.has_recovery_target;
+  });
+  if (known == 0 || layout.primary.confirming - known >= list.required)
+    return "the latest commits may be only on synchronous standbys that are not among the working nodes";
+  return {};
+}
+
 } // namespace
 
 std::string hang_after_promotion(ReplicationLayout layout, const Replica& target) {
   std::erase_if(layout.replicas, [](const Replica& other) { return other.facts.follows_late(); });
+  for (Replica& other : layout.replicas) other.is_local = target.site && other.site == target.site;
   if (layout.mode == SynchronousMode::Strict && !has_candidate_without(layout, target.node))
     return fmt::format(
         "commits on node {} would wait after its promotion, because synchronous_mode is strict and no other standby would remain",
@@ -69,16 +101,9 @@ std::string hang_after_promotion(ReplicationLayout layout, const Replica& target
       target.node, target.facts.synchronous_list.view(), list.required, remaining);
 }
 
-std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
-                                             const Replica& target) {
+std::vector<std::string> effects_of_promotion(const ReplicationLayout& layout,
+                                              const Replica& target) {
   std::vector<std::string> losses;
-  std::vector<std::string> slots;
-  std::ranges::set_difference(logical_slots_of(layout.primary), logical_slots_of(target.facts),
-                              std::back_inserter(slots));
-  if (!slots.empty())
-    losses.push_back(fmt::format(
-        "a change of primary loses these logical replication slots with their unread changes: {}",
-        fmt::join(slots, ", ")));
   for (const Replica& standby : layout.replicas) {
     // pg_wal_replay_resume() would stop a standby that has paused for one of these causes.
     const bool has_own_cause = standby.facts.has_recovery_target || !standby.facts.can_replay();
@@ -99,11 +124,6 @@ std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
 }
 
 std::string switchover_objection(const ReplicationLayout& layout, const Replica& target) {
-  if (const std::string_view names = layout.primary.subscriptions.view(); !names.empty())
-    return fmt::format(
-        "the old primary would keep consuming the rows of these subscriptions: {}. Run ALTER SUBSCRIPTION ... "
-        "DISABLE first, and ENABLE afterwards",
-        names);
   if (target.facts.has_recovery_target || !target.facts.can_replay())
     return standby_fault(layout, target);
   if (target.facts.is_delayed())
@@ -120,41 +140,30 @@ FailoverRisks failover_risks(const ReplicationLayout& layout) {
       risks.losses.push_back(std::move(fault));
     if (!target.up || !target.candidate) continue;
     if (risks.hang.empty()) risks.hang = hang_after_promotion(layout, target);
-    for (std::string& loss : losses_of_promotion(layout, target)) {
-      if (std::ranges::count(risks.losses, loss) == 0) risks.losses.push_back(std::move(loss));
+    std::vector<std::string> texts = effects_of_promotion(layout, target);
+    for (ChangeLoss& loss : unaccepted(losses_with(layout, target), layout.accepted))
+      texts.push_back(losses_text({std::move(loss)}));
+    for (std::string& text : texts) {
+      if (std::ranges::count(risks.losses, text) == 0) risks.losses.push_back(std::move(text));
     }
   }
-  const std::string_view lazy = layout.primary.lazy_subscriptions.view();
-  if (!lazy.empty() && !layout.replicas.empty())
-    risks.losses.push_back(fmt::format(
-        "a failover can skip rows of these subscriptions, unless they have synchronous_commit = on: {}",
-        lazy));
   return risks;
 }
 
 std::string data_loss_cause(const ReplicationLayout& layout, const StandbyNames& proven) {
-  if (!layout.primary.commits_wait) return "synchronous_commit is off or local on the primary";
-  if (!layout.primary.all_commits_wait())
-    return fmt::format("synchronous_commit is off or local for the {}",
-                       layout.primary.lazy_commits.view());
-  if (layout.mode != SynchronousMode::Off) {
-    const bool has_standby = std::ranges::any_of(layout.replicas, [&](const Replica& standby) {
-      return standby.up && standby.candidate && proven.contains(standby.name()) &&
-             standby_fault(layout, standby).empty();
-    });
-    return has_standby ? "" : "there is no synchronous standby, so none is promoted automatically";
+  if (std::string cause = commit_loss_cause(layout, proven); !cause.empty()) return cause;
+  // A failover passes over a standby with a loss, unless that is accepted.
+  std::string cause;
+  bool has_lossless = false;
+  for (const Replica& target : layout.replicas) {
+    if (!target.up || !target.candidate) continue;
+    const ChangeLosses losses = losses_with(layout, target);
+    has_lossless |= losses.empty();
+    if (losses.empty()) continue;
+    if (unaccepted(losses, layout.accepted).empty()) return losses.front().what;
+    cause = losses.front().what;
   }
-  const SynchronousList list = list_in_effect(layout.primary);
-  if (list.required == 0) return "replication is asynchronous; see synchronous_mode";
-  if (layout.primary.confirming < 0)
-    return "the synchronous standbys are unknown without pg_monitor";
-  const auto known = std::ranges::count_if(layout.replicas, [&](const Replica& standby) {
-    const bool confirms = list.matches(standby.name()) && !cascades(standby, layout.replicas);
-    return standby.up && confirms && !standby.facts.has_recovery_target;
-  });
-  if (known == 0 || layout.primary.confirming - known >= list.required)
-    return "the latest commits may be only on synchronous standbys that are not among the working nodes";
-  return {};
+  return has_lossless ? "" : cause;
 }
 
 std::string hang_without(ReplicationLayout layout, int node) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/synchronous/change_losses.h"
 #include "cluster/synchronous/replica.h"
 #include "cluster/synchronous/synchronous_set.h"
 
@@ -14,13 +15,14 @@ struct ReplicationLayout {
   SynchronousMode mode = SynchronousMode::Off;
   shmem::ReplicationFacts primary;
   Replicas replicas;
+  AcceptedLosses accepted = {};
 };
 
 // Why commits would hang with `target` as the primary.
 std::string hang_after_promotion(ReplicationLayout layout, const Replica& target);
-// What else would not survive that promotion.
-std::vector<std::string> losses_of_promotion(const ReplicationLayout& layout,
-                                             const Replica& target);
+// What else that promotion would change for the worse, beside change_losses.h.
+std::vector<std::string> effects_of_promotion(const ReplicationLayout& layout,
+                                              const Replica& target);
 // Why a switchover to `target` must not begin.
 std::string switchover_objection(const ReplicationLayout& layout, const Replica& target);
 
@@ -31,7 +33,8 @@ struct FailoverRisks {
 };
 FailoverRisks failover_risks(const ReplicationLayout& layout);
 
-// Why a failover now could lose acknowledged commits. `proven`: the stored set of synchronous_mode.
+// Why a failover now could lose acknowledged commits or other data. `proven`: the stored set of
+// synchronous_mode.
 std::string data_loss_cause(const ReplicationLayout& layout, const StandbyNames& proven);
 
 // Why commits would wait while `node` is stopped.

@@ -49,10 +49,16 @@ StandbyNames SynchronousChoice::choose(const PrimaryReport& report, const Replic
                                        SynchronousMode mode) {
   const SynchronousList list = parse_synchronous_list(report.list);
   if (!first_report_at_) first_report_at_ = report.at;
-  StandbyNames current;
-  StandbyNames slow; // listed, and better than none
+  struct Group {
+    StandbyNames current;
+    StandbyNames slow; // listed, and better than none
+  };
+  Group remote;
+  Group local; // a commit that only these have is lost with the primary's site
   for (const Replica& replica : replicas) {
     if (!replica.candidate || needs_new_name(replica, replicas, report)) continue;
+    if (replica.is_local && mode == SynchronousMode::Strict) continue;
+    auto& [current, slow] = replica.is_local ? local : remote;
     const std::string name = replica.name();
     const Progress& progress = track(name, report);
     const bool listed = list.matches(name);
@@ -65,8 +71,10 @@ StandbyNames SynchronousChoice::choose(const PrimaryReport& report, const Replic
     const bool moves = report.at - progress.moved_at <= kLastStandbyPatience;
     if (listed && moves && slow.size() < kMostListed) slow.insert(name);
   }
-  if (!current.empty()) return current;
-  return slow.empty() ? without_standby(report, replicas, mode) : slow;
+  for (const StandbyNames* names : {&remote.current, &remote.slow, &local.current, &local.slow}) {
+    if (!names->empty()) return *names;
+  }
+  return without_standby(report, replicas, mode);
 }
 
 StandbyNames SynchronousChoice::without_standby(const PrimaryReport& report,
@@ -84,7 +92,9 @@ StandbyNames SynchronousChoice::without_standby(const PrimaryReport& report,
   // A listed standby that is away releases the commits when it returns.
   StandbyNames names = parse_synchronous_list(report.list).lowered();
   std::erase_if(names, [&](const std::string& name) {
-    return report.identity_of(name) == SenderIdentity::Foreign;
+    const auto replica = std::ranges::find(replicas, name, &Replica::name);
+    return report.identity_of(name) == SenderIdentity::Foreign ||
+           (replica != replicas.end() && replica->is_local);
   });
   return names.empty() || !is_managed_list(report.list) ? StandbyNames{kNoStandby} : names;
 }

@@ -70,6 +70,14 @@ void check_list_entries(const Config& config, std::vector<Conflict>& out) {
   }
 }
 
+void check_accepted_losses(const Config& config, std::vector<Conflict>& out) {
+  for (const std::string& kind : config.accept_loss) {
+    if (kind != "slots" && kind != "subscriptions" && kind != "unlogged")
+      out.push_back({"accept_loss",
+                     fmt::format("\"{}\" is not one of slots, subscriptions and unlogged", kind)});
+  }
+}
+
 void check_watchdog_members(const Config& config, std::vector<Conflict>& out) {
   std::set<std::pair<std::string, std::int64_t>> addresses;
   for (std::size_t id = 0; id < config.pgweirs.size(); ++id) {
@@ -114,6 +122,7 @@ std::vector<Conflict> find_conflicts(const Config& config) {
   std::vector<Conflict> conflicts;
   check_reachable(config, conflicts);
   check_list_entries(config, conflicts);
+  check_accepted_losses(config, conflicts);
   if (config.primary_weight < 0 && config.primary_weight != -1)
     conflicts.push_back({"primary_weight", "must be 0 or more, or -1 to use backend_weightN"});
   if (config.standby_port == config.port || config.standby_port == config.pcp_port)

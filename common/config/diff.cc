@@ -19,12 +19,13 @@ std::string text_of(const BackendConfig& node) {
                               ? "sr_check_user"
                               : node.health_check_user + " in " + node.health_check_database;
   return fmt::format(
-      "{}:{} weight {} {}{}{}, promote_priority {}, connect_timeout {}ms, health_check every {}s {}s {} {}s as {}",
+      "{}:{} weight {} {}{}{}{}, promote_priority {}, connect_timeout {}ms, health_check every {}s {}s {} {}s as {}",
       node.hostname, node.port, node.weight, node.flags(),
       node.application_name.empty() ? "" : " as " + node.application_name,
-      node.data_directory.empty() ? "" : " in " + node.data_directory, node.promote_priority,
-      node.connect_timeout, node.health_check_period, node.health_check_timeout,
-      node.health_check_max_retries, node.health_check_retry_delay, who);
+      node.data_directory.empty() ? "" : " in " + node.data_directory,
+      node.site.empty() ? "" : ", site " + node.site, node.promote_priority, node.connect_timeout,
+      node.health_check_period, node.health_check_timeout, node.health_check_max_retries,
+      node.health_check_retry_delay, who);
 }
 
 std::string text_of(const PgweirConfig& pgweir) {

@@ -35,6 +35,8 @@ constexpr NumberedParameter kNumbered[] = {
     {"backend_promote_priority", Part::Backend, "1",
      "Among standbys with the same WAL position, the one with the highest priority is promoted. A standby with "
      "priority 0 is promoted only if an operator names it."},
+    {"backend_site", Part::Backend, "",
+     "Name of the data center or zone of the server. Synchronous standbys are those outside the primary's site."},
     {"health_check_timeout", Part::PerNode, "", "Overrides health_check_timeout for this node."},
     {"health_check_max_retries", Part::PerNode, "",
      "Overrides health_check_max_retries for this node."},
@@ -168,6 +170,8 @@ Status Indexed::set_backend(const std::string& base, int id, const std::string& 
     node.data_directory = value;
   } else if (base == "backend_application_name") {
     node.application_name = value;
+  } else if (base == "backend_site") {
+    node.site = value;
   } else if (base == "backend_port") {
     return set_integer(node.port, value, 0, 65535, "port (0 to 65535)");
   } else if (base == "backend_weight") {

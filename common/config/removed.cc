@@ -20,6 +20,8 @@ constexpr RemovedValue kRemovedValues[] = {
     {"server_loss_action", "disconnect", ""},
     {"server_loss_action", "error",
      "a client that loses work with its server is now always disconnected, so delete this setting"},
+    {"switchover_checks", "refuse", ""},
+    {"switchover_checks", "warn", "use SWITCHOVER TO n FORCE, or list the losses in accept_loss"},
     {"transaction_routing", "move",
      "use split, the default, and BEGIN READ ONLY for a transaction that needs no primary"}};
 

@@ -51,6 +51,7 @@ struct NodeRequest {
   std::int32_t timeout = 0; // seconds; 0: switchover_timeout, or no limit for Drain
   FixedText<64> asked_by;   // who, for the log: a user of PCP
   PoolerRequest pooler{};
+  bool is_forced = false; // of PromoteAndSwitchover: it goes on despite losses and objections
 };
 
 struct NodeOutcome {

@@ -25,8 +25,9 @@ struct ReplicationFacts {
   bool may_override_commits = true; // a role or database has its own synchronous_commit
   bool allows_alter_system = true;
   bool has_loss_mark = false; // see cluster/failover/fork_check.h
-  // Separated by spaces. Of a primary: all. Of a standby: the usable copies of failover slots.
+  // The usable ones, separated by spaces. A standby has copies of the primary's.
   FixedText<512> logical_slots;
+  bool has_logical_slots = false;    // also invalidated ones
   FixedText<1024> defaults;          // see server_defaults.h
   bool has_patroni = false;          // a superuser's session has Patroni's name
   std::int64_t patroni_idle_ms = -1; // since its last statement; -1: unknown

@@ -28,6 +28,9 @@ protected:
     sql(0, "SELECT pg_create_logical_replication_slot('checked_since', 'pgoutput')");
     expect_metric("commits_blocked 0");
     expect_status("warnings", "checked_since");
+    sql(0, "SELECT pg_drop_replication_slot('checked_since')");
+    expect_soon("the slot is gone",
+                [this] { return !has_text(failover_status(*weir_, "warnings"), "checked_since"); });
   }
 };
 
@@ -311,7 +314,7 @@ TEST_F(LosslessFailoverTest, the_fork_is_archived_before_the_standbys_follow) {
   configure(1, "archive_command", "true");
   cluster_.stop(1);
   cluster_.start(1);
-  start({{"follow_primary_command", "'sleep 600'"}, {"switchover_checks", "warn"}});
+  start({{"follow_primary_command", "'sleep 600'"}});
   notice_of("SWITCHOVER TO 1");
   expect_value(1, "SELECT last_archived_wal ~ '^00000002[0-9A-F]{16}$' FROM pg_stat_archiver", "t");
 }

@@ -96,7 +96,7 @@ TEST_F(ReplicationSettingsTest, a_subscription_loses_no_row_and_other_losses_are
   Connection source(publisher.conninfo());
   source.must(
       "CREATE TABLE feed (n int); CREATE PUBLICATION feed FOR TABLE feed; INSERT INTO feed VALUES (0)");
-  sql(0, "CREATE TABLE feed (n int); CREATE UNLOGGED TABLE carts (n int)");
+  sql(0, "CREATE TABLE feed (n int); CREATE UNLOGGED TABLE carts AS SELECT 1 AS n");
   sql(0, "SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')");
   sql(0, "CREATE SUBSCRIPTION orders CONNECTION '" + publisher.conninfo() + "' PUBLICATION feed");
   expect_value(0, "SELECT count(*) FROM feed", "1");
@@ -108,7 +108,7 @@ TEST_F(ReplicationSettingsTest, a_subscription_loses_no_row_and_other_losses_are
   EXPECT_TRUE(has_text(console("SWITCHOVER TO 1").message, "subscriptions: orders"));
 
   sql(0, "ALTER SUBSCRIPTION orders DISABLE");
-  const std::string notice = notice_of("SWITCHOVER TO 1");
+  const std::string notice = notice_of("SWITCHOVER TO 1 FORCE");
   for (const char* name : {"debezium", "public.carts"}) EXPECT_TRUE(has_text(notice, name));
   source.must("INSERT INTO feed SELECT generate_series(1, 20)");
   sql(1, "ALTER SUBSCRIPTION orders ENABLE");
@@ -176,9 +176,8 @@ TEST_F(ReplicationSettingsTest, a_list_that_would_hang_is_refused_or_reported) {
   EXPECT_TRUE(has_text(notice_of("DRAIN NODE 1"), "Commits will wait while it is stopped"));
   notice_of("ATTACH NODE 1");
 
-  weir_->set("switchover_checks", "warn");
-  weir_->reload();
-  EXPECT_TRUE(has_text(notice_of("SWITCHOVER TO 1"), risk));
+  EXPECT_TRUE(has_text(console("SWITCHOVER TO 1 FORCE").message, "node 1 has replaced node 0"));
+  EXPECT_TRUE(weir_->logged("switchover: " + risk));
   expect_metric("commits_blocked 1");
   expect_logged("ALTER SYSTEM SET synchronous_standby_names = ''");
   configure(1, "synchronous_standby_names", "");

@@ -108,7 +108,7 @@ REASONS = {
         fair_pool_reserve ignore_leading_white_space log_pooler_errors
         memqcache_auto_cache_invalidation memqcache_clear_on_reload
         pin_computed_settings predict_writes reset_query_list
-        server_check_query switchover_checks tcp_keepalive use_io_uring""",
+        server_check_query accept_loss site tcp_keepalive use_io_uring""",
     "It replaces the routing that the judge expects. Try it with --set.": """
         app_name_redirect_preference_list cache_safe_memqcache_table_list
         database_redirect_preference_list disable_load_balance_on_write

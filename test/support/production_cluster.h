@@ -30,7 +30,8 @@ protected:
     weir_->add_file(
         "pgweir.conf",
         initialize(cluster_, *weir_, {.extra_port = delayed_.port()}) +
-            "admin_users = 'app'\nbackend_weight3 = 0\nlogfile = ''\npromote_startup_delay = 2\n");
+            "admin_users = 'app'\nbackend_weight3 = 0\nlogfile = ''\npromote_startup_delay = 2\n"
+            "accept_loss = slots\n");
     expect_soon("node 3 has the roles",
                 [&] { return Connection(delayed_.conninfo() + " user=pgweir").ok(); });
     start_delayed();

@@ -46,7 +46,10 @@ void check_wal_bound(int id, const SetupConnection& server) {
 
 DoctorFailover::DoctorFailover(const config::Config& config, DoctorReport& report)
     : config_(config),
-      report_(report), layout_{cluster::synchronous_mode_of(config.synchronous_mode), {}, {}} {}
+      report_(report), layout_{cluster::synchronous_mode_of(config.synchronous_mode),
+                               {},
+                               {},
+                               config.accept_loss} {}
 
 void DoctorFailover::add_node(int id, const SetupConnection& server, bool standby,
                               const std::string& admin) {
@@ -69,6 +72,7 @@ void DoctorFailover::add_node(int id, const SetupConnection& server, bool standb
     check_switchover_grants(server, admin);
   if (!standby) {
     layout_.primary = facts;
+    primary_ = id;
     return;
   }
   const config::BackendConfig& backend = config_.backends.at(static_cast<std::size_t>(id));
@@ -138,11 +142,32 @@ void DoctorFailover::check_database(const std::string& name, const SetupConnecti
   if (config_.backends.size() < 2) return;
   const std::string tables = primary.text(cluster::kUnloggedTablesQuery);
   if (!tables.empty())
-    DoctorReport::warn(cluster::unlogged_tables_text(name, tables),
+    DoctorReport::warn(cluster::unlogged_loss(name, tables).what,
                        "ALTER TABLE ... SET LOGGED, if their rows must survive");
 }
 
+void DoctorFailover::check_sites() {
+  const std::vector<std::string> sites = config::sites_of(config_);
+  const auto is_here = [this](const config::BackendConfig& node) {
+    return node.is_configured() && node.site == config_.site;
+  };
+  if (!config_.site.empty() && std::ranges::none_of(config_.backends, is_here))
+    DoctorReport::warn(fmt::format("no node is in this proxy's site \"{}\"", config_.site),
+                       "check site and backend_siteN");
+  if (sites.empty() || primary_ < 0) return;
+  for (std::size_t id = 0; id < sites.size(); ++id) {
+    if (config_.backends[id].is_configured() && sites[id].empty())
+      DoctorReport::warn(fmt::format("node {}: has no site, although other nodes have one", id),
+                         fmt::format("set backend_site{}", id));
+  }
+  for (cluster::Replica& standby : layout_.replicas) {
+    standby.site = sites.at(static_cast<std::size_t>(standby.node));
+    standby.is_local = standby.site == sites.at(static_cast<std::size_t>(primary_));
+  }
+}
+
 void DoctorFailover::conclude() {
+  check_sites();
   const bool is_managed = layout_.mode != cluster::SynchronousMode::Off;
   if (cluster::lacks_confirmers(layout_.primary))
     report_.problem("the primary lacks a synchronous standby",
@@ -166,11 +191,14 @@ void DoctorFailover::conclude() {
   for (const std::string& loss : risks.losses) DoctorReport::warn(loss);
   if (!promotes() || layout_.replicas.empty()) return;
   cluster::StandbyNames candidates; // pgweir may not be running yet
-  for (const cluster::Replica& standby : layout_.replicas) {
-    if (standby.candidate) candidates.insert(standby.name());
+  for (const bool is_local : {false, true}) {
+    for (const cluster::Replica& standby : layout_.replicas) {
+      if (standby.candidate && standby.is_local == is_local) candidates.insert(standby.name());
+    }
+    if (!candidates.empty()) break;
   }
   const std::string cause = cluster::data_loss_cause(layout_, candidates);
-  if (!cause.empty()) DoctorReport::warn("a failover can lose acknowledged commits: " + cause);
+  if (!cause.empty()) DoctorReport::warn("a failover can lose data: " + cause);
 }
 
 } // namespace weir::tools

@@ -24,11 +24,13 @@ public:
 private:
   void check_mode(int id, const SetupConnection& server, const std::string& admin);
   void check_mark(int id, const SetupConnection& server, const std::string& admin) const;
+  void check_sites();
   bool promotes() const;
 
   const config::Config& config_;
   DoctorReport& report_;
   cluster::ReplicationLayout layout_;
+  int primary_ = -1;
 };
 
 } // namespace weir::tools

@@ -21,6 +21,28 @@
 namespace weir::tools {
 namespace {
 
+Status assign_sites(const InitOptions& options, InitPlan& plan) {
+  plan.site = options.site;
+  std::vector<std::string> addresses;
+  for (const InitNode& node : plan.nodes)
+    addresses.push_back(fmt::format("{}:{}", node.host, node.port));
+  for (const std::string& entry : options.node_sites) {
+    const std::string server = entry.substr(0, entry.find('='));
+    bool is_found = false;
+    for (std::size_t id = 0; id < addresses.size() && server.size() + 1 < entry.size(); ++id) {
+      if (server != plan.nodes[id].host && server != addresses[id]) continue;
+      plan.nodes[id].site = entry.substr(server.size() + 1);
+      is_found = true;
+    }
+    if (!is_found)
+      return rejoin::failure(
+          fmt::format("--node-sites: \"{}\" does not give a site to any of the servers", entry),
+          fmt::format("Write HOST=SITE or HOST:PORT=SITE. The servers are {}.",
+                      fmt::join(addresses, ", ")));
+  }
+  return {};
+}
+
 Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& primary,
                           const InitOptions& options) {
   if (!primary.ok()) return rejoin::failure(primary.error());
@@ -145,6 +167,7 @@ Status run_init(const InitOptions& options) {
   const SetupConnection primary = conninfo->connect();
   Result<InitPlan> plan = discover(*conninfo, primary, options);
   if (!plan) return fail(plan.error());
+  WEIR_TRY(assign_sites(options, *plan));
   const auto file = std::filesystem::absolute(options.config_file).lexically_normal();
   plan->packaged = file.parent_path() == "/etc/pgweir";
   const Result<NewFiles> member_files = add_members(options, file.parent_path(), *plan);

@@ -17,6 +17,8 @@ struct InitOptions {
   bool auto_promote = false;
   bool apply = false;
   std::string causal_reads; // empty: the default
+  std::string site;
+  std::vector<std::string> node_sites; // HOST=SITE or HOST:PORT=SITE
   std::vector<std::string> members;
   std::string vip;
   std::vector<std::string> vip_names;

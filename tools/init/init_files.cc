@@ -26,13 +26,16 @@ std::string conf_value(std::string_view text) {
 }
 
 std::string node_lines(const InitPlan& plan) {
-  std::string out;
+  std::string out = plan.site.empty() ? "" : fmt::format("site = {}\n", conf_value(plan.site));
   for (std::size_t id = 0; id < plan.nodes.size(); ++id) {
     const InitNode& node = plan.nodes[id];
     if (!node.verified)
       out += "# This standby did not answer. Correct its address and enable it.\n";
     out += fmt::format("{0}backend_hostname{1} = {2}\n{0}backend_port{1} = {3}\n",
                        node.verified ? "" : "#", id, conf_value(node.host), node.port);
+    if (!node.site.empty())
+      out += fmt::format("{}backend_site{} = {}\n", node.verified ? "" : "#", id,
+                         conf_value(node.site));
     const auto namesakes =
         std::ranges::count(plan.nodes, node.application_name, &InitNode::application_name);
     if (!node.application_name.empty() && namesakes == 1)

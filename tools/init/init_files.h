@@ -12,6 +12,7 @@ struct InitNode {
   std::string application_name;
   bool verified = false;    // otherwise its lines are commented out
   std::string problem = {}; // why a standby that the user named is not verified
+  std::string site = {};
 };
 
 // What the cluster already has, usually from the installation of another proxy.
@@ -69,6 +70,7 @@ struct InitPlan {
   bool asks_for_password = true; // the primary did, of `user`
   bool wants_promotion = false;
   std::string causal_reads{}; // see InitOptions
+  std::string site{};
   bool has_patroni = false;
   std::string synchronous_list; // the primary's synchronous_standby_names
   bool packaged = false;        // use the directories of the systemd unit

@@ -67,7 +67,7 @@ void CommandRelay::send(const ClusterState& cluster, bool quorum, Monotonic now)
   const int to = addressee(cluster, request.action);
   sent_ = Sent{asked->ticket,
                {fmt::format("{}-{}", instance_, ++count_), to, request.action, request.node,
-                request.timeout, std::string(request.asked_by.view())},
+                request.timeout, std::string(request.asked_by.view()), request.is_forced},
                {},
                now};
   if (!quorum) return finish(false, "the other members cannot be reached: etcd has no quorum");
@@ -153,7 +153,8 @@ void CommandRelay::execute(int sender, const PeerCommand& command, Monotonic now
     received.reply = PeerReply{command.id, true, {}};
     return;
   }
-  shmem::NodeRequest request{command.action, command.node, command.timeout, {}};
+  shmem::NodeRequest request{command.action,   command.node, command.timeout, {}, {},
+                             command.is_forced};
   request.asked_by.assign(command.who);
   if (is_for_leader(command.action)) received.ticket = board_.from_peers.ask(request);
   if (received.ticket) return parent_.wake();

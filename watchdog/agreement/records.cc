@@ -151,6 +151,7 @@ void write_format_2(const MemberRecord& member, json::object& out) {
         json::object{{"id", short_text(command.id)},        {"to", command.to},
                      {"action", enum_name(command.action)}, {"node", command.node},
                      {"timeout", command.timeout},          {"who", short_text(command.who)}};
+    if (command.is_forced) out["command"].as_object()["force"] = true;
   }
   json::array replies;
   for (const PeerReply& reply : member.replies) replies.push_back(to_json(reply));
@@ -204,6 +205,7 @@ void read_format_2(RecordFields& fields, MemberRecord& member) {
   command.number("node", member.command.node, -1, kMaxNodes - 1);
   command.number("timeout", member.command.timeout, 0, std::numeric_limits<int>::max());
   command.text("who", member.command.who);
+  command.flag("force", member.command.is_forced);
   // The command of a later release must not hide this member's votes.
   if (!command.good() || member.command.id.empty()) member.command = {};
 }

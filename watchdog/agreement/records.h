@@ -135,6 +135,7 @@ struct PeerCommand {
   int node = -1;
   int timeout = 0;
   std::string who;
+  bool is_forced = false;
   bool operator==(const PeerCommand&) const = default;
 };
 struct PeerReply {

@@ -188,6 +188,7 @@ ReadBalancer::Choice ReadBalancer::choose(bool standby_only) {
   if (nodes.primary >= 0 && !cluster.node_accepts(nodes.primary) &&
       (lb::eligible(nodes, lb::Candidates::Standbys) & ~inputs.excluded).any())
     inputs.excluded.set(static_cast<std::size_t>(nodes.primary));
+  if (!client_.config().site.empty()) inputs.excluded |= lb::other_sites(inputs);
   inputs.kept = own_node(inputs);
   const lb::Reader reader = lb::choose_reader(inputs);
   const bool is_by_hint = standby_only && !client_.standby_only;

@@ -37,6 +37,7 @@ void describe_node(const Config& config, std::size_t id, std::string_view no_pas
   add("backend_application_name", node.application_name, "", "application_name of the standby.");
   add("backend_promote_priority", std::to_string(node.promote_priority), "",
       "Of equal standbys the highest is promoted; 0: never.");
+  add("backend_site", node.site, "", "Site of the node.");
   const auto add_override = [&](std::string_view base, const auto& value, std::string_view unit) {
     add(base, fmt::format("{}{}", value, unit), unit, fmt::format("{} of the node.", base));
   };
