@@ -47,21 +47,27 @@ bool StoredState::save(const SynchronousRecord& record) {
   return false;
 }
 
-// Each write of the file waits for the disk, so the positions are stored only now and then, and at
-// once when the primary is lost.
-void StoredState::update_primary() {
-  constexpr std::chrono::seconds kPositionPeriod{5};
+void StoredState::update_lost_primary() {
   const shmem::NodeView& view = nodes_.view();
   const std::vector<shmem::Observation> seen = nodes_.observations();
-  for (int id = 0; view.primary < 0 && primary_ && id < view.count; ++id) {
+  for (int id = 0; id < view.count; ++id) {
     const shmem::Observation& lost = seen.at(static_cast<std::size_t>(id));
     if (server_name(view.at(id)) == primary_->server && lost.timeline == primary_->timeline)
       primary_->confirmed_lsn = std::max(primary_->confirmed_lsn, lost.replication.confirmed_lsn);
   }
   const RequiredWal& required = nodes_.required_wal();
-  if (view.primary < 0 && primary_ && primary_->timeline == required.timeline)
-    primary_->replicated_lsn = required.lsn;
+  if (primary_->timeline == required.timeline) primary_->replicated_lsn = required.lsn;
+}
+
+// Each write of the file waits for the disk, so the positions are stored only now and then, and at
+// once when the primary is lost.
+void StoredState::update_primary() {
+  constexpr std::chrono::seconds kPositionPeriod{5};
+  const shmem::NodeView& view = nodes_.view();
+  if (view.primary < 0 && primary_) update_lost_primary();
   if (view.primary < 0 || !all_checked(view) || nodes_.awaits_positions()) return;
+  const std::vector<shmem::Observation> seen = nodes_.observations();
+  const RequiredWal& required = nodes_.required_wal();
   LastPrimary now = last_primary(view, seen);
   if (now.timeline == 0) return;
   if (now.timeline == required.timeline) now.replicated_lsn = required.lsn;

@@ -31,6 +31,7 @@ public:
 
 private:
   void update_primary();
+  void update_lost_primary();
   void update_own_list();
 
   StatusFile file_;

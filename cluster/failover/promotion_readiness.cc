@@ -50,6 +50,22 @@ std::string obstacle_of(int id, const shmem::NodeView& view,
   return {};
 }
 
+// Empty if one of the `candidates` would lose nothing, and has every commit that it needs.
+std::string loss_obstacle(const std::vector<int>& candidates, const shmem::NodeView& view,
+                          const std::vector<shmem::Observation>& seen, const ReadinessFacts& facts,
+                          const FailoverPolicy& policy) {
+  const auto loss_with = [&](int id) {
+    return failover_loss(seen, {.lost = facts.primary}, id, policy);
+  };
+  const auto is_lossless = [&](int id) { return loss_with(id).empty(); };
+  if (!policy.by_command && std::ranges::none_of(candidates, is_lossless))
+    return loss_with(candidates.front());
+  if (!policy.synchronous || view.primary < 0) return {};
+  std::string gap = proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
+  if (gap.empty() || facts.synchronous_problem.empty()) return gap;
+  return "synchronous_mode does not work: " + facts.synchronous_problem;
+}
+
 } // namespace
 
 std::string promotion_obstacle(const shmem::NodeView& view,
@@ -62,8 +78,7 @@ std::string promotion_obstacle(const shmem::NodeView& view,
   if (!view.at(facts.primary).allow_to_failover)
     return fmt::format("node {} has the flag DISALLOW_TO_FAILOVER", facts.primary);
   std::string obstacles;
-  std::string loss; // with a standby that has no other obstacle
-  bool has_candidate = false;
+  std::vector<int> candidates;
   for (int id = 0; id < view.count; ++id) {
     if (id == facts.primary || view.at(id).status == shmem::NodeStatus::Unused) continue;
     const std::string obstacle = obstacle_of(id, view, seen, facts, policy);
@@ -73,19 +88,11 @@ std::string promotion_obstacle(const shmem::NodeView& view,
                          !view.at(id).not_following();
     if (awaited && facts.now_ms - standby.asked_at_ms > kStaleCheckMs)
       return fmt::format("the WAL position of node {} is unknown: {}", id, standby.text.view());
-    if (obstacle.empty()) {
-      const std::string own_loss =
-          policy.by_command ? "" : failover_loss(seen, {.lost = facts.primary}, id, policy);
-      has_candidate |= own_loss.empty();
-      if (loss.empty()) loss = own_loss;
-    }
+    if (obstacle.empty()) candidates.push_back(id);
     obstacles += fmt::format("{} node {} {}", obstacles.empty() ? ":" : ";", id, obstacle);
   }
-  if (!has_candidate) return loss.empty() ? "no standby can be promoted" + obstacles : loss;
-  if (!policy.synchronous || view.primary < 0) return {};
-  std::string gap = proof_for(seen, {view.primary, 0, 0, {}}, *policy.synchronous).gap;
-  if (gap.empty() || facts.synchronous_problem.empty()) return gap;
-  return "synchronous_mode does not work: " + facts.synchronous_problem;
+  if (candidates.empty()) return "no standby can be promoted" + obstacles;
+  return loss_obstacle(candidates, view, seen, facts, policy);
 }
 
 std::string PromotionReadiness::look(int primary, bool by_command,

@@ -47,18 +47,23 @@ const SynchronousChoice::Progress& SynchronousChoice::track(const std::string& n
 
 StandbyNames SynchronousChoice::choose(const PrimaryReport& report, const Replicas& replicas,
                                        SynchronousMode mode) {
-  const SynchronousList list = parse_synchronous_list(report.list);
   if (!first_report_at_) first_report_at_ = report.at;
-  struct Group {
-    StandbyNames current;
-    StandbyNames slow; // listed, and better than none
-  };
-  Group remote;
-  Group local; // a commit that only these have is lost with the primary's site
+  StandbyNames remote = choose_among(false, report, replicas);
+  // A commit that only these have is lost with the primary's site.
+  StandbyNames local = choose_among(true, report, replicas);
+  if (!remote.empty()) return remote;
+  if (!local.empty() && mode != SynchronousMode::Strict) return local;
+  return without_standby(report, replicas, mode);
+}
+
+StandbyNames SynchronousChoice::choose_among(bool local, const PrimaryReport& report,
+                                             const Replicas& replicas) {
+  const SynchronousList list = parse_synchronous_list(report.list);
+  StandbyNames current;
+  StandbyNames slow; // listed, and better than none
   for (const Replica& replica : replicas) {
-    if (!replica.candidate || needs_new_name(replica, replicas, report)) continue;
-    if (replica.is_local && mode == SynchronousMode::Strict) continue;
-    auto& [current, slow] = replica.is_local ? local : remote;
+    const bool is_eligible = replica.candidate && replica.is_local == local;
+    if (!is_eligible || needs_new_name(replica, replicas, report)) continue;
     const std::string name = replica.name();
     const Progress& progress = track(name, report);
     const bool listed = list.matches(name);
@@ -71,10 +76,7 @@ StandbyNames SynchronousChoice::choose(const PrimaryReport& report, const Replic
     const bool moves = report.at - progress.moved_at <= kLastStandbyPatience;
     if (listed && moves && slow.size() < kMostListed) slow.insert(name);
   }
-  for (const StandbyNames* names : {&remote.current, &remote.slow, &local.current, &local.slow}) {
-    if (!names->empty()) return *names;
-  }
-  return without_standby(report, replicas, mode);
+  return current.empty() ? slow : current;
 }
 
 StandbyNames SynchronousChoice::without_standby(const PrimaryReport& report,

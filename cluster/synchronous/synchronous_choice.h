@@ -75,6 +75,8 @@ private:
   };
   const Progress& track(const std::string& name, const PrimaryReport& report);
 
+  // Of the standbys in the primary's site, or of the others.
+  StandbyNames choose_among(bool local, const PrimaryReport& report, const Replicas& replicas);
   StandbyNames without_standby(const PrimaryReport& report, const Replicas& replicas,
                                SynchronousMode mode) const;
 

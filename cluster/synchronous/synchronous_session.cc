@@ -111,17 +111,22 @@ void SynchronousSession::poll() {
   server_.ask_prepared(fmt::format(kSenderReport, "false"), kStatementLimit, done);
 }
 
+// A mode that nobody has asked for must not replace a list that promises more.
+bool SynchronousSession::yields_to(const std::string& list) {
+  const bool is_stronger = parse_synchronous_list(list).required > 1;
+  if (!is_stronger || !config::implies_synchronous_mode(cluster_.config())) return false;
+  const SynchronousSet own = cluster_.synchronous.state().set;
+  if (own.timeline != 0) cluster_.synchronous.offer({own.version + 1, 0, {}});
+  problem_ = "it would weaken synchronous_standby_names, which requires several standbys. Set "
+             "synchronous_mode = off to keep that list, or on to replace it";
+  return true;
+}
+
 void SynchronousSession::act(PrimaryReport report) {
   const ReplicationLayout layout = cluster_.layout();
-  if (layout.mode == SynchronousMode::Off) return next_.arm(kSenderPeriod); // just reloaded
-  const bool has_stronger_list = parse_synchronous_list(report.list).required > 1;
-  if (has_stronger_list && config::implies_synchronous_mode(cluster_.config())) {
-    const SynchronousSet own = cluster_.synchronous.state().set;
-    if (own.timeline != 0) cluster_.synchronous.offer({own.version + 1, 0, {}});
-    problem_ = "it would weaken synchronous_standby_names, which requires several standbys. Set "
-               "synchronous_mode = off to keep that list, or on to replace it";
+  // The mode is off for a moment after a reload.
+  if (layout.mode == SynchronousMode::Off || yields_to(report.list))
     return next_.arm(kSenderPeriod);
-  }
   senders_.identify(report, layout.replicas);
   // Commits or the next failover wait for the first standby.
   const bool hurries = report.at - opened_at_ < SynchronousChoice::kLastStandbyPatience &&

@@ -31,6 +31,7 @@ private:
   };
   void lock();
   void poll();
+  bool yields_to(const std::string& list);
   void act(PrimaryReport report);
   void prepare_standbys(const Replicas& replicas, const PrimaryReport& report, bool hurries);
   void release_waiters();

@@ -42,6 +42,16 @@ void check_wal_bound(int id, const SetupConnection& server) {
       "pg_wal. A slot that falls further behind is invalidated, even a logical one");
 }
 
+// The standbys that synchronous_mode will list. pgweir may not be running yet.
+cluster::StandbyNames expected_list(const cluster::Replicas& standbys) {
+  cluster::StandbyNames local;
+  cluster::StandbyNames remote;
+  for (const cluster::Replica& standby : standbys) {
+    if (standby.candidate) (standby.is_local ? local : remote).insert(standby.name());
+  }
+  return remote.empty() ? local : remote;
+}
+
 } // namespace
 
 DoctorFailover::DoctorFailover(const config::Config& config, DoctorReport& report)
@@ -190,14 +200,7 @@ void DoctorFailover::conclude() {
   if (!risks.hang.empty()) DoctorReport::warn(risks.hang);
   for (const std::string& loss : risks.losses) DoctorReport::warn(loss);
   if (!promotes() || layout_.replicas.empty()) return;
-  cluster::StandbyNames candidates; // pgweir may not be running yet
-  for (const bool is_local : {false, true}) {
-    for (const cluster::Replica& standby : layout_.replicas) {
-      if (standby.candidate && standby.is_local == is_local) candidates.insert(standby.name());
-    }
-    if (!candidates.empty()) break;
-  }
-  const std::string cause = cluster::data_loss_cause(layout_, candidates);
+  const std::string cause = cluster::data_loss_cause(layout_, expected_list(layout_.replicas));
   if (!cause.empty()) DoctorReport::warn("a failover can lose data: " + cause);
 }
 

@@ -462,7 +462,7 @@ Status Rejoin::join(const Peer& peer) {
   WEIR_TRY(setup.convert());
   if (options_.mode != Mode::Whole) {
     say("this server is now a standby of {}, and may start", primary.name());
-    const Status archived = setup.check_archive();
+    Status archived = setup.check_archive();
     // A failure would keep the server from starting.
     if (archived || options_.mode != Mode::BeforeStart) return archived;
     say("warning: {}. {}", archived.error().message, archived.error().hint);
