@@ -107,7 +107,7 @@ class ChartTest(unittest.TestCase):
                         "login_notify_message": "it's a\\b # c"})
         self.pgweir("--check-config")
         shown = self.pgweir("--show-config")
-        for line in ("max_pool = '?77", "auto_promote = '?on",
+        for line in ("max_pool = '?77", "auto_promote = 'off' +# default",
                      "admin_users = 'ann, ?bob'",
                      r"login_notify_message = 'it.?'s a\\\\b # c'"):
             self.assertRegex(shown, "\n" + line)
