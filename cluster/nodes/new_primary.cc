@@ -88,11 +88,13 @@ Fitness fitness_without_record(int node, const ClusterSight& sight) {
   return silent_node(sight) >= 0 ? Fitness::LacksEvidence : Fitness::Fit;
 }
 
+// The last primary may be on the other member's side of a partition. If it answers here, the
+// standbys show which server is in use (rival_primary.h).
 bool peer_may_disagree(int node, const ClusterSight& sight) {
   const bool is_change = seen_of(sight, node).timeline != sight.required.timeline;
-  const bool has_stepped_down =
-      sight.view.has(sight.last_primary) && seen_of(sight, sight.last_primary).in_recovery == 1;
-  return sight.is_alone && is_change && !has_stepped_down;
+  const bool last_answers = sight.last_primary != node && sight.view.has(sight.last_primary) &&
+                            seen_of(sight, sight.last_primary).belief == Belief::Up;
+  return sight.is_alone && is_change && !last_answers;
 }
 
 } // namespace
