@@ -111,8 +111,9 @@ void SynchronousSession::poll() {
   server_.ask_prepared(fmt::format(kSenderReport, "false"), kStatementLimit, done);
 }
 
-// A mode that nobody has asked for must not replace a list that promises more.
-bool SynchronousSession::yields_to(const std::string& list) {
+bool SynchronousSession::leaves_list(const std::string& list, SynchronousMode mode) {
+  if (mode == SynchronousMode::Off) return true; // just reloaded
+  // A mode that nobody has asked for must not replace a list that promises more.
   const bool is_stronger = parse_synchronous_list(list).required > 1;
   if (!is_stronger || !config::implies_synchronous_mode(cluster_.config())) return false;
   const SynchronousSet own = cluster_.synchronous.state().set;
@@ -124,9 +125,7 @@ bool SynchronousSession::yields_to(const std::string& list) {
 
 void SynchronousSession::act(PrimaryReport report) {
   const ReplicationLayout layout = cluster_.layout();
-  // The mode is off for a moment after a reload.
-  if (layout.mode == SynchronousMode::Off || yields_to(report.list))
-    return next_.arm(kSenderPeriod);
+  if (leaves_list(report.list, layout.mode)) return next_.arm(kSenderPeriod);
   senders_.identify(report, layout.replicas);
   // Commits or the next failover wait for the first standby.
   const bool hurries = report.at - opened_at_ < SynchronousChoice::kLastStandbyPatience &&

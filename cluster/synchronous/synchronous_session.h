@@ -31,7 +31,7 @@ private:
   };
   void lock();
   void poll();
-  bool yields_to(const std::string& list);
+  bool leaves_list(const std::string& list, SynchronousMode mode);
   void act(PrimaryReport report);
   void prepare_standbys(const Replicas& replicas, const PrimaryReport& report, bool hurries);
   void release_waiters();
