@@ -82,9 +82,19 @@ int silent_node(const ClusterSight& sight) {
   return -1;
 }
 
+// A standby that is ahead of the node still streams, so the old primary is still writing.
+bool old_primary_runs(int node, const ClusterSight& sight) {
+  return std::ranges::any_of(standbys_ahead_of(node, sight), [&](int id) {
+    const Observation& standby = seen_of(sight, id);
+    return standby.belief == Belief::Up && standby.streams && knows_timeline(standby) &&
+           standby.timeline < seen_of(sight, node).timeline;
+  });
+}
+
 Fitness fitness_without_record(int node, const ClusterSight& sight) {
   if (is_followed(node, sight)) return Fitness::Fit;
-  if (!standbys_ahead_of(node, sight).empty()) return Fitness::LacksWal;
+  if (!standbys_ahead_of(node, sight).empty() && !old_primary_runs(node, sight))
+    return Fitness::LacksWal;
   return silent_node(sight) >= 0 ? Fitness::LacksEvidence : Fitness::Fit;
 }
 
@@ -137,6 +147,9 @@ Fitness fitness_of(int node, const ClusterSight& sight) {
   if (required.timeline == 0) return fitness_without_record(node, sight);
   // The nodes' vote decides between two clusters.
   if (required.is_of(server) || required.system != server.system) return Fitness::Fit;
+  // Another tool has moved the node's address. No successor can keep up with a server that runs on.
+  if (node == sight.last_primary && !sight.is_alone && old_primary_runs(node, sight))
+    return Fitness::Fit;
   if (end_on(required.timeline, server) < required.lsn) {
     const bool may_be_sender =
         server.timeline == required.timeline && server.asked_at_ms <= required.seen_at_ms;

@@ -110,6 +110,14 @@ TEST(NewPrimary, the_first_node_passes_or_fails) {
   }
 }
 
+TEST(NewPrimary, an_address_may_move_away_from_a_primary_that_runs_on) {
+  const Nodes nodes({promoted(500), streaming(standby(600)), silent()});
+  ClusterSight sight = nodes.sight(kRecord);
+  EXPECT_EQ(fitness_of(0, sight), Fitness::LacksWal);
+  sight.last_primary = 0;
+  EXPECT_EQ(fitness_of(0, sight), Fitness::Fit);
+}
+
 TEST(NewPrimary, only_standbys_of_the_primarys_timeline_raise_the_position) {
   Nodes nodes({standby(600), standby(900, 2), standby(800)});
   nodes.view->at(2).admin = shmem::NodeAdmin::Fenced;
