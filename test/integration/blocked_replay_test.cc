@@ -214,7 +214,7 @@ TEST_F(BlockedReplayTest, a_canceled_switchover_names_the_report) {
 TEST_F(BlockedReplayTest, so_does_one_whose_commits_would_wait_for_the_other_standby) {
   Settings settings = without_superuser();
   sql(0, "GRANT ALTER SYSTEM ON PARAMETER synchronous_standby_names TO promoter");
-  settings.insert({"synchronous_mode", "on"});
+  settings["synchronous_mode"] = "on";
   start(settings);
   expect_metric("failover_armed 1");
   const Connection report = begin_report(2, "postgres");

@@ -17,6 +17,9 @@ namespace {
 const std::string kServiceInApp = "application_name = 'pgweir service' AND datname = 'app'";
 const std::string kBlockedLookup = kServiceInApp + " AND wait_event_type = 'Lock'";
 
+// For a first start with the standbys down, where nothing else shows that node 0 is the primary.
+const Settings::value_type kOnlyPrimary{"backend_flag0", "'ALWAYS_PRIMARY'"};
+
 Settings pooled(Settings settings) {
   settings.insert({{"pool_mode", "'transaction'"},
                    {"num_init_children", "1"},
@@ -167,8 +170,9 @@ TEST(ServiceScale, more_databases_and_children_than_server_connections) {
   Connection(cluster.conninfo(0, "postgres", "template1"))
       .must("CREATE TABLE t (a int); GRANT ALL ON t TO app");
   for (int i = 0; i < kDatabases; ++i) server.must("CREATE DATABASE many" + std::to_string(i));
-  const Pgweir weir(cluster,
-                    pooled({{"num_init_children", "16"}, {"max_service_connections", "3"}}));
+  const Pgweir weir(
+      cluster,
+      pooled({kOnlyPrimary, {"num_init_children", "16"}, {"max_service_connections", "3"}}));
   std::atomic<int> finished = 0;
   std::list<std::jthread> clients;
   for (int i = 0; i < kDatabases; ++i) {
@@ -200,7 +204,8 @@ TEST(ServiceScale, listeners_count_against_the_ceiling_of_the_primary) {
   const std::vector<std::string> databases{"d1", "d2", "d3", "d4", "d5"};
   for (const std::string& database : databases) server.must("CREATE DATABASE " + database);
   // 15 less 3 reserved and 4 other service connections leaves 8.
-  Pgweir weir(cluster, pooled({{"num_init_children", "2"},
+  Pgweir weir(cluster, pooled({kOnlyPrimary,
+                               {"num_init_children", "2"},
                                {"max_service_connections", "2"},
                                {"shared_listen", "on"}}));
   expect_soon("max_connections is known", [&] { return weir.logged("allows 15 connections"); });
