@@ -54,6 +54,7 @@ void RequestLoop::serve_again_soon() {
 }
 
 void RequestLoop::on_channel_offered() {
+  core.attempt.set_early_read({}); // a channel cannot hold its reply; it is routed anew
   core.connections.withdraw();
   serve_again();
 }

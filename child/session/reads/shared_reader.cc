@@ -60,7 +60,7 @@ bool SharedReader::fits(const Backend& backend) const {
 void SharedReader::on_waiting() {
   const bool may_share =
       statement_ != 0 && is_single(plain_.read().batch()) && !core_.attempt.was_declined();
-  if (may_share && !core_.attempt.is_early() && core_.connections.empty() && group() != nullptr)
+  if (may_share && core_.connections.empty() && group() != nullptr)
     client_.services.read_channels.add_waiting(*group(), *this);
 }
 
