@@ -49,6 +49,14 @@ protected:
     return sum;
   }
   long pipelined() { return total("STATEMENTS", "pipelined"); }
+  // The reads that a slow one has driven off a shared connection, itself included.
+  long stalled() {
+    long sum = 0;
+    for (const Row& row : console_->exec("SHOW EVENTS").rows) {
+      if (row.at(1) == "pipeline_stalled") sum += std::stol(row.at(2).value_or(""));
+    }
+    return sum;
+  }
 
   // The clients' messages wait for the only connection, in this order.
   void line_up(const std::vector<std::string>& messages) {
@@ -151,14 +159,24 @@ TEST_F(ReadPipeliningTest, an_error_reaches_only_its_client) {
 TEST_F(ReadPipeliningTest, a_slow_read_lets_the_others_pass_and_can_be_canceled) {
   start();
   warm_up();
-  run_with(0, {.token = "odd", .sleep_ms = 600'000});
+  const long before = stalled();
+  std::vector<std::string> messages = ordinary_reads();
+  messages[0] = TokenRead{.token = "odd", .sleep_ms = 600'000}.messages(form_);
+  line_up(messages);
+  release();
   Connection standby(cluster_.conninfo(1, "postgres"));
   const auto sleepers = [&] {
     return standby.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
   };
-  expect_soon("it runs again, once", [&] { return sleepers() == "1"; });
+  expect_soon("it runs alone, once",
+              [&] { return weir_->logged("SELECT 'odd'") && sleepers() == "1"; });
+  // A read that found no room on the shared connection waits for its turn, as in any pool.
+  const long left_out = long{kClients} - std::max(stalled() - before, 1L);
+  expect_soon("the reads that shared have passed",
+              [&] { return total("POOLS", "cl_waiting") <= left_out; });
   cancel(clients_[0]);
   EXPECT_EQ(TokenRead::outcome(clients_[0].read_to_ready()), "E:57014");
+  for (std::size_t i = 1; i < kClients; ++i) expect_token(i);
   EXPECT_EQ(sleepers(), "0");
 }
 
