@@ -162,7 +162,8 @@ TEST_F(ReplicationSettingsTest, failover_slots_wait_only_for_the_synchronous_sta
             "1");
   cluster_.start(2);
   expect_value(0, show, "s1,s2");
-  notice_of("SWITCHOVER TO 1");
+  EXPECT_TRUE(has_text(console("SWITCHOVER TO 1").message, "cdc")); // no standby has the slot
+  notice_of("SWITCHOVER TO 1 FORCE");
   expect_value(1, show, "s2");
 }
 
