@@ -162,6 +162,7 @@ TEST_F(RouteCommandTest, statements_count_by_kind_and_node) {
                                       "insert_cnt", "update_cnt", "delete_cnt", "ddl_cnt",
                                       "other_cnt", "panic_cnt", "fatal_cnt", "error_cnt"}));
   ASSERT_EQ(before.rows.size(), 3U);
+  const long discarded = weir_.discarded_reads();
   for (int i = 0; i < 3; ++i) client_.must(read);
   EXPECT_TRUE(client_.exec_params(read, {}).ok());
   client_.must("BEGIN");
@@ -178,7 +179,8 @@ TEST_F(RouteCommandTest, statements_count_by_kind_and_node) {
   const auto grown = [&](const std::string& column, int node) {
     return count(after, node, column) - count(before, node, column);
   };
-  EXPECT_EQ(grown("select_cnt", 1) + grown("select_cnt", 2) + grown("select_cnt", 0), 5);
+  EXPECT_EQ(grown("select_cnt", 1) + grown("select_cnt", 2) + grown("select_cnt", 0),
+            5 + weir_.discarded_reads() - discarded);
   EXPECT_EQ(grown("insert_cnt", 0), 2);
   EXPECT_EQ(grown("update_cnt", 0), 1);
   EXPECT_EQ(grown("delete_cnt", 0), 1);
@@ -194,6 +196,7 @@ TEST_F(RouteCommandTest, decisions_count_by_reason_and_are_logged) {
   EXPECT_EQ(before.columns,
             (std::vector<std::string>{"node_id", "hostname", "port", "role", "reason", "decisions",
                                       "dry_runs", "explanation"}));
+  const long discarded = weir_.discarded_reads();
   client_.must(read);
   client_.must(read);
   client_.must("INSERT INTO written(v) VALUES ('reasoned')");
@@ -202,7 +205,7 @@ TEST_F(RouteCommandTest, decisions_count_by_reason_and_are_logged) {
   const auto grown = [&](const std::string& reason, int node) {
     return count(after, node, "decisions", reason) - count(before, node, "decisions", reason);
   };
-  EXPECT_EQ(grown("PlainRead", 1) + grown("PlainRead", 2), 2);
+  EXPECT_EQ(grown("PlainRead", 1) + grown("PlainRead", 2), 2 + weir_.discarded_reads() - discarded);
   EXPECT_EQ(grown("Write", 0), 1);
   EXPECT_EQ(grown("MultiStatement", 0), 1);
   EXPECT_TRUE(weir_.logged("'reasoned') (Write: modifies data)"));
@@ -330,12 +333,14 @@ TEST_F(RouteCommandTest, session_parameters_take_effect) {
     return nodes.size() == 2;
   });
   client_.must("PGPOOL SET notice_per_node_statement = on");
+  const long discarded = weir_.discarded_reads();
   client_.must(read);
-  ASSERT_EQ(client_.notices().size(), 1U);
+  const long runs = 1 + weir_.discarded_reads() - discarded;
+  ASSERT_EQ(std::ssize(client_.notices()), runs);
   EXPECT_NE(client_.notices()[0].find("DB node id: "), std::string::npos);
   client_.must("PGPOOL SET client_min_messages = warning");
   client_.must(read);
-  EXPECT_EQ(client_.notices().size(), 1U);
+  EXPECT_EQ(std::ssize(client_.notices()), runs);
   client_.must("PGPOOL RESET ALL");
   EXPECT_EQ(at(route(read), 0, "nodes").size(), 1U);
   weir_.set("admin_users", "'app'");

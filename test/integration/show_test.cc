@@ -64,7 +64,8 @@ TEST_F(ShowTest, select_counts_grow) {
   ASSERT_TRUE(weir_.reaches_standby(client_, "SELECT v FROM plain WHERE id = 1"));
   const auto count = [this] {
     const Answer nodes = client_.exec("SHOW POOL_NODES");
-    return std::stol(at(nodes, 1, "select_cnt")) + std::stol(at(nodes, 2, "select_cnt"));
+    return std::stol(at(nodes, 1, "select_cnt")) + std::stol(at(nodes, 2, "select_cnt")) -
+           weir_.discarded_reads();
   };
   const long before = count();
   for (int i = 0; i < 10; ++i) client_.must("SELECT v FROM plain WHERE id = 1");

@@ -302,6 +302,15 @@ void Pgweir::expect_no_trap() const {
   }
 }
 
+static constexpr std::string_view kDiscarded = "discarded the reply of backend pid ";
+
+long Pgweir::discarded_reads() const {
+  const std::string text = log();
+  long count = 0;
+  for (std::size_t at = 0; (at = text.find(kDiscarded, at)) != std::string::npos; ++at) ++count;
+  return count;
+}
+
 std::vector<NodeStatement> Pgweir::statements(const std::string& mark) const {
   // "... DB node id: 1 backend pid: 4711 statement: SELECT 1", which may be a very long line.
   static constexpr std::string_view kNode = "DB node id: ";
@@ -310,15 +319,23 @@ std::vector<NodeStatement> Pgweir::statements(const std::string& mark) const {
   std::vector<NodeStatement> result;
   std::istringstream lines(log());
   for (std::string line; std::getline(lines, line);) {
+    if (const std::size_t discarded = line.find(kDiscarded); discarded != std::string::npos) {
+      const int pid = std::atoi(line.c_str() + discarded + kDiscarded.size());
+      const auto last = std::find_if(result.rbegin(), result.rend(),
+                                     [pid](auto& one) { return one.backend_pid == pid; });
+      if (last != result.rend()) result.erase(std::prev(last.base()));
+      continue;
+    }
     const std::size_t node = line.find(kNode);
     const std::size_t pid = node == std::string::npos ? node : line.find(kPid, node);
     const std::size_t at = pid == std::string::npos ? pid : line.find(kText, pid);
     if (at == std::string::npos) continue;
     const std::string text = line.substr(at + kText.size());
-    if (text.find(mark) == std::string::npos || text.rfind("Parse: ", 0) == 0) continue;
+    if (text.starts_with("Parse: ")) continue;
     result.push_back({std::atoi(line.c_str() + node + kNode.size()),
                       std::atoi(line.c_str() + pid + kPid.size()), text});
   }
+  std::erase_if(result, [&](auto& one) { return one.text.find(mark) == std::string::npos; });
   return result;
 }
 

@@ -100,8 +100,11 @@ public:
   std::string log() const { return read_file(folder_ + "/log"); }
   bool logged(const std::string& text) const { return log().find(text) != std::string::npos; }
   std::size_t log_size() const { return log().size(); }
-  // What ran with MARK in its text (which must stand in its first line), Parse left out.
+  // What ran with MARK in its text (which must stand in its first line), Parse and discarded early
+  // reads left out.
   std::vector<NodeStatement> statements(const std::string& mark) const;
+  // The early reads so far that ran a second time. Counters of statements have both runs.
+  long discarded_reads() const;
   // Nodes on which statements with MARK ran, in order.
   std::vector<int> nodes_of(const std::string& mark) const;
   // Runs SQL with a mark of its own in a trailing comment; the node that it last ran on, -1 if none

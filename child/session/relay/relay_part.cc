@@ -140,6 +140,10 @@ Outcome RelayPart::on_ready(Backend& backend) {
   }
   if (core_.exchange.rerun() == Rerun::AfterWait) {
     client_.services.runtime.count_retry(RetryCause::StaleRead);
+    if (client_.config().log_per_node_statement)
+      client_.write_log(log::Level::Log,
+                        "discarded the reply of backend pid {} on node {}, which may lack a commit",
+                        backend.pid, backend.node());
     core_.transaction.ties().drop_unconfirmed();
     // The stale read has aborted the standby's copy of the transaction.
     if (core_.transaction.on_standby() && backend.status != 'T') core_.transaction.detach();
