@@ -33,6 +33,21 @@ bool Batch::leaves_block_open() const {
   return open;
 }
 
+bool Batch::ends_with_new_transaction() const {
+  using enum parser::StatementKind;
+  const bool is_whole = complete() && items.size() > (extended() ? 1U : 0U);
+  if (!is_whole) return false;
+  const BatchItem& item = items[items.size() - (extended() ? 2 : 1)]; // the last is the Sync
+  if (!item.executes() || item.text_facts() == nullptr) return false;
+  const auto& statements = item.text_facts()->facts.statements;
+  const auto ends = [](const parser::Statement& one) {
+    return is_one_of(one.kind, Commit, Rollback);
+  };
+  if (statements.empty()) return false;
+  if (ends(statements.back())) return statements.back().transaction.chain;
+  return is_begin(statements.back()) && statements.size() > 1 && ends(statements.end()[-2]);
+}
+
 void Batch::clear() {
   kind = Kind::None;
   end = End::Open;

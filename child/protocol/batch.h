@@ -134,6 +134,8 @@ struct Batch {
   bool calls_unknown() const { return kind == Kind::Function && !large_object; }
   // All of it done, a transaction block is open that one of its statements has begun.
   bool leaves_block_open() const;
+  // It ends one transaction and begins the next, and has nothing for that one.
+  bool ends_with_new_transaction() const;
   void clear();
 };
 

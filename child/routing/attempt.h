@@ -120,6 +120,9 @@ public:
     choose_again();
   }
   bool awaits_anchor() const { return awaits_anchor_; }
+  // Another session waits for an advisory lock of this one, which the batch may release.
+  void on_lock_wanted() { lock_is_wanted_ = true; }
+  bool lock_is_wanted() const { return lock_is_wanted_; }
   // Its wait for a standby begins now.
   void on_anchor_missing() {
     awaits_anchor_ = false;
@@ -241,6 +244,7 @@ private:
   bool reads_tables_ = false;
   bool awaits_replay_ = false;
   bool awaits_anchor_ = false;
+  bool lock_is_wanted_ = false;
   bool resent_ = false;
   bool may_restart_ = false;
   bool restarted_ = false;

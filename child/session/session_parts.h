@@ -33,6 +33,9 @@ public:
     }
     if (core.transaction.has_unread_locals()) [[unlikely]]
       return setup.capture_locals();
+    if (core.transaction.is_unused()) [[unlikely]] {
+      if (Step step = admission.hold_chained_transaction(); step != Step::Next) return step;
+    }
     if (pooling.has_mixed_defaults() && core.transaction.idle()) [[unlikely]]
       pooling.replace_outdated();
     if (client_.login->refresh_is_due || core.parsing.predates_defaults()) [[unlikely]]

@@ -64,6 +64,10 @@ public:
   enum class Progress : std::uint8_t { Settings, Locks, Snapshot };
   Progress progress() const { return progress_; }
   void set_progress(Progress progress) { progress_ = progress; }
+  // The request that ended the previous transaction has begun this one on the primary, and nothing
+  // has been sent since.
+  bool is_unused() const { return is_unused_ && on_primary() && status_ == 'T'; }
+  void set_unused(bool is_unused) { is_unused_ = is_unused; }
   // Also for AND CHAIN, which does not change the status.
   void on_completed(const parser::Statement& statement) {
     using enum parser::StatementKind;
@@ -136,6 +140,7 @@ private:
   BeginRoute begin_route_;
   std::vector<std::string> locals_;
   bool has_unread_locals_ = false;
+  bool is_unused_ = false;
   int node_ = -1;
   Progress progress_ = Progress::Settings;
   Phase phase_ = Phase::Idle;

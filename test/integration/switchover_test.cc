@@ -147,31 +147,96 @@ TEST_P(SwitchoverTest, a_second_turn_on_an_advisory_lock_is_awaited_like_the_fir
   EXPECT_TRUE(drain.get().ok());
 }
 
+// Clients that repeat their requests without a pause. Each round inserts one row.
+class BusyClients {
+public:
+  using Requests = std::vector<std::string>;
+  ~BusyClients() { stops_ = true; }
+  void add(const std::string& conninfo, const Requests& first, const Requests& round) {
+    clients_.push_back(std::async(std::launch::async, [=, this] {
+      Connection client(conninfo);
+      for (const std::string& sql : first) client.must(sql);
+      for (; !stops_; ++rounds_) {
+        for (const std::string& sql : round) {
+          if (const Answer answer = client.exec(sql); !answer.ok()) return answer.text();
+        }
+      }
+      return std::string();
+    }));
+  }
+  void await_rounds(int count) const {
+    expect_soon("they work", [&, before = rounds_.load()] { return rounds_ >= before + count; });
+  }
+  // The errors that have ended clients.
+  std::string stop() {
+    stops_ = true;
+    std::string errors;
+    for (auto& client : clients_) errors += client.get();
+    return errors;
+  }
+  int rounds() const { return rounds_; }
+
+private:
+  std::atomic<int> rounds_ = 0;
+  std::atomic<bool> stops_ = false;
+  std::vector<std::future<std::string>> clients_;
+};
+
 TEST_P(SwitchoverTest, workers_that_take_turns_on_an_advisory_lock_notice_nothing) {
   start();
-  std::atomic<int> turns = 0;
-  std::atomic<bool> stops = false;
-  const auto work = [&] {
-    Connection worker(weir_->conninfo());
-    for (; !stops; ++turns) {
-      for (const char* sql :
-           {"SELECT pg_advisory_lock(1)", "SELECT pg_sleep(0.05)",
-            "INSERT INTO moved VALUES ('turn')", "SELECT pg_advisory_unlock(1)"}) {
-        if (const Answer answer = worker.exec(sql); !answer.ok()) return answer.text();
-      }
-    }
-    return std::string();
-  };
-  std::array workers{std::async(std::launch::async, work), std::async(std::launch::async, work),
-                     std::async(std::launch::async, work)};
-  expect_soon("they work", [&] { return turns > 10; });
+  BusyClients workers;
+  for (int worker = 0; worker < 3; ++worker)
+    workers.add(weir_->conninfo(), {},
+                {"SELECT pg_advisory_lock(1)", "SELECT pg_sleep(0.05)",
+                 "INSERT INTO moved VALUES ('turn')", "SELECT pg_advisory_unlock(1)"});
+  workers.await_rounds(10);
   const Answer answer = Connection(console()).exec("SWITCHOVER TO 1");
   EXPECT_TRUE(answer.ok()) << answer.text();
-  expect_soon("they go on", [&, before = turns.load()] { return turns > before + 5; });
-  stops = true;
-  for (auto& worker : workers) EXPECT_EQ(worker.get(), "");
+  workers.await_rounds(5);
+  EXPECT_EQ(workers.stop(), "");
   EXPECT_EQ(Connection(cluster_.conninfo(1)).value("SELECT count(*) FROM moved"),
-            std::to_string(turns));
+            std::to_string(workers.rounds()));
+}
+
+// Two jobs that each guard themselves with a lock, and three that also take turns on a common one.
+TEST_P(SwitchoverTest, busy_holders_of_advisory_locks_do_not_keep_each_other_admitted) {
+  start();
+  const std::string insert = "INSERT INTO moved VALUES ('job')";
+  BusyClients jobs;
+  for (int job = 1; job <= 5; ++job) {
+    const BusyClients::Requests alone{"BEGIN", insert, "SELECT pg_sleep(0.2)", "COMMIT"};
+    const BusyClients::Requests in_turn{"SELECT pg_advisory_lock(0)", insert,
+                                        "SELECT pg_sleep(0.05)", "SELECT pg_advisory_unlock(0)"};
+    jobs.add(weir_->conninfo(), {"SELECT pg_try_advisory_lock(" + std::to_string(job) + ")"},
+             job <= 2 ? alone : in_turn);
+  }
+  jobs.await_rounds(10);
+  Connection operators(console());
+  const Answer drained = operators.exec("DRAIN NODE 0 TIMEOUT 30");
+  EXPECT_TRUE(drained.ok()) << drained.text();
+  operators.must("ATTACH NODE 0");
+  jobs.await_rounds(10);
+  EXPECT_EQ(jobs.stop(), "");
+}
+
+TEST_P(SwitchoverTest, clients_that_chain_their_transactions_notice_nothing) {
+  start();
+  const std::string insert = "INSERT INTO moved SELECT current_setting('transaction_isolation')";
+  const std::string begin = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+  BusyClients clients;
+  clients.add(weir_->conninfo(), {begin}, {insert, "COMMIT AND CHAIN"});
+  clients.add(weir_->conninfo(), {begin}, {insert, "COMMIT; " + begin});
+  clients.add(weir_->conninfo(), {begin}, {insert + "; COMMIT AND CHAIN"});
+  clients.await_rounds(30);
+  for (const char* command : {"DRAIN NODE 0 TIMEOUT 30", "ATTACH NODE 0", "SWITCHOVER TO 1"}) {
+    const Answer answer = Connection(console()).exec(command);
+    EXPECT_TRUE(answer.ok()) << answer.text();
+  }
+  clients.await_rounds(30);
+  EXPECT_EQ(clients.stop(), "");
+  Connection primary(cluster_.conninfo(1));
+  EXPECT_EQ(primary.value("SELECT count(*) FROM moved"), std::to_string(clients.rounds()));
+  EXPECT_EQ(primary.value("SELECT string_agg(DISTINCT id, ',') FROM moved"), "repeatable read");
 }
 
 // Who takes the new primary away on its way would leave none.

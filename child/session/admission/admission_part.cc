@@ -160,7 +160,46 @@ Step AdmissionPart::await_primary() {
   std::optional<Error> error = admission_error(client_, core_.wait_deadline());
   if (error && core_.read_without_anchor()) return Step::Restart;
   core_.attempt.use(-1);
-  return error ? Step::refuse(std::move(*error)) : Step::park(ClientState::AwaitPrimary);
+  if (error) return Step::refuse(std::move(*error));
+  const bool is_held_with_locks = core_.lock_holder() != nullptr &&
+                                  core_.awaited_primary() == nullptr &&
+                                  core_.exchange.at_sync_point();
+  return is_held_with_locks ? look_for_lock_waiters() : Step::park(ClientState::AwaitPrimary);
+}
+
+Step AdmissionPart::hold_chained_transaction() {
+  const int node = core_.transaction.node();
+  const bool is_withheld =
+      client_.servers->replicates() && client_.services.cluster.withheld_primary() == node;
+  if (!is_withheld || !core_.exchange.at_sync_point() ||
+      core_.connections.is_busy(*core_.connections.at(node)))
+    return Step::Next;
+  core_.transaction.detach();
+  core_.attempt.choose_again();
+  return Step::run(setup_.connection.roll_back_abandoned());
+}
+
+// The pauses grow, because a drain also waits for this query.
+Step AdmissionPart::look_for_lock_waiters() {
+  constexpr std::string_view kWaiters =
+      "SELECT 1 FROM pg_catalog.pg_locks l WHERE NOT l.granted AND pg_catalog.pg_backend_pid() "
+      "OPERATOR(pg_catalog.=) ANY (pg_catalog.pg_blocking_pids(l.pid)) LIMIT 1";
+  static constexpr Milliseconds kShortestPause{50};
+  static constexpr Milliseconds kLongestPause{1000};
+  Backend& holder = *core_.connections.primary();
+  if (client_.now() < next_look_ || core_.connections.is_busy(holder)) {
+    client_.services.waiters.wake_within(kShortestPause);
+    return Step::park(ClientState::AwaitPrimary);
+  }
+  return Step::run(setup_check(holder, {kWaiters}, [this](InternalResult& result) {
+    if (result.error || !result.rows.empty()) {
+      core_.attempt.on_lock_wanted();
+    } else {
+      next_look_ = client_.now() + std::clamp<Monotonic::duration>(core_.timers.query_age() / 2,
+                                                                   kShortestPause, kLongestPause);
+    }
+    return SetupOutcome::Continue;
+  }));
 }
 
 Step AdmissionPart::admit_on_standby(const Batch& batch, const RoutePlan& plan) {

@@ -17,6 +17,9 @@ public:
   // After Next, the attempt has its node. `is_plain`: ReadPath has routed the batch.
   Step admit(const Batch& batch, const RoutePlan& plan, bool is_plain);
   Step await_primary();
+  // A client that chains its transactions is never between two. During a drain or switchover, this
+  // takes its unused one off the primary, so that it waits like a new one.
+  Step hold_chained_transaction();
   // If these two return true, a queued batch should leave its pool's queue and be served again.
   bool on_limits_changed(bool is_queued);
   bool review_lag_fallback();
@@ -28,6 +31,7 @@ private:
   Step admit_on_standby(const Batch& batch, const RoutePlan& plan);
   Step open_anchor(const Batch& batch, const RoutePlan& plan, int drawn);
   Step await_admission(const RoutePlan& plan);
+  Step look_for_lock_waiters();
   Step await_standby(const Router::Choice& choice);
   Step await_standby_after_crash();
   void on_admitted(const Router::Choice& choice);
@@ -38,6 +42,7 @@ private:
   RoutingComponents& routing_;
   SetupComponents& setup_;
   const StatementMeter& meter_;
+  Monotonic next_look_{}; // for sessions that wait for this one's advisory locks
 };
 
 } // namespace weir::child

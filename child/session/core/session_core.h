@@ -52,15 +52,22 @@ struct SessionCore {
   const Backend* awaited_anchor() const;
   // The connection with the session's advisory locks, while a drain or switchover lets their
   // holders go on. Otherwise null.
-  const Backend* awaited_lock_holder() const {
+  const Backend* lock_holder() const {
     const bool may_go_on = locked_since && client.servers->replicates() &&
                            client.services.cluster.admits_lock_holders();
     return may_go_on ? connections.primary() : nullptr;
   }
-  // Either of these two. New work is admitted there, although the primary takes no other.
+  // It has taken its lock only a moment ago, like a worker that takes turns with others. A
+  // drain or switchover waits for it to unlock, because the restart would disconnect it.
+  bool takes_turn() const {
+    return locked_since && client.now() - *locked_since < shmem::kLongestLockTurn;
+  }
+  // Either of those connections. New work is admitted there, although the primary takes no other.
+  // A holder needs a reason after its turn, or busy holders would keep each other admitted.
   const Backend* awaited_primary() const {
     const Backend* anchor = awaited_anchor();
-    return anchor != nullptr ? anchor : awaited_lock_holder();
+    if (anchor != nullptr) return anchor;
+    return takes_turn() || attempt.lock_is_wanted() ? lock_holder() : nullptr;
   }
   // NodeView::primary. A drain or another member's switchover withdraws that, but still waits for
   // the transactions there.

@@ -17,13 +17,9 @@ public:
   const Backend* abandoned_anchor() const {
     return core_.awaited_anchor() == nullptr ? core_.anchor() : nullptr;
   }
-  // See SessionCore::awaited_lock_holder().
-  const Backend* lock_holder() const { return core_.awaited_lock_holder(); }
-  // It has taken its lock only a moment ago, like a worker that takes turns with others. A
-  // drain or switchover waits for it to unlock, because the restart would disconnect it.
-  bool takes_turn() const {
-    return core_.locked_since && client_.now() - *core_.locked_since < shmem::kLongestLockTurn;
-  }
+  // See SessionCore for these two.
+  const Backend* lock_holder() const { return core_.lock_holder(); }
+  bool takes_turn() const { return core_.takes_turn(); }
   // The client, and what it does on that connection. For the operator.
   std::string describe(const Backend& backend) const;
   // The session has state on the node that would end with its connection.

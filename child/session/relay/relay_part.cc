@@ -91,6 +91,7 @@ bool RelayPart::activate(Backend& backend, const BackendUser& user) {
 
 void RelayPart::before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
   recovery_.restart.on_send(backend, batch, plan);
+  core_.transaction.set_unused(!core_.transaction.idle() && batch.ends_with_new_transaction());
   if (client_.standby_only) note_progress(core_.transaction, batch);
 }
 

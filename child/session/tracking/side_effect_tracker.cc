@@ -153,9 +153,10 @@ void SideEffectTracker::add_modes(const lb::Effects& effects) {
 }
 
 // While a probe is due, the session may have released its earlier lock, so a new turn begins.
+// Not during a drain, which turn after turn would hold up.
 static void add_lock_pin(PinSet& pins, SessionCore& core, bool probe_is_due) {
   pins.add(Pin::Locks);
-  if (probe_is_due) core.locked_since.reset();
+  if (probe_is_due && core.lock_holder() == nullptr) core.locked_since.reset();
 }
 
 void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
