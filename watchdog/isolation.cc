@@ -15,7 +15,7 @@ bool nobody_decides(const Outlook& outlook) {
   const auto running = count - std::ranges::count(outlook.members, StoreMember::Gone);
   const bool is_expected = outlook.was_down || count - outlook.stopped <= count / 2;
   const bool down = count > 0 && running <= (is_expected ? count / 2 : 0);
-  return down && 2 * outlook.nodes_up > outlook.nodes;
+  return (down || outlook.all_lost_store) && 2 * outlook.nodes_up > outlook.nodes;
 }
 
 Passage passage(IsolationMode mode, Milliseconds lost, const Outlook& outlook) {

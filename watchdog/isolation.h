@@ -30,12 +30,14 @@ struct Outlook {
   bool was_down = false; // nobody_decides() was true a moment ago
   // With wd_remove_shutdown_nodes: the members of the store that were stopped on purpose.
   int stopped = 0;
+  bool all_lost_store = false; // every member says so through the primary
 };
 
 // The store is down as a whole, and nothing can have changed. A firewall that rejects looks like a
 // member that is gone, so no member may be there, and this pgweir must be on the side of most
 // nodes. Once that was so, it lasts until a majority of the members may be running. It also begins
-// when so many members have announced their stop that the others are no majority.
+// when so many members have announced their stop that the others are no majority. A store that is
+// merely silent counts as down while no member reaches it.
 bool nobody_decides(const Outlook& outlook);
 
 // LOST: for how long this pgweir has been out of touch; negative: it is not.

@@ -128,6 +128,12 @@ private:
     return configured && config::knows_roles(*config_) ? table_.primary : -1;
   }
 
+  // The same, unless a change of the primary has begun.
+  int settled_primary() const {
+    const int node = primary();
+    return node >= 0 && !table_.held && agreed_.node(node) == AgreedNode{} ? node : -1;
+  }
+
   // The nodes may be others now. If the number of members or this member's entry has changed,
   // this process restarts, with its etcd.
   void reload() {
@@ -200,7 +206,14 @@ private:
   Status use_external() {
     auto settings = read_external_store(*config_);
     if (!settings) return fail(settings.error());
-    return join(*settings);
+    WEIR_TRY(join(*settings));
+    const auto members = std::ranges::count_if(
+        config_->pgweirs, [](const config::PgweirConfig& one) { return !one.hostname.empty(); });
+    gate_.use_primary(
+        loop_, [this](int node) { return login(node, security::ServiceRole::Monitor); },
+        all_have_lost_store(pgweir_->settings().keys.prefix, context_.pgweir_id,
+                            static_cast<int>(members)));
+    return {};
   }
 
   Status join(const EtcdClientSettings& settings) {
@@ -242,7 +255,7 @@ private:
     tick_.arm(kTurn);
     if (context_.mapping->node_table().epoch() != table_.epoch)
       context_.mapping->node_table().read(table_);
-    pair_ ? gate_.update_pair(table_) : gate_.update(pgweir_.get(), outlook());
+    pair_ ? gate_.update_pair(table_) : gate_.update(pgweir_.get(), outlook(), settled_primary());
     if (pair_ && member_ != nullptr) reserve_.update(monotonic_now());
     if (pgweir_ != nullptr) take_part();
     publish();

@@ -15,7 +15,7 @@ constexpr Milliseconds kProbeEvery{200};
 
 std::string_view passage_text(Passage passage) {
   switch (passage) {
-  case Passage::All: return "etcd is down on all members, so reads and writes continue";
+  case Passage::All: return "no member reaches etcd, so reads and writes continue";
   case Passage::Held: return "writes are waiting";
   case Passage::Reads: return "only reads are allowed";
   case Passage::None: break;
@@ -26,21 +26,42 @@ std::string_view passage_text(Passage passage) {
 } // namespace
 
 WriteGate::WriteGate(process::RoleContext& context, IsolationMode mode, Milliseconds grace)
-    : context_(context), mode_(mode), grace_(grace), last_touch_(lease_clock()) {}
+    : context_(context), mode_(mode), grace_(grace), started_(lease_clock()),
+      last_touch_(started_) {}
 
 void WriteGate::use_store(EventLoop& loop, std::vector<Endpoint> places) {
   probe_ = std::make_unique<StoreProbe>(loop, std::move(places), kProbeEvery);
 }
 
-void WriteGate::update(const Participant* participant, Outlook outlook) {
+void WriteGate::use_primary(EventLoop& loop, PrimaryLock::Login login, std::string condition) {
+  condition_ = std::move(condition);
+  report_ =
+      std::make_unique<PrimaryLock>(loop, std::move(login), [this](const LockHeartbeat& beat) {
+        // A member's lock outlasts its last heartbeat by the timeout.
+        all_lost_at_ = beat.held ? beat.sent - kLockIdleTimeout : Monotonic{};
+      });
+}
+
+Monotonic WriteGate::report_silence(int primary) {
+  if (report_ != nullptr) report_->use(primary, condition_, kLockIdleTimeout);
+  if (primary < 0 || lease_clock() - all_lost_at_ >= kStoreDownValid) all_lost_at_ = {};
+  return all_lost_at_;
+}
+
+void WriteGate::update(const Participant* participant, Outlook outlook, int primary) {
   const Monotonic now = lease_clock();
   const Monotonic until = participant != nullptr ? participant->in_touch_until() : Monotonic{};
+  Monotonic all_lost_at{};
   if (participant != nullptr) {
+    const bool is_silent = now - std::max(participant->contact(), started_) > kProbeAfter;
+    all_lost_at = report_silence(is_silent ? primary : -1);
     now - participant->contact() > kProbeAfter ? probe_->look() : probe_->forget();
     outlook.members = probe_->members();
   }
   outlook.was_down = store_down_ != Monotonic{};
   store_down_ = nobody_decides(outlook) ? by_lease_clock(probe_->as_of()) : Monotonic{};
+  outlook.all_lost_store = all_lost_at != Monotonic{};
+  if (nobody_decides(outlook)) store_down_ = std::max(store_down_, all_lost_at);
 
   if (until > now) {
     last_touch_ = until;

@@ -10,9 +10,9 @@ foreach(source IN LISTS tests)
   use_precompiled(network_${name} weir_harness_headers)
   # The others judge how fast a member takes over, which a machine that does other work cannot tell.
   set(alone "*")
-  if(name MATCHES "^(pair|handover)$")
-    # This one expects the holder to keep the VIP without a quorum. A stall of two seconds rightly takes it away.
-    set(alone "PairTest.AShortStall*")
+  if(name MATCHES "^(pair|handover|topologies)$")
+    # These expect the holder to keep the VIP without a quorum. A stall of two seconds rightly takes it away.
+    set(alone "PairTest.AShortStall*:ExternalEtcdTest.TheVip*")
     gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER -${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} COST 1000)
   endif()
   gtest_discover_tests(network_${name} TEST_PREFIX network. TEST_FILTER ${alone} DISCOVERY_TIMEOUT 60 PROPERTIES ${properties} RUN_SERIAL ON)

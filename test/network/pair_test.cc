@@ -163,7 +163,7 @@ TEST_F(PairTest, WithThreeMembersTheVipOutlastsEtcd) {
       if (read_file("/proc/" + std::to_string(pid) + "/comm") == "etcd\n") ::kill(pid, SIGKILL);
     }
   }
-  expect_logged(holder(), "etcd is down on all members");
+  expect_logged(holder(), "no member reaches etcd");
   expect_served("the loss of etcd");
   const int first = holder();
   expect_soon("its etcd is shown as down", [&] {

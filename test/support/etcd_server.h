@@ -1,4 +1,4 @@
-// A single etcd on loopback, which a test can kill and start again with its data.
+// A single etcd, which a test can freeze, or kill and start again with its data.
 #pragma once
 
 #include <string>
@@ -10,6 +10,8 @@ namespace weir::test {
 
 class EtcdServer {
 public:
+  explicit EtcdServer(const std::string& address = "127.0.0.1")
+      : url_("http://" + address + ":" + std::to_string(reserve_port())) {}
   void start() {
     SpawnOptions options;
     options.argv = {"/usr/bin/etcd",
@@ -22,12 +24,13 @@ public:
     options.output = folder_.path("log");
     process_ = ChildProcess(options);
   }
+  void signal(int number) { process_.signal(number); }
   void kill() { process_.kill_and_reap(); }
   const std::string& url() const { return url_; }
 
 private:
   ScopedFolder folder_{"etcd"};
-  std::string url_ = "http://127.0.0.1:" + std::to_string(reserve_port());
+  std::string url_;
   std::string peer_url_ = "http://127.0.0.1:" + std::to_string(reserve_port());
   ChildProcess process_;
 };

@@ -68,6 +68,7 @@ protected:
       weirs_.push_back(std::make_unique<Pgweir>(*cluster_, settings, Pgweir::Unstarted{}));
       weirs_.back()->add_file("pgpool_node_id", std::to_string(id) + "\n");
     }
+    if (witness_ >= 0) weir(witness_).set("wd_role", "witness");
     observer_ = std::make_unique<VipObserver>(*network_, members, vip_);
     for (int id = 0; id < members; ++id) start(id);
     probe_ = std::make_unique<ServiceProbe>(conninfo(vip_));
@@ -128,7 +129,8 @@ protected:
     expect_served(after);
   }
   void expect_all_present() {
-    for (int id = 0; id < members(); ++id) {
+    const int proxies = members() - (witness_ >= 0 ? 1 : 0);
+    for (int id = 0; id < proxies; ++id) {
       expect_soon(
           "member " + std::to_string(id) + " sees all others",
           [&] {
@@ -138,13 +140,14 @@ protected:
               leaders += row.at(4) == "LEADER" ? 1 : 0;
               standbys += row.at(4) == "STANDBY" ? 1 : 0;
             }
-            return leaders == 1 && standbys == members() - 1;
+            return leaders == 1 && standbys == proxies - 1;
           },
           kLong);
     }
   }
 
   std::string vip_ = Network::free_address(0);
+  int witness_ = -1; // the last member, if it is one
   std::unique_ptr<Network> network_;
   std::unique_ptr<InNetwork> inside_;
   std::unique_ptr<Cluster> cluster_;

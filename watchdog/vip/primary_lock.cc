@@ -24,11 +24,26 @@ std::int32_t lock_key(std::string_view name) {
   return static_cast<std::int32_t>(hash >> 1U);
 }
 
-// An expression that is true if the session has the lock afterwards. CASE fixes the order of calls.
-std::string take_lock(PrimaryLock::Role role, std::int32_t key) {
+// Before PostgreSQL 14 only a session inside a transaction can time out.
+std::string heartbeat_query(int server_version, std::string_view condition,
+                            Milliseconds idle_timeout) {
+  const bool modern = server_version >= kHasIdleSessionTimeout;
+  return fmt::format(
+      "{}SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('{}', '{}', false), "
+      "CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN {} END",
+      modern ? "" : "COMMIT; BEGIN ISOLATION LEVEL READ COMMITTED; ",
+      modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout", idle_timeout.count(),
+      condition);
+}
+
+} // namespace
+
+// CASE fixes the order of calls.
+std::string has_vip_lock(std::string_view name, VipRole role) {
+  const std::int32_t key = lock_key(name);
   const std::string take = fmt::format("pg_catalog.pg_try_advisory_lock({}, {})", kLockClass, key);
   const std::string holders_key = fmt::format("({}, {})", kHolderClass, key);
-  if (role == PrimaryLock::Role::Holder)
+  if (role == VipRole::Holder)
     return fmt::format("CASE WHEN pg_catalog.pg_try_advisory_lock{} IS NOT NULL THEN {} END",
                        holders_key, take);
   return fmt::format("CASE WHEN NOT pg_catalog.pg_try_advisory_lock_shared{0} "
@@ -37,29 +52,25 @@ std::string take_lock(PrimaryLock::Role role, std::int32_t key) {
                      holders_key, take);
 }
 
-// Before PostgreSQL 14 only a session inside a transaction can time out.
-std::string heartbeat_query(int server_version, PrimaryLock::Role role, std::int32_t key,
-                            Milliseconds idle_timeout) {
-  const bool modern = server_version >= kHasIdleSessionTimeout;
+// Any client can take a lock, so only the sessions of pgweir's own role count (rule 71).
+std::string all_have_lost_store(std::string_view name, int self, int members) {
   return fmt::format(
-      "{}SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('{}', '{}', false), "
-      "CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN {} END",
-      modern ? "" : "COMMIT; BEGIN ISOLATION LEVEL READ COMMITTED; ",
-      modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout", idle_timeout.count(),
-      take_lock(role, key));
+      "CASE WHEN pg_catalog.pg_try_advisory_lock_shared({0}, {1}) THEN {2} OPERATOR(pg_catalog.=) "
+      "(SELECT pg_catalog.count(DISTINCT l.objid) FROM pg_catalog.pg_locks l, "
+      "pg_catalog.pg_stat_activity a WHERE a.pid OPERATOR(pg_catalog.=) l.pid "
+      "AND a.usename OPERATOR(pg_catalog.=) session_user AND l.granted "
+      "AND l.locktype OPERATOR(pg_catalog.=) 'advisory' AND l.objsubid OPERATOR(pg_catalog.=) 2 "
+      "AND l.classid OPERATOR(pg_catalog.=) '{0}') END",
+      lock_key(fmt::format("{} has lost etcd", name)), self, members);
 }
 
-} // namespace
-
-PrimaryLock::PrimaryLock(EventLoop& loop, std::string_view name, Login login,
-                         OnHeartbeat on_heartbeat)
-    : loop_(loop), key_(lock_key(name)), login_(std::move(login)),
-      on_heartbeat_(std::move(on_heartbeat)) {
+PrimaryLock::PrimaryLock(EventLoop& loop, Login login, OnHeartbeat on_heartbeat)
+    : loop_(loop), login_(std::move(login)), on_heartbeat_(std::move(on_heartbeat)) {
   next_.set(loop_, [this] { beat(); });
 }
 
-void PrimaryLock::use(int node, Role role, Milliseconds idle_timeout) {
-  role_ = role;
+void PrimaryLock::use(int node, std::string condition, Milliseconds idle_timeout) {
+  condition_ = std::move(condition);
   idle_timeout_ = idle_timeout;
   if (node == std::exchange(node_, node)) return;
   if (session_ != nullptr) {
@@ -79,7 +90,7 @@ void PrimaryLock::beat() {
     answered(rows, sent);
   };
   if (session_ != nullptr && session_->server_version() != 0)
-    return session_->ask(heartbeat_query(session_->server_version(), role_, key_, idle_timeout_),
+    return session_->ask(heartbeat_query(session_->server_version(), condition_, idle_timeout_),
                          query_limit(), on_answer);
   // A new login picks up a changed address or password.
   session_ = std::make_unique<ServerQuery>(loop_, login_(node_));
@@ -96,7 +107,7 @@ void PrimaryLock::answered(const Result<SqlRows>& rows, Monotonic sent) {
   }
   failures_ = rows ? 0 : std::min(failures_ + 1, kFailuresWorthAWarning);
   if (failures_ == kFailuresWorthAWarning && reports_.happened(monotonic_now()))
-    log::warning("watchdog: the VIP lock on node {} is not available: {}", node_,
+    log::warning("watchdog: the lock on node {} is not available: {}", node_,
                  rows.error().one_line());
   next_.arm(kLockHeartbeat * std::max(failures_, 1));
   on_heartbeat_(heartbeat);

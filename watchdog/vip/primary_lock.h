@@ -1,12 +1,10 @@
-// The session that competes for the VIP's advisory lock on the primary. The server ends it when its
-// heartbeats stop, which frees the lock of a frozen or unreachable member.
-//
-// A short stall ends the session too. The member that has the VIP therefore announces itself with a
-// second lock, and a member that is still waiting to take over then releases the first.
+// A session that holds an advisory lock on the primary. The server ends it when its heartbeats
+// stop, which frees the lock of a frozen or unreachable member.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "common/base/spaced_reports.h"
@@ -15,17 +13,26 @@
 
 namespace weir::watchdog {
 
+// The conditions for PrimaryLock::use(). Members with the same `name` mean the same locks.
+//
+// The session has the VIP's lock. A short stall ends the session too. The member that has the VIP
+// therefore announces itself with a second lock, and a member that is still waiting to take over
+// then releases the first.
+enum class VipRole : std::uint8_t { Contender, Holder };
+std::string has_vip_lock(std::string_view name, VipRole role);
+// The session announces that member `self` has lost etcd, and so do those of all `members`.
+std::string all_have_lost_store(std::string_view name, int self, int members);
+
 class PrimaryLock {
 public:
   using Login = std::function<ServerLogin(int node)>;
   using OnHeartbeat = std::function<void(const LockHeartbeat&)>;
 
-  // Members with the same `name` compete. `on_heartbeat` may call use().
-  PrimaryLock(EventLoop& loop, std::string_view name, Login login, OnHeartbeat on_heartbeat);
-  enum class Role : std::uint8_t { Contender, Holder }; // of the VIP
-  // Competes on `node` from now on; -1 closes the session. The server ends it after
-  // `idle_timeout` of silence.
-  void use(int node, Role role, Milliseconds idle_timeout);
+  // `on_heartbeat` may call use().
+  PrimaryLock(EventLoop& loop, Login login, OnHeartbeat on_heartbeat);
+  // Each heartbeat evaluates `condition` on `node` from now on, and reports it as `held`; -1 closes
+  // the session. The server ends it after `idle_timeout` of silence.
+  void use(int node, std::string condition, Milliseconds idle_timeout);
 
 private:
   void beat();
@@ -33,11 +40,10 @@ private:
   void answered(const Result<SqlRows>& rows, Monotonic sent);
 
   EventLoop& loop_;
-  const std::int32_t key_;
   const Login login_;
   const OnHeartbeat on_heartbeat_;
   int node_ = -1;
-  Role role_ = Role::Contender;
+  std::string condition_;
   Milliseconds idle_timeout_ = kLockIdleTimeout;
   int failures_ = 0; // in a row
   std::unique_ptr<ServerQuery> session_;

@@ -13,7 +13,6 @@ constexpr Milliseconds kLinger{1850};
 constexpr Milliseconds kPingEvery{400};
 constexpr Milliseconds kPongValid{1500};
 constexpr Milliseconds kLeaveLockFree{1000};
-constexpr Milliseconds kStoreDownValid{800};
 // No member can have taken the VIP by the lock during a shorter silence of etcd.
 constexpr Milliseconds kShortestOutage{2000};
 // A leader of release 0.1.0 was last read up to 1 s ago, and its own etcd acknowledges keep-alives

@@ -23,6 +23,8 @@ inline constexpr Milliseconds kLockHeartbeat{100};
 inline constexpr Milliseconds kLockIdleTimeout{400};
 // An answered heartbeat allows renewals for this long after it was sent.
 inline constexpr Milliseconds kLockWindow{300};
+// For how long a member may act on the knowledge that no member reaches etcd.
+inline constexpr Milliseconds kStoreDownValid{800};
 
 struct LockHeartbeat {
   int node = -1;

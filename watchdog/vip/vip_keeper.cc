@@ -34,8 +34,7 @@ VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant
       arbiter_(participant.settings().self, participant.settings().agreement.pair,
                participant.settings().times,
                1 + static_cast<std::int64_t>(secure_random_u64() >> 2U)),
-      lock_(loop, participant.settings().keys.prefix + context.config->delegate_ip,
-            std::move(login),
+      lock_(loop, std::move(login),
             [this](const LockHeartbeat& heartbeat) {
               if (heartbeat.session != 0 && !heartbeat.held) locked_elsewhere_at_ = heartbeat.sent;
               arbiter_.on_heartbeat(heartbeat, lease_clock());
@@ -57,7 +56,8 @@ void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {
   arbiter_.update(participant_.cluster(), with_standing(facts, participant_));
   participant_.claim(arbiter_.claim());
   lock_.use(arbiter_.lock_node(),
-            arbiter_.holds() ? PrimaryLock::Role::Holder : PrimaryLock::Role::Contender,
+            has_vip_lock(participant_.settings().keys.prefix + context_.config->delegate_ip,
+                         arbiter_.holds() ? VipRole::Holder : VipRole::Contender),
             arbiter_.lock_timeout());
   if (vip_ == nullptr) {
     escalation_.follow(held());

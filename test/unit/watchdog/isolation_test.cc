@@ -20,6 +20,8 @@ TEST(isolation, nobody_decides_where_no_member_runs) {
   EXPECT_FALSE(nobody_decides({{kGone, kGone, kGone}, 2, 1}));
   EXPECT_TRUE(nobody_decides({{kThere, kGone, kGone}, 3, 3, true})) << "the first one is back";
   EXPECT_FALSE(nobody_decides({{kThere, kSilent, kGone}, 3, 3, true}));
+  EXPECT_TRUE(nobody_decides({{kThere}, 3, 3, false, 0, true})) << "it is frozen";
+  EXPECT_FALSE(nobody_decides({{kThere}, 3, 1, false, 0, true}));
 }
 
 TEST(isolation, table) {
