@@ -91,7 +91,18 @@ bool old_primary_runs(int node, const ClusterSight& sight) {
   });
 }
 
+// For a server that seems to lack the required WAL.
+Fitness fitness_if_behind(const Observation& server, const RequiredWal& required) {
+  const bool is_same_history = required.timeline == 0 || server.timeline == required.timeline;
+  const bool may_be_sender = is_same_history && server.asked_at_ms <= required.seen_at_ms;
+  return may_be_sender ? Fitness::AwaitsOwnCheck : Fitness::LacksWal;
+}
+
 Fitness fitness_without_record(int node, const ClusterSight& sight) {
+  const Observation& server = seen_of(sight, node);
+  // A standby that is ahead of a restored copy can still seem to stream from it.
+  if (server.system == sight.required.system && server.lsn < sight.required.lsn)
+    return fitness_if_behind(server, sight.required);
   if (is_followed(node, sight)) return Fitness::Fit;
   if (!standbys_ahead_of(node, sight).empty() && !old_primary_runs(node, sight))
     return Fitness::LacksWal;
@@ -107,11 +118,29 @@ bool peer_may_disagree(int node, const ClusterSight& sight) {
   return sight.is_alone && is_change && !last_answers;
 }
 
+// Without a record: what the standbys have on the timeline of the only writable server.
+RequiredWal wal_of_standbys(const ClusterSight& sight) {
+  const auto is_writable = [](const Observation& one) {
+    return one.belief == Belief::Up && one.in_recovery == 0;
+  };
+  if (std::ranges::count_if(sight.seen, is_writable) != 1) return {};
+  const Observation& server = *std::ranges::find_if(sight.seen, is_writable);
+  RequiredWal most{.system = server.system};
+  for (const int id : witnesses(sight, server.system)) {
+    const Observation& standby = seen_of(sight, id);
+    if (standby.timeline != server.timeline || complete_lsn(standby) <= most.lsn) continue;
+    most.lsn = complete_lsn(standby);
+    most.seen_at_ms = standby.lsn_moved_at_ms;
+  }
+  return most;
+}
+
 } // namespace
 
 RequiredWal raised(const ClusterSight& sight) {
   RequiredWal required = sight.required;
-  if (required.timeline == 0 || required.system == 0) return required;
+  if (required.timeline == 0) return wal_of_standbys(sight);
+  if (required.system == 0) return required;
   const auto raise = [&required](std::uint64_t lsn, std::int64_t seen_at_ms) {
     if (lsn <= required.lsn) return;
     required.lsn = lsn;
@@ -145,16 +174,14 @@ Fitness fitness_of(int node, const ClusterSight& sight) {
   const bool has_positions = server.lsn != 0 && server.timeline != 0;
   if (has_patroni || !has_positions || sight.view.at(node).always_primary) return Fitness::Fit;
   if (required.timeline == 0) return fitness_without_record(node, sight);
+  if (required.is_of(server)) return Fitness::Fit;
   // The nodes' vote decides between two clusters.
-  if (required.is_of(server) || required.system != server.system) return Fitness::Fit;
+  if (required.system != server.system)
+    return may_have_more_wal(node, sight) ? Fitness::AwaitsStandbys : Fitness::Fit;
   // Another tool has moved the node's address. No successor can keep up with a server that runs on.
   if (node == sight.last_primary && !sight.is_alone && old_primary_runs(node, sight))
     return Fitness::Fit;
-  if (end_on(required.timeline, server) < required.lsn) {
-    const bool may_be_sender =
-        server.timeline == required.timeline && server.asked_at_ms <= required.seen_at_ms;
-    return may_be_sender ? Fitness::AwaitsOwnCheck : Fitness::LacksWal;
-  }
+  if (end_on(required.timeline, server) < required.lsn) return fitness_if_behind(server, required);
   if (!standbys_ahead_of(node, sight).empty()) return Fitness::LacksWal;
   if (peer_may_disagree(node, sight)) return Fitness::LacksPeer;
   return may_have_more_wal(node, sight) ? Fitness::AwaitsStandbys : Fitness::Fit;

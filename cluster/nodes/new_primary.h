@@ -15,7 +15,7 @@ namespace weir::cluster {
 // What the last primary's successor must have.
 struct RequiredWal {
   std::uint64_t system = 0;
-  std::uint32_t timeline = 0; // 0: there is no record of a primary
+  std::uint32_t timeline = 0; // 0: there is no record of a primary, and `lsn` is from the standbys
   ServerId server = 0;
   std::uint64_t lsn = 0;
   std::int64_t seen_at_ms = 0; // when a check found `lsn`, on the monotonic clock

@@ -110,6 +110,11 @@ struct ViewBuilder {
     // After pg_upgrade, all standbys still have the old identifier.
     const bool is_settled = incumbent.may_be_upgraded || seen(id).system == incumbent.system;
     if (id == incumbent.node && is_settled) return 6 * shmem::kMaxNodes;
+    // It was created again, as a container does that has lost its volume. The standbys have the
+    // data.
+    const bool has_other_data =
+        incumbent.last_system != 0 && seen(id).system != incumbent.last_system;
+    if (id == incumbent.node && has_other_data) return 1;
     return old.at(id).role == NodeRole::Primary ? 6 : 5;
   }
 

@@ -166,6 +166,7 @@ void NodeTableWriter::screen_new_primaries(std::vector<shmem::Observation> seen)
   for (std::size_t id = 0; id < seen.size(); ++id) {
     if (!is_about(seen[id], view_.nodes[id].hostname.view(), view_.nodes[id].port)) seen[id] = {};
   }
+  incumbent_.last_system = gate_.required().timeline != 0 ? gate_.required().system : 0;
   incumbent_.withheld.clear();
   for (auto& [id, verdict] : gate_.screen(sight(seen), monotonic_milliseconds(monotonic_now()))) {
     // That verdict must last, because the server's position grows.

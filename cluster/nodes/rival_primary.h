@@ -24,7 +24,8 @@ struct Incumbent {
   int first = -1;              // the first primary of this run; -1: none yet
   // With this system identifier, `node` outvotes all other nodes. 0: none.
   std::uint64_t system = 0;
-  bool may_be_upgraded = false; // its drain has just ended, so any identifier is accepted
+  bool may_be_upgraded = false;  // its drain has just ended, so any identifier is accepted
+  std::uint64_t last_system = 0; // of the last primary that was in use; 0: unknown
   // The writable nodes that may not take its place yet (primary_gate.h), with the reasons.
   std::map<int, std::string> withheld = {};
 };

@@ -118,6 +118,18 @@ TEST(NewPrimary, an_address_may_move_away_from_a_primary_that_runs_on) {
   EXPECT_EQ(fitness_of(0, sight), Fitness::Fit);
 }
 
+TEST(NewPrimary, without_a_record_a_server_must_reach_the_standbys_that_stream_from_it) {
+  Nodes nodes({restarted(400), streaming(standby(500))});
+  nodes.seen[1].lsn_moved_at_ms = kNow;
+  const RequiredWal required = raised(nodes.sight({}));
+  EXPECT_EQ(fitness_of(0, nodes.sight(required)), Fitness::AwaitsOwnCheck);
+  ++nodes.seen[0].asked_at_ms;
+  EXPECT_EQ(fitness_of(0, nodes.sight(required)), Fitness::LacksWal);
+  nodes.seen[0].lsn = 500;
+  nodes.seen[1].lsn = 600;
+  EXPECT_EQ(fitness_of(0, nodes.sight(required)), Fitness::Fit);
+}
+
 TEST(NewPrimary, only_standbys_of_the_primarys_timeline_raise_the_position) {
   Nodes nodes({standby(600), standby(900, 2), standby(800)});
   nodes.view->at(2).admin = shmem::NodeAdmin::Fenced;

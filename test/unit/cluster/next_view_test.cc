@@ -427,5 +427,19 @@ TEST(NextView, a_server_of_another_cluster_has_no_role) {
   }
 }
 
+TEST(NextView, a_primary_that_was_initialized_again_yields_to_a_standby_with_the_data) {
+  const NodeView known = next({}, "PSS");
+  for (const auto& [letters, is_drained, primary] :
+       {std::tuple("PSS", false, -1), {"PsS", false, -1}, {"Pss", false, 0}, {"PSS", true, 0}}) {
+    std::vector<Observation> seen = observed(letters);
+    for (Observation& one : seen) one.system = one.timeline = 1;
+    seen[0].system = 9;
+    const Incumbent last{.node = 0, .may_be_upgraded = is_drained, .last_system = 1};
+    EXPECT_EQ(next_view(known, backends(3), Clustering::Streaming, true, seen, 100, last).primary,
+              primary)
+        << letters;
+  }
+}
+
 } // namespace
 } // namespace weir::cluster
