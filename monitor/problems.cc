@@ -41,6 +41,9 @@ void add_no_primary(const Snapshot& now, Problems& out) {
   std::string next_step(now.failover.progress.view());
   if (std::ranges::all_of(now.nodes, &NodeState::unreachable))
     next_step = "No server answers. Start the servers, or repair the network to them.";
+  const auto refused = std::ranges::find_if(now.nodes, &NodeState::needs_force);
+  if (next_step.empty() && refused != now.nodes.end())
+    next_step = fmt::format("Node {} is not used, because {}.", refused->id, refused->reason);
   if (next_step.empty() && now.failover.has_patroni)
     next_step = "Patroni chooses the next primary. If none appears, run \"patronictl list\", and "
                 "choose one with \"patronictl failover\".";

@@ -323,6 +323,7 @@ void SnapshotReader::add_nodes(const config::Config& config, Snapshot& snapshot)
     state.address = valid_utf8(fmt::format("{}:{}", node.hostname.view(), node.port));
     state.status = node_status(node);
     state.reason = valid_utf8(node.reason.view());
+    state.needs_force = node.needs_force;
     state.primary = id == view_.primary;
     state.weight = node.weight;
     if (id < std::ssize(config.backends))

@@ -42,6 +42,7 @@ struct NodeState {
   std::string check_login_error; // empty unless the server refuses the check user
   bool replay_paused = false;    // by an operator
   bool fenced = false;
+  bool needs_force = false;    // it is writable, and `reason` tells why it is not the primary
   bool former_primary = false; // its last known role
   bool unreachable = false;
   bool in_transition = false;

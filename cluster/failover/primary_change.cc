@@ -82,7 +82,12 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
   }
   const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||
                                lost_primary(cluster_.view(), state_.primary.number()) >= 0;
-  return has_predecessor ? "" : "no primary is down: see SHOW POOL_NODES";
+  if (has_predecessor) return {};
+  for (int id = 0; cluster_.view().primary < 0 && id < cluster_.view().count; ++id) {
+    if (is_writable(cluster_.view(), id))
+      return fmt::format("node {} is still writable: stop its server first", id);
+  }
+  return "no primary is down: see SHOW POOL_NODES";
 }
 
 void PrimaryChange::update() {

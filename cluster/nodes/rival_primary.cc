@@ -35,9 +35,10 @@ bool may_have_rival(const shmem::NodeView& view, const std::vector<Observation>&
 } // namespace
 
 std::string overtaken_reason(int node) {
-  return fmt::format("it lacks the commits of a newer primary or of a standby: start or promote "
-                     "that server, or accept the loss with PROMOTE NODE {} FORCE",
-                     node);
+  return fmt::format(
+      "it lacks the commits of a newer primary or of a standby: start that primary, "
+      "or stop this server and promote the standby. PROMOTE NODE {} FORCE loses them",
+      node);
 }
 
 bool is_same_server(const Observation& a, const Observation& b) {

@@ -18,6 +18,17 @@ protected:
     return cluster_.socket_folder() + "/n" + std::to_string(node);
   }
   std::string status_file() const { return weir_->folder() + "/pgpool_status"; }
+  void take_snapshot() {
+    cluster_.stop(0);
+    ASSERT_EQ(run({.argv = {"/bin/cp", "-a", data_of(0), data_of(0) + ".old"}}).code, 0);
+    cluster_.start(0);
+    cluster_.wait_streaming();
+  }
+  void restore_snapshot() {
+    remove_folder(data_of(0));
+    fs::rename(data_of(0) + ".old", data_of(0));
+    cluster_.start(0);
+  }
   // Returns when pgweir has stored a position that includes the row.
   void insert_and_store() {
     ASSERT_TRUE(insert());
@@ -36,6 +47,29 @@ protected:
       if (client.ok()) EXPECT_FALSE(client.exec("INSERT INTO written(v) VALUES ('counted')").ok());
       return bool(has_text(client.error(), command));
     });
+  }
+  // Replaces the primary by an empty server, which pgweir must not use, also after its restart.
+  void expect_empty_primary_refused() {
+    start_waiting({{"sr_check_user", "'postgres'"}, {"sr_check_database", "'postgres'"}});
+    ASSERT_TRUE(insert());
+    cluster_.wait_replayed();
+    cluster_.stop(0);
+    remove_folder(data_of(0));
+    ASSERT_EQ(run({.argv = {postgres_bin() + "/initdb", "-D", data_of(0), "-U", "postgres", "-A",
+                            "trust", "--no-sync"},
+                   .folder = cluster_.socket_folder()})
+                  .code,
+              0);
+    cluster_.start(0);
+    for (const bool restarts : {false, true}) {
+      if (restarts) weir_->stop();
+      if (restarts) weir_->start();
+      expect_soon("it is excluded", [this] { return weir_->logged("belongs to another cluster"); });
+      EXPECT_FALSE(creates_table());
+    }
+  }
+  bool creates_table() const {
+    return Connection(weir_->conninfo("postgres", "postgres")).exec("CREATE TABLE made ()").ok();
   }
   void expect_primary(int node) const {
     expect_soon("a write succeeds", [this] { return insert(); });
@@ -64,18 +98,13 @@ TEST_F(NewPrimaryTest, a_copy_that_lacks_rows_waits_for_the_real_primary) {
 }
 
 TEST_F(NewPrimaryTest, a_primary_from_an_older_snapshot_needs_force) {
-  cluster_.stop(0);
-  ASSERT_EQ(run({.argv = {"/bin/cp", "-a", data_of(0), data_of(0) + ".old"}}).code, 0);
-  cluster_.start(0);
-  cluster_.wait_streaming();
+  take_snapshot();
   start_waiting();
   sql(0, "CREATE TABLE filler AS SELECT generate_series(1, 10000)");
   insert_and_store();
   weir_->stop();
   for (int node = 0; node < kNodes; ++node) cluster_.kill_hard(node);
-  remove_folder(data_of(0));
-  fs::rename(data_of(0) + ".old", data_of(0));
-  cluster_.start(0);
+  restore_snapshot();
   weir_->start();
   expect_refused(0);
   // No server is usable, so none could check a password.
@@ -86,6 +115,43 @@ TEST_F(NewPrimaryTest, a_primary_from_an_older_snapshot_needs_force) {
   weir_->stop();
   weir_->start();
   expect_primary(0);
+}
+
+TEST_F(NewPrimaryTest, without_a_record_the_standbys_expose_an_older_snapshot) {
+  take_snapshot();
+  start_waiting();
+  sql(0, "CREATE TABLE filler AS SELECT generate_series(1, 10000)");
+  ASSERT_TRUE(insert());
+  cluster_.wait_replayed();
+  weir_->stop();
+  fs::remove(status_file());
+  cluster_.kill_hard(0);
+  restore_snapshot();
+  weir_->start();
+  expect_refused(0);
+  expect_soon("the warning has the remedy", [this] {
+    return bool(has_text(console("SHOW WARNINGS").text(), "PROMOTE NODE 0 FORCE"));
+  });
+  EXPECT_TRUE(has_text(console("PROMOTE NODE 1").message, "node 0 is still writable"));
+  cluster_.kill_hard(0);
+  expect_soon("the promotion", [this] { return console("PROMOTE NODE 1").ok(); });
+  expect_primary(1);
+  EXPECT_EQ(sql(1, kCount), "2");
+}
+
+TEST_F(NewPrimaryTest, a_standby_replaces_a_primary_that_was_initialized_again) {
+  expect_empty_primary_refused();
+  cluster_.stop(0);
+  expect_soon("the promotion", [this] { return console("PROMOTE NODE 1").ok(); });
+  expect_primary(1);
+  EXPECT_EQ(sql(1, kCount), "2");
+}
+
+TEST_F(NewPrimaryTest, a_primary_that_was_initialized_again_serves_once_the_standbys_are_stopped) {
+  expect_empty_primary_refused();
+  cluster_.stop(1);
+  cluster_.stop(2);
+  expect_soon("a write succeeds", [this] { return creates_table(); });
 }
 
 TEST_F(NewPrimaryTest, another_tools_failover_needs_no_operator_and_its_loss_is_reported) {
