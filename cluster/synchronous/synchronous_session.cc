@@ -136,6 +136,9 @@ void SynchronousSession::act(PrimaryReport report) {
   const bool was_changing = change_.step() != nullptr;
   const ListChange::Action action = change_.next(report, cluster_.synchronous.state(), wanted);
   judge_progress(report.at);
+  for (const auto& [node, renaming] : renamings_) {
+    if (wanted.empty() && !renaming.error.empty()) problem_ = renaming.error;
+  }
   if (action.store) cluster_.synchronous.offer(*action.store);
   if (was_changing && change_.step() == nullptr) {
     cluster_.check(primary_);
@@ -244,13 +247,16 @@ void SynchronousSession::rename(const Replica& replica) {
   const auto report = [this, &standby, node = replica.node, name](const Status& renamed) {
     standby.close();
     cluster_.check(node);
+    std::string& error = renamings_.at(node).error;
+    error.clear();
     if (renamed)
       return log::info(
           "node {}: changed its application_name to {}, because a synchronous standby needs a distinct name",
           node, name);
-    log::warning(
+    error = fmt::format(
         "node {} needs a distinct application_name in its primary_conninfo, and pgweir could not set one: {}",
         node, renamed.error().one_line());
+    log::warning("{}", error);
   };
   standby.ask("SHOW primary_conninfo", kStatementLimit,
               [&standby, name, report](const Result<SqlRows>& rows) {

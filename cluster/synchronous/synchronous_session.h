@@ -28,6 +28,7 @@ private:
     std::unique_ptr<ServerQuery> standby;
     Monotonic retry_at{};
     bool is_allowed = true; // allow_alter_system, at the last attempt
+    std::string error;      // of that attempt
   };
   void lock();
   void poll();
