@@ -78,6 +78,16 @@ void check_accepted_losses(const Config& config, std::vector<Conflict>& out) {
   }
 }
 
+// A node without a site would count as remote, and could confirm commits beside the primary.
+void check_sites(const Config& config, std::vector<Conflict>& out) {
+  const std::vector<std::string> sites = sites_of(config);
+  for (std::size_t id = 0; id < sites.size(); ++id) {
+    if (config.backends[id].is_configured() && sites[id].empty())
+      out.push_back(
+          {"", fmt::format("backend_site{} is not set, although other nodes have a site", id)});
+  }
+}
+
 void check_watchdog_members(const Config& config, std::vector<Conflict>& out) {
   std::set<std::pair<std::string, std::int64_t>> addresses;
   for (std::size_t id = 0; id < config.pgweirs.size(); ++id) {
@@ -123,6 +133,7 @@ std::vector<Conflict> find_conflicts(const Config& config) {
   check_reachable(config, conflicts);
   check_list_entries(config, conflicts);
   check_accepted_losses(config, conflicts);
+  check_sites(config, conflicts);
   if (config.primary_weight < 0 && config.primary_weight != -1)
     conflicts.push_back({"primary_weight", "must be 0 or more, or -1 to use backend_weightN"});
   if (config.standby_port == config.port || config.standby_port == config.pcp_port)

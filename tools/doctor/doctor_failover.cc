@@ -42,14 +42,18 @@ void check_wal_bound(int id, const SetupConnection& server) {
       "pg_wal. A slot that falls further behind is invalidated, even a logical one");
 }
 
-// The standbys that synchronous_mode will list. pgweir may not be running yet.
-cluster::StandbyNames expected_list(const cluster::Replicas& standbys) {
-  cluster::StandbyNames local;
-  cluster::StandbyNames remote;
-  for (const cluster::Replica& standby : standbys) {
-    if (standby.candidate) (standby.is_local ? local : remote).insert(standby.name());
+// With the standbys that synchronous_mode will list, because pgweir may not be running yet.
+// A local standby may still have the same name as a remote one, so it is left out of the layout.
+std::string expected_data_loss(cluster::ReplicationLayout layout) {
+  const bool has_remote = std::ranges::any_of(
+      layout.replicas, [](const cluster::Replica& one) { return one.candidate && !one.is_local; });
+  if (has_remote && layout.mode != cluster::SynchronousMode::Off)
+    std::erase_if(layout.replicas, [](const cluster::Replica& one) { return one.is_local; });
+  cluster::StandbyNames listed;
+  for (const cluster::Replica& standby : layout.replicas) {
+    if (standby.candidate) listed.insert(standby.name());
   }
-  return remote.empty() ? local : remote;
+  return cluster::data_loss_cause(layout, listed);
 }
 
 } // namespace
@@ -165,11 +169,6 @@ void DoctorFailover::check_sites() {
     DoctorReport::warn(fmt::format("no node is in this proxy's site \"{}\"", config_.site),
                        "check site and backend_siteN");
   if (sites.empty() || primary_ < 0) return;
-  for (std::size_t id = 0; id < sites.size(); ++id) {
-    if (config_.backends[id].is_configured() && sites[id].empty())
-      DoctorReport::warn(fmt::format("node {}: has no site, although other nodes have one", id),
-                         fmt::format("set backend_site{}", id));
-  }
   for (cluster::Replica& standby : layout_.replicas) {
     standby.site = sites.at(static_cast<std::size_t>(standby.node));
     standby.is_local = standby.site == sites.at(static_cast<std::size_t>(primary_));
@@ -200,7 +199,7 @@ void DoctorFailover::conclude() {
   if (!risks.hang.empty()) DoctorReport::warn(risks.hang);
   for (const std::string& loss : risks.losses) DoctorReport::warn(loss);
   if (!promotes() || layout_.replicas.empty()) return;
-  const std::string cause = cluster::data_loss_cause(layout_, expected_list(layout_.replicas));
+  const std::string cause = expected_data_loss(layout_);
   if (!cause.empty()) DoctorReport::warn("a failover can lose data: " + cause);
 }
 

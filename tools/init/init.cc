@@ -40,6 +40,11 @@ Status assign_sites(const InitOptions& options, InitPlan& plan) {
           fmt::format("Write HOST=SITE or HOST:PORT=SITE. The servers are {}.",
                       fmt::join(addresses, ", ")));
   }
+  for (std::size_t id = 0; id < addresses.size(); ++id) {
+    if (!options.node_sites.empty() && plan.nodes[id].site.empty())
+      return rejoin::failure(fmt::format("--node-sites gives no site to {}", addresses[id]),
+                             "Name the site of every server.");
+  }
   return {};
 }
 
