@@ -171,12 +171,14 @@ Step AdmissionPart::hold_chained_transaction() {
   const int node = core_.transaction.node();
   const bool is_withheld =
       client_.servers->replicates() && client_.services.cluster.withheld_primary() == node;
-  if (!is_withheld || !core_.exchange.at_sync_point() ||
-      core_.connections.is_busy(*core_.connections.at(node)))
+  if (!is_withheld || !core_.exchange.at_sync_point()) return Step::Next;
+  // The batch may already have taken its locks there.
+  if (core_.anchor() != nullptr || core_.connections.is_busy(*core_.connections.at(node)))
     return Step::Next;
   core_.transaction.detach();
   core_.attempt.choose_again();
-  return Step::run(setup_.connection.roll_back_abandoned());
+  SetupQueryPtr rollback = setup_.connection.roll_back_abandoned();
+  return WEIR_INVARIANT(rollback != nullptr) ? Step::run(std::move(rollback)) : Step::Next;
 }
 
 // The pauses grow, because a drain also waits for this query.
