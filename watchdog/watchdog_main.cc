@@ -155,6 +155,7 @@ private:
 
   void follow_members() {
     log::info("watchdog: the entry of another member has changed");
+    if (member_ == nullptr && pgweir_ != nullptr) report_through_primary();
     if (member_ == nullptr) return;
     member_->move_others(member_settings(*config_, context_.pgweir_id).machines);
     store_->move_endpoints(member_->endpoints());
@@ -207,13 +208,17 @@ private:
     auto settings = read_external_store(*config_);
     if (!settings) return fail(settings.error());
     WEIR_TRY(join(*settings));
+    report_through_primary();
+    return {};
+  }
+
+  void report_through_primary() {
     const auto members = std::ranges::count_if(
         config_->pgweirs, [](const config::PgweirConfig& one) { return !one.hostname.empty(); });
     gate_.use_primary(
         loop_, [this](int node) { return login(node, security::ServiceRole::Monitor); },
         all_have_lost_store(pgweir_->settings().keys.prefix, context_.pgweir_id,
                             static_cast<int>(members)));
-    return {};
   }
 
   Status join(const EtcdClientSettings& settings) {
