@@ -28,6 +28,14 @@ Mandate mandate_of(const ClusterContext& cluster) {
   return mode == shmem::FailoverMode::Armed ? Mandate::Promote : Mandate::Off;
 }
 
+std::string no_predecessor_text(const shmem::NodeView& view) {
+  for (int id = 0; view.primary < 0 && id < view.count; ++id) {
+    if (is_writable(view, id))
+      return fmt::format("node {} is still writable: stop its server first", id);
+  }
+  return "no primary is down: see SHOW POOL_NODES";
+}
+
 } // namespace
 
 void PrimaryChange::restore() {
@@ -82,12 +90,7 @@ std::string PrimaryChange::objection_to(const shmem::NodeRequest& request) const
   }
   const bool has_predecessor = request.action == NodeAction::PromoteAndSwitchover ||
                                lost_primary(cluster_.view(), state_.primary.number()) >= 0;
-  if (has_predecessor) return {};
-  for (int id = 0; cluster_.view().primary < 0 && id < cluster_.view().count; ++id) {
-    if (is_writable(cluster_.view(), id))
-      return fmt::format("node {} is still writable: stop its server first", id);
-  }
-  return "no primary is down: see SHOW POOL_NODES";
+  return has_predecessor ? "" : no_predecessor_text(cluster_.view());
 }
 
 void PrimaryChange::update() {

@@ -135,10 +135,7 @@ void SynchronousSession::act(PrimaryReport report) {
   const StandbyNames wanted = choice_.choose(report, layout.replicas, layout.mode);
   const bool was_changing = change_.step() != nullptr;
   const ListChange::Action action = change_.next(report, cluster_.synchronous.state(), wanted);
-  judge_progress(report.at);
-  for (const auto& [node, renaming] : renamings_) {
-    if (wanted.empty() && !renaming.error.empty()) problem_ = renaming.error;
-  }
+  judge_progress(report.at, wanted);
   if (action.store) cluster_.synchronous.offer(*action.store);
   if (was_changing && change_.step() == nullptr) {
     cluster_.check(primary_);
@@ -198,10 +195,13 @@ bool SynchronousSession::follow_with_slots(const StandbyNames& listed,
   return true;
 }
 
-void SynchronousSession::judge_progress(Monotonic now) {
+void SynchronousSession::judge_progress(Monotonic now, const StandbyNames& wanted) {
   const ListStep* step = change_.step();
   if (step == nullptr || step->kind == ListStep::Kind::Barrier) {
     problem_ = slots_.problem();
+    for (const auto& [node, renaming] : renamings_) {
+      if (wanted.empty() && !renaming.error.empty()) problem_ = renaming.error;
+    }
   } else if (now - change_.step_began() > kStepPatience) {
     problem_ =
         step->kind == ListStep::Kind::Store

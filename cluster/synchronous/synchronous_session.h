@@ -38,7 +38,7 @@ private:
   void release_waiters();
   // False if there is nothing to do now.
   bool follow_with_slots(const StandbyNames& listed, const PrimaryReport& report);
-  void judge_progress(Monotonic now);
+  void judge_progress(Monotonic now, const StandbyNames& wanted);
   void wake(const Replica& replica, const PrimaryReport& report);
   void rename(const Replica& replica);
   void end(const Error& error);
