@@ -31,8 +31,8 @@ protected:
     sql(node, "ALTER SYSTEM SET " + name + " = '" + value + "'");
     sql(node, "SELECT pg_reload_conf()");
   }
-  void stop_streaming(int node) const {
-    configure(node, "primary_slot_name", "missing");
+  void stop_streaming(int node, const std::string& missing_slot = "missing") const {
+    configure(node, "primary_slot_name", missing_slot);
     expect_soon("the receiver exits",
                 [&] { return sql(node, "SELECT count(*) FROM pg_stat_wal_receiver") == "0"; });
   }
