@@ -67,7 +67,11 @@ TEST_F(ServerTrustTest, a_host_entry_is_no_way_in) {
 
 // The server may have used peer authentication there.
 TEST_F(ServerTrustTest, a_server_socket_admits_only_the_same_system_user_or_a_stored_password) {
-  start({{"backend_hostname0", "'" + Cluster::shared().socket_folder() + "'"}}, "app:secret\n");
+  // Any node may check a login until the primary is known.
+  const std::string folder = "'" + Cluster::shared().socket_folder() + "'";
+  start(
+      {{"backend_hostname0", folder}, {"backend_hostname1", folder}, {"backend_hostname2", folder}},
+      "app:secret\n");
   EXPECT_TRUE(Connection(weir->socket_conninfo("postgres")).ok());
   EXPECT_EQ(reply_to("127.0.0.1", startup()), kRefused);
   EXPECT_FALSE(Connection(weir->conninfo("postgres") + " password=any").ok());
