@@ -179,16 +179,18 @@ TEST_P(StandbyTiesTest, the_time_does_not_change) {
 }
 
 TEST_P(StandbyTiesTest, a_time_that_only_the_standby_has_is_an_error_on_the_primary) {
-  Connection(weir_.conninfo()).must("CREATE UNLOGGED TABLE scratch AS SELECT 1 AS n");
+  Connection(weir_.conninfo()).must("CREATE UNLOGGED TABLE timeless AS SELECT 1 AS n");
   client_.must("BEGIN READ ONLY");
   ASSERT_GT(weir_.node_of(client_, "SELECT now()"), 0);
-  EXPECT_EQ(client_.value("TABLE scratch"), "1");
-  const Answer answer = client_.exec("SELECT now() FROM scratch");
+  EXPECT_EQ(client_.value("TABLE timeless"), "1");
+  const Answer answer = client_.exec("SELECT now() FROM timeless");
   EXPECT_EQ(answer.sqlstate, "0A000");
   EXPECT_EQ(client_.exec("COMMIT").tag, "ROLLBACK");
   client_.must("/*pgweir: primary*/ BEGIN READ ONLY");
   const std::string time = client_.value("SELECT now()");
-  EXPECT_EQ(client_.value("SELECT now() FROM scratch"), time);
+  EXPECT_EQ(client_.value("SELECT now() FROM timeless"), time);
+  client_.must("COMMIT");
+  direct_.must("DROP TABLE timeless");
 }
 
 TEST_P(StandbyTiesTest, a_read_beside_a_cursor_sees_newer_writes) {
