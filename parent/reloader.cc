@@ -11,6 +11,7 @@
 #include "common/config/diff.h"
 #include "common/config/environment.h"
 #include "common/config/pgbouncer.h"
+#include "common/config/removed.h"
 #include "common/config/tenants.h"
 #include "common/config/topology.h"
 #include "common/security/load.h"
@@ -110,12 +111,14 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
     return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("{}: {}", name, cause)));
   };
   const config::Parameter* parameter = config::find_parameter(name);
-  const bool tenant = name.starts_with(config::kTenantPrefix);
-  if (!tenant && parameter == nullptr) return refuse("unknown parameter");
-  if (!tenant && parameter->context == config::Context::Startup)
+  // The loader judges tenants and deleted parameters.
+  const bool is_ordinary =
+      !name.starts_with(config::kTenantPrefix) && !config::check_removed(name, value);
+  if (is_ordinary && parameter == nullptr) return refuse("unknown parameter");
+  if (is_ordinary && parameter->context == config::Context::Startup)
     return refuse("a change needs a restart");
   // A console administrator must not be able to run shell commands.
-  if (!tenant && !config::is_settable(*parameter))
+  if (is_ordinary && !config::is_settable(*parameter))
     return refuse("it can be set only in the configuration file");
   if (is_loading()) return refuse("a reload is running");
   Result<security::Inputs> accepted = context_.reloads->accepted_inputs();

@@ -10,18 +10,24 @@
 namespace weir::config {
 namespace {
 
+constexpr std::string_view kAnyOther = "*";
+
+// The first row that matches applies.
 struct RemovedValue {
   std::string_view name;
-  std::string_view value;
+  std::string_view value;       // "on" and "off" stand for every spelling of a Boolean
   std::string_view replacement; // empty: pgweir always behaves like this now
 };
 
 constexpr RemovedValue kRemovedValues[] = {
     {"server_loss_action", "disconnect", ""},
-    {"server_loss_action", "error",
+    {"server_loss_action", kAnyOther,
      "a client that loses work with its server is now always disconnected, so delete this setting"},
+    {"so_reuseport_strict_reads", "on", ""},
+    {"so_reuseport_strict_reads", "off", ""},
     {"switchover_checks", "refuse", ""},
-    {"switchover_checks", "warn", "use SWITCHOVER TO n FORCE, or list the losses in accept_loss"},
+    {"switchover_checks", kAnyOther,
+     "use SWITCHOVER TO n FORCE, or list the losses in accept_loss"},
     {"transaction_routing", "move",
      "use split, the default, and BEGIN READ ONLY for a transaction that needs no primary"}};
 
@@ -33,10 +39,13 @@ bool has_removed_values(std::string_view name) {
 }
 
 std::optional<Status> check_removed(std::string_view name, std::string_view value) {
+  std::string_view word = value;
+  if (const auto truth = parse_bool(value)) word = *truth ? "on" : "off";
   for (const RemovedValue& row : kRemovedValues) {
-    if (!is_same_word(name, row.name) || !is_same_word(value, row.value)) continue;
+    const bool has_value = row.value == kAnyOther || is_same_word(word, row.value);
+    if (!is_same_word(name, row.name) || !has_value) continue;
     if (row.replacement.empty()) return Status();
-    return invalid_setting(fmt::format("the value {} was removed; {}", row.value, row.replacement));
+    return invalid_setting(fmt::format("the value {} was removed; {}", value, row.replacement));
   }
   return std::nullopt;
 }

@@ -7,6 +7,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/indexed.h"
 #include "common/config/parameter.h"
+#include "common/config/removed.h"
 #include "common/config/sensitive.h"
 #include "common/wire/encode.h"
 #include "common/wire/frontend.h"
@@ -309,6 +310,11 @@ Result<LocalAnswer> LocalExecutor::run_pgpool(std::string_view words) {
   if (command->kind == Kind::ResetAll) {
     overrides_.reset_all();
     return LocalAnswer{{}, "RESET", {}};
+  }
+  if (const auto removed = config::check_removed(command->name, command->value);
+      removed && command->kind == Kind::Set) {
+    WEIR_TRY(*removed);
+    return LocalAnswer{{}, "SET", {}};
   }
   const auto parameter = settable(command->name);
   if (!parameter) return fail(parameter.error());
