@@ -29,12 +29,12 @@ inline ReloadPlan plan_reload(const config::Config& before, const config::Config
   const bool tracks_other_writes =
       config::caches_results(before) != config::caches_results(after) ||
       config::differs_in("Load balancing", before, after);
-  return {
-      .checks_logins = from_files,
-      .forgets_logins = entries_have_moved,
-      .discards_results = (from_files && after.memqcache_clear_on_reload) || tracks_other_writes ||
-                          config::differs_in("Query cache", before, after),
-      .discards_catalog = before.session_safe_function_list != after.session_safe_function_list};
+  return {.checks_logins = from_files,
+          .forgets_logins = entries_have_moved,
+          .discards_results =
+              from_files || tracks_other_writes || config::differs_in("Query cache", before, after),
+          .discards_catalog =
+              before.session_safe_function_list != after.session_safe_function_list};
 }
 
 } // namespace weir::child

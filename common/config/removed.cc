@@ -20,6 +20,9 @@ struct RemovedValue {
 };
 
 constexpr RemovedValue kRemovedValues[] = {
+    {"memqcache_clear_on_reload", "on", ""},
+    {"memqcache_clear_on_reload", kAnyOther,
+     "a reload always empties the query cache; use SET on the console to keep it"},
     {"server_loss_action", "disconnect", ""},
     {"server_loss_action", kAnyOther,
      "a client that loses work with its server is now always disconnected, so delete this setting"},

@@ -111,6 +111,7 @@ TEST(RemovedValues, one_is_an_error_that_names_its_replacement) {
   const std::pair<const char*, const char*> cases[] = {
       {"server_loss_action = error", "always disconnected"},
       {"[users]\nann = server_loss_action=error", "always disconnected"},
+      {"memqcache_clear_on_reload = no", "SET on the console"},
       {"switchover_checks = anything", "FORCE"},
       {"transaction_routing = MOVE", "use split"},
       {"[databases]\nshop = transaction_routing=move", "use split"}};
@@ -127,7 +128,8 @@ TEST(RemovedValues, one_is_an_error_that_names_its_replacement) {
 TEST(RemovedValues, a_line_that_asks_for_what_remains_loads) {
   for (const std::string& start : {kServers, kPgpool, kIni}) {
     const LoadOutcome outcome = outcome_of(
-        start + "so_reuseport_strict_reads = yes\n"
+        start + "memqcache_clear_on_reload = on\n"
+                "so_reuseport_strict_reads = yes\n"
                 "server_loss_action = 'disconnect'\n[users]\nann = server_loss_action=disconnect",
         {{"PGWEIR_SERVER_LOSS_ACTION", "disconnect"}});
     EXPECT_TRUE(outcome.errors.empty() && outcome.warnings.empty()) << start;
