@@ -32,11 +32,10 @@ struct PreparedStatement {
   std::string name; // empty: the unnamed one
   // the whole Parse message, to prepare it on another node; empty: too large to be kept
   std::string parse_message;
-  // what servers know it as while connections are lent by the transaction
+  // what servers know it as while connections are lent by the transaction; null if it has no name
   SharedStatementPtr shared;
   // by which a server read it (parse_settings()), if it has a name; none: they are not known
   std::optional<std::string> settings;
-  bool never_kept = false;  // an unnamed one that was looked at for plan_unnamed
   bool by_sql = false;      // by PREPARE: there is a text instead, and facts of kind Prepare
   std::string prepare_text; // the whole PREPARE statement; empty: must not be run anywhere else
   PreparedUnder under;

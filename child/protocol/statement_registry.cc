@@ -71,13 +71,6 @@ SharedStatementPtr StatementRegistry::alone(Bytes parse, std::string_view settin
   return made;
 }
 
-bool StatementRegistry::seen_before(Bytes parse) {
-  constexpr std::size_t kPlaces = 8192;
-  if (seen_.empty()) seen_.resize(kPlaces);
-  const std::size_t hash = std::hash<std::string_view>()(definition_of(parse)) | 1U;
-  return std::exchange(seen_[(hash >> 1U) % kPlaces], hash) == hash;
-}
-
 SharedStatementPtr StatementRegistry::intern(Bytes parse, std::string_view settings) {
   const std::string_view definition = definition_of(parse);
   const std::hash<std::string_view> hash;

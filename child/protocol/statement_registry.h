@@ -38,9 +38,6 @@ public:
   SharedStatementPtr intern(Bytes parse, std::string_view settings = {});
   // One for this Parse alone, whatever others have sent.
   SharedStatementPtr alone(Bytes parse, std::string_view settings = {});
-  // Was PARSE seen before, by anybody? Remembers some thousands; a wrong yes or no costs a little
-  // time, and nothing else.
-  bool seen_before(Bytes parse);
   std::size_t size() const { return statements_.size(); }
 
 private:
@@ -48,11 +45,10 @@ private:
 
   // By hash, so that an expired entry does not keep a copy of the statement.
   std::unordered_map<std::size_t, std::weak_ptr<const SharedStatement>> statements_;
-  // The last ones that were made, whether anybody has them or not: unnamed statements are nobody's
-  // between two uses, and a client that comes back sends the texts of its last visit.
+  // The last ones that were made, whether anybody has them or not: a client that comes back
+  // sends the texts of its last visit.
   std::vector<SharedStatementPtr> kept_;
   std::size_t next_kept_ = 0;
-  std::vector<std::size_t> seen_; // hashes, each in its place
   std::uint32_t tag_;
   std::uint64_t numbers_ = 0;
   std::size_t swept_at_ = 256;

@@ -23,6 +23,8 @@ constexpr RemovedValue kRemovedValues[] = {
     {"memqcache_clear_on_reload", "on", ""},
     {"memqcache_clear_on_reload", kAnyOther,
      "a reload always empties the query cache; use SET on the console to keep it"},
+    {"plan_unnamed", "off", ""},
+    {"plan_unnamed", kAnyOther, "let the driver prepare named statements, which pgweir shares"},
     {"server_loss_action", "disconnect", ""},
     {"server_loss_action", kAnyOther,
      "a client that loses work with its server is now always disconnected, so delete this setting"},

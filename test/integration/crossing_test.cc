@@ -409,9 +409,8 @@ TEST_P(SoakTest, everybody_gets_what_is_its_own) {
   const int size = GetParam();
   const char* seconds = std::getenv("WEIR_SOAK_SECONDS");
   const auto time = std::chrono::seconds(seconds != nullptr ? std::atoi(seconds) : 5);
-  Pgweir weir(cluster, lending({{"num_init_children", "2"},
-                                {"default_pool_size", std::to_string(size)},
-                                {"plan_unnamed", size == 1 ? "on" : "off"}}));
+  Pgweir weir(cluster,
+              lending({{"num_init_children", "2"}, {"default_pool_size", std::to_string(size)}}));
   Connection admin(cluster.conninfo(0, "postgres"));
   admin.must("DROP DATABASE IF EXISTS " + kDatabase + " WITH (FORCE)");
   admin.must("CREATE DATABASE " + kDatabase + " OWNER app");

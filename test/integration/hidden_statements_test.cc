@@ -156,22 +156,19 @@ TEST_F(HiddenStatementsTest, in_no_way) {
       {"in a long text", query("SELECT query_to_xml('" + kTells + "', true, true, ''), '" +
                                std::string(100000, 'x') + "'")},
   };
-  for (const char* keep : {"off", "on"}) {
-    const Pgweir weir(cluster_, settings({{"plan_unnamed", keep}}));
-    Connection direct(cluster_.conninfo(0));
-    RawClient owner = login(weir);
-    ASSERT_EQ(outline(owner.ask(parse("s", kSecret) + sync())), "1 Z:I");
-    for (const Way& way : ways) {
-      for (int again = 0; again < 2; ++again) { // what was not known of the names then is known now
-        SCOPED_TRACE(std::string(way.name) + (again == 0 ? "" : ", again") + ", plan_unnamed " +
-                     keep);
-        ASSERT_EQ(outline(owner.ask(run("s"))), "2 D:the secret of another C:SELECT 1 Z:I");
-        RawClient spy = login(weir);
-        EXPECT_EQ(told(spy, way.messages, way.exchanges).find("secret of"), std::string::npos);
-        EXPECT_EQ(direct.value("SELECT count(*) FROM spying.seen WHERE what LIKE '%secret of%'"),
-                  "0");
-        direct.must("TRUNCATE spying.seen");
-      }
+  const Pgweir weir(cluster_, settings());
+  Connection direct(cluster_.conninfo(0));
+  RawClient owner = login(weir);
+  ASSERT_EQ(outline(owner.ask(parse("s", kSecret) + sync())), "1 Z:I");
+  for (const Way& way : ways) {
+    for (int again = 0; again < 2; ++again) { // what was not known of the names then is known now
+      SCOPED_TRACE(std::string(way.name) + (again == 0 ? "" : ", again"));
+      ASSERT_EQ(outline(owner.ask(run("s"))), "2 D:the secret of another C:SELECT 1 Z:I");
+      RawClient spy = login(weir);
+      EXPECT_EQ(told(spy, way.messages, way.exchanges).find("secret of"), std::string::npos);
+      EXPECT_EQ(direct.value("SELECT count(*) FROM spying.seen WHERE what LIKE '%secret of%'"),
+                "0");
+      direct.must("TRUNCATE spying.seen");
     }
   }
 }

@@ -436,11 +436,9 @@ TEST_F(InterleavingTest, transaction_pooling) {
   run_through_pgweir({{"pool_mode", "transaction"}});
 }
 
-TEST_F(InterleavingTest, transaction_pooling_with_plan_unnamed) {
-  run_through_pgweir({{"pool_mode", "transaction"},
-                      {"plan_unnamed", "on"},
-                      {"num_init_children", "1"},
-                      {"default_pool_size", "2"}});
+TEST_F(InterleavingTest, transaction_pooling_with_a_small_pool) {
+  run_through_pgweir(
+      {{"pool_mode", "transaction"}, {"num_init_children", "1"}, {"default_pool_size", "2"}});
 }
 
 TEST_F(InterleavingTest, pipelined_reads) {

@@ -287,46 +287,10 @@ TEST_F(StatementsTest, equal_texts_of_other_meaning) {
 }
 
 // -------------------------------------------------------------------------------------------------------
-// plan_unnamed
-
-TEST_F(StatementsTest, unnamed_ones_are_kept_from_the_second_time_on) {
-  Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}}));
-  RawClient one = login(weir);
-  RawClient two = login(weir);
-  const std::string sql = "SELECT id FROM written WHERE id = $1";
-  const std::string batch =
-      parse("", sql) + msg::bind("", "", {"0"}) + describe('P', "") + execute("") + sync();
-  const std::string expected = "1 2 T C:SELECT 0 Z:I";
-  EXPECT_EQ(outline(one.ask(batch)), expected);
-  EXPECT_EQ(outline(two.ask(batch)), expected);
-  const long parses = server_parses(weir);
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(outline(one.ask(batch)), expected);
-  for (int i = 0; i < 3; ++i) EXPECT_EQ(outline(two.ask(batch)), expected);
-  EXPECT_EQ(server_parses(weir), parses) << "the server has it";
-  EXPECT_EQ(outline(one.ask(parse("", sql) + describe('S', "") + sync())), "1 t T Z:I");
-  EXPECT_EQ(outline(one.ask(msg::bind("", "", {"0"}) + execute("") + sync())), "2 C:SELECT 0 Z:I")
-      << "in a batch of its own";
-  EXPECT_EQ(value(one, query("SELECT 1")), "1");
-  EXPECT_EQ(outline(one.ask(msg::bind("", "", {"0"}) + execute("") + sync())), "E:26000 Z:I")
-      << "a Query has ended it";
-  EXPECT_EQ(outline(two.ask(parse("", sql) + close('S', "") + msg::bind("", "", {"0"}) + sync())),
-            "1 3 E:26000 Z:I");
-  // Two in one batch, and one between them that is new.
-  EXPECT_EQ(shape(one.ask(parse("", sql) + msg::bind("", "", {"0"}) + execute("") +
-                          parse("", "SELECT 'once'") + msg::bind("", "") + execute("") +
-                          parse("", sql) + msg::bind("", "", {"0"}) + execute("") + sync())),
-            "1 2 C:SELECT 0 1 2 D C:SELECT 1 1 2 C:SELECT 0 Z:I");
-  // A server that has lost it.
-  take_away(one);
-  EXPECT_EQ(outline(one.ask(batch)), expected);
-  const auto wrong = one.ask(parse("", sql) + msg::bind("", "") + execute("") + sync());
-  EXPECT_EQ(outline(wrong), "1 E:08P01 Z:I");
-  EXPECT_EQ(error_text(wrong),
-            "bind message supplies 0 parameters, but prepared statement \"\" requires 1");
-}
+// unnamed statements
 
 TEST_F(StatementsTest, unnamed_ones_mean_what_they_mean) {
-  Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}}));
+  Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
   const auto ask = [&](const std::string& sql) {
     return value(client, parse("", sql) + msg::bind("", "") + execute("") + sync());
@@ -370,7 +334,7 @@ TEST_F(StatementsTest, unnamed_ones_mean_what_they_mean) {
 }
 
 TEST_F(StatementsTest, kept_ones_are_as_many_as_is_allowed) {
-  Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}, {"max_prepared_statements", "3"}}));
+  Pgweir weir(cluster_, settings({{"max_prepared_statements", "3"}}));
   RawClient client = login(weir);
   for (int i = 0; i < 4; ++i)
     ASSERT_EQ(
@@ -396,41 +360,35 @@ TEST_F(StatementsTest, kept_ones_are_as_many_as_is_allowed) {
 TEST_F(StatementsTest, how_long_an_unnamed_one_lives) {
   const std::string sql = "SELECT id FROM written WHERE id = $1";
   const std::string use = msg::bind("", "", {"0"}) + execute("") + sync();
-  for (const char* keep : {"off", "on"}) {
-    SCOPED_TRACE(keep);
-    Pgweir weir(cluster_, settings({{"plan_unnamed", keep}}));
-    RawClient client = login(weir);
-    for (int i = 0; i < 3; ++i) {
-      client.send(parse("", sql) + sync() + query("SELECT 1") + use);
-      EXPECT_EQ(outline(client.read_to_ready()), "1 Z:I");
-      EXPECT_EQ(outline(client.read_to_ready()), "T D:1 C:SELECT 1 Z:I");
-      EXPECT_EQ(outline(client.read_to_ready()), "E:26000 Z:I") << "the Query has ended it";
-    }
-    for (const char* ends : {"DISCARD ALL", "DEALLOCATE ALL"}) {
-      ASSERT_EQ(outline(client.ask(parse("d", ends) + parse("", sql) + sync())), "1 1 Z:I");
-      EXPECT_EQ(shape(client.ask(run("d"))), std::string("2 C:") + ends + " Z:I");
-      EXPECT_EQ(outline(client.ask(run("d"))), "E:26000 Z:I");
-      EXPECT_EQ(outline(client.ask(use)), "2 C:SELECT 0 Z:I") << "it has no name";
-      client.ask(query("SELECT 1"));
-    }
+  Pgweir weir(cluster_, settings());
+  RawClient client = login(weir);
+  for (int i = 0; i < 3; ++i) {
+    client.send(parse("", sql) + sync() + query("SELECT 1") + use);
+    EXPECT_EQ(outline(client.read_to_ready()), "1 Z:I");
+    EXPECT_EQ(outline(client.read_to_ready()), "T D:1 C:SELECT 1 Z:I");
+    EXPECT_EQ(outline(client.read_to_ready()), "E:26000 Z:I") << "the Query has ended it";
+  }
+  for (const char* ends : {"DISCARD ALL", "DEALLOCATE ALL"}) {
+    ASSERT_EQ(outline(client.ask(parse("d", ends) + parse("", sql) + sync())), "1 1 Z:I");
+    EXPECT_EQ(shape(client.ask(run("d"))), std::string("2 C:") + ends + " Z:I");
+    EXPECT_EQ(outline(client.ask(run("d"))), "E:26000 Z:I");
+    EXPECT_EQ(outline(client.ask(use)), "2 C:SELECT 0 Z:I") << "it has no name";
+    client.ask(query("SELECT 1"));
   }
 }
 
 // A Bind that is too long to be looked at, of what the server has and of what it has not.
 TEST_F(StatementsTest, long_parameters) {
-  for (const char* keep : {"off", "on"}) {
-    Pgweir weir(cluster_, settings({{"plan_unnamed", keep}}));
-    RawClient client = login(weir);
-    const std::string text(100000, 'x');
-    for (const std::string& name : {std::string(), std::string("s")}) {
-      for (int i = 0; i < 4; ++i) {
-        const std::string first =
-            i == 0 || name.empty() ? parse(name, "SELECT length($1)::text") : std::string();
-        EXPECT_EQ(value(client, first + msg::bind("", name, {text}) + execute("") + sync()),
-                  "100000")
-            << keep << name << i;
-        EXPECT_EQ(value(client, query("SELECT 1")), "1");
-      }
+  Pgweir weir(cluster_, settings());
+  RawClient client = login(weir);
+  const std::string text(100000, 'x');
+  for (const std::string& name : {std::string(), std::string("s")}) {
+    for (int i = 0; i < 4; ++i) {
+      const std::string first =
+          i == 0 || name.empty() ? parse(name, "SELECT length($1)::text") : std::string();
+      EXPECT_EQ(value(client, first + msg::bind("", name, {text}) + execute("") + sync()), "100000")
+          << name << i;
+      EXPECT_EQ(value(client, query("SELECT 1")), "1");
     }
   }
 }
@@ -441,7 +399,7 @@ TEST_F(StatementsTest, long_parameters) {
 // Names that nobody has seen yet are looked up at once, though no read could leave the primary.
 // A Parse that a server would refuse is refused, though the server has the text already.
 TEST_F(StatementsTest, what_a_parse_would_be_told) {
-  Pgweir weir(cluster_, settings({{"plan_unnamed", "on"}}));
+  Pgweir weir(cluster_, settings());
   RawClient client = login(weir);
   client.ask(query("DROP TABLE IF EXISTS is_gone; CREATE TABLE is_gone (x int)"));
   const std::string text = "SELECT count(*) FROM is_gone";

@@ -51,7 +51,7 @@ VALUES = {
         auto_failback detach_false_primary fair_pool_sharing
         http_statement_text isolate_custom_settings
         load_balance_repeatable_read log_stats memory_cache_enabled
-        plan_unnamed prefer_lower_delay_standby read_pipelining
+        prefer_lower_delay_standby read_pipelining
         readiness_requires_login reload_security_files resolve_commit
         server_round_robin shared_listen tcp_defer_accept track_statements
         """.split(), "on"),

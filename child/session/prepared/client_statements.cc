@@ -38,18 +38,6 @@ bool may_share(const PreparedStatement& statement) {
   return statement.settings && !names_a_moment(statement.text());
 }
 
-// For plan_unnamed.
-bool is_worth_keeping(const PreparedStatement& prepared) {
-  using enum StatementKind;
-  const Statement* only = only_statement(prepared.facts);
-  // Until pgweir notices outside DDL, the kept copy would store values with the old types.
-  if (only != nullptr && prepared.infers_types && (only->kind != Select || only->modifying_cte))
-    return false;
-  return only != nullptr && prepared.facts->facts.runs.empty() &&
-         is_one_of(only->kind, Select, Insert, Update, Delete, Merge) && !only->mentions_temp &&
-         !changes_session(*only) && !names_a_moment(prepared.text());
-}
-
 // A portal keeps its statement alive. The facts of an oversize one may still change.
 std::size_t portal_memory(std::string_view name, const PreparedStatement& statement) {
   if (name.empty()) return 0;
@@ -174,11 +162,8 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
     return statement;
   }
   const Bytes message = batch.message(item);
-  const bool plans = client_.config().plan_unnamed && client_.shares_statements();
   if (last_unnamed_ != nullptr && last_unnamed_version_ == core_.parsing.version() &&
-      last_unnamed_->parse_message == as_text(message) &&
-      (last_unnamed_->shared != nullptr ? knows_settings(settings_changed)
-                                        : last_unnamed_->never_kept || !plans)) {
+      last_unnamed_->parse_message == as_text(message)) {
     last_unnamed_->shape = 0; // the client has not described this Parse
     return last_unnamed_;
   }
@@ -191,22 +176,14 @@ PreparedPtr ClientStatements::from_parse(const Batch& batch, const BatchItem& it
     return statement;
   }
   classify(*statement);
-  if (plans && client_.registry().seen_before(message)) {
-    const auto settings = parse_settings(settings_changed);
-    statement->never_kept = !settings || !is_worth_keeping(*statement);
-    if (!statement->never_kept) statement->shared = client_.registry().intern(message, *settings);
-  }
   last_unnamed_version_ = core_.parsing.version();
   return last_unnamed_ = std::move(statement);
 }
 
-bool ClientStatements::knows_settings(bool changed_in_batch) const {
-  return !changed_in_batch && !effects_.pins().has(Pin::Temporary, Pin::Code) &&
-         !core_.exchange.may_change_settings();
-}
-
 std::optional<std::string> ClientStatements::parse_settings(bool changed_in_batch) const {
-  return knows_settings(changed_in_batch) ? settings_for_parse(core_.state) : std::nullopt;
+  const bool are_known = !changed_in_batch && !effects_.pins().has(Pin::Temporary, Pin::Code) &&
+                         !core_.exchange.may_change_settings();
+  return are_known ? settings_for_parse(core_.state) : std::nullopt;
 }
 
 SharedStatementPtr ClientStatements::share(const PreparedStatement& statement) const {
@@ -269,8 +246,8 @@ const FactsPtr* ClientStatements::resolve_single(Batch& batch) const {
   const FactsPtr* facts = resolve_whole(batch);
   if (facts == nullptr || !batch.extended()) return facts;
   const BatchItem& first = batch.items.front();
-  const bool is_shared = first.statement->shared != nullptr;
-  return (first.parses() ? !is_shared : is_shared && client_.shares_statements()) ? facts : nullptr;
+  const bool is_shared = first.statement->shared != nullptr && client_.shares_statements();
+  return first.parses() || is_shared ? facts : nullptr;
 }
 
 bool ClientStatements::is_current(const PreparedStatement& statement) const {
@@ -362,12 +339,8 @@ PreparedPtr ClientStatements::state_parameter_types(const PreparedPtr& statement
   typed->parse_message = with_parameter_types(as_bytes(statement->parse_message), body);
   typed->infers_types = false;
   if (typed->name.empty()) last_typed_ = typed;
-  if (const SharedStatementPtr& old = statement->shared; old != nullptr) {
-    // A statement that no other client can have keeps its copies: they have these types.
-    if (typed->name.empty() || may_share(*typed))
-      typed->shared = client_.registry().intern(as_bytes(typed->parse_message),
-                                                typed->settings.value_or(old->settings));
-  }
+  // A statement that no other client can have keeps its copies: they have these types.
+  if (statement->shared != nullptr && may_share(*typed)) typed->shared = share(*typed);
   core_.names.define(typed);
   return typed;
 }

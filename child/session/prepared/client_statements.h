@@ -84,7 +84,6 @@ private:
   PreparedUnder conditions() const {
     return {core_.state.version(), client_.catalog_epoch(), core_.state.has_local()};
   }
-  bool knows_settings(bool changed_in_batch) const;
   SharedStatementPtr share(const PreparedStatement& statement) const;
 
   SessionCore& core_;

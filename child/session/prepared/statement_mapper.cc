@@ -113,8 +113,6 @@ Naming StatementMapper::naming(const Backend& backend, const BatchItem& item,
   if (core_.names.is_by_sql(name)) return AsSent;
   if (item.statement == nullptr && name.starts_with(kServerNamePrefix)) return Foreign;
   if (item.shared_number() == 0 || route.shows_prepared) return AsSent;
-  if (name.empty())
-    return item.what == Sent::Close ? AsSent : shared_naming(backend, item, planned);
   // The server must see a duplicate name to reject it.
   if (backend.prepared.contains(name) || item.parsed_twice) return AsSent;
   if (item.what == Sent::Close) return Nothing;
@@ -133,7 +131,7 @@ Naming StatementMapper::shared_naming(const Backend& backend, const BatchItem& i
   if (!item.parses()) return Naming::Shared;
   if (repeated) return Naming::AlreadyThere;
   // The copy may be older than DDL that pgweir has not seen.
-  if (item.parses_named() && item.statement->infers_types) return Naming::Shared;
+  if (item.statement->infers_types) return Naming::Shared;
   const auto there = backend.shared.find(number);
   const bool valid = there == backend.shared.end()
                          ? core_.names.is_shared_pending(number)

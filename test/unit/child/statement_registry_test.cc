@@ -71,14 +71,6 @@ TEST(StatementRegistry, what_is_read_by_other_settings_is_another_statement) {
   EXPECT_NE(registry.alone(as_bytes(message))->number, registry.alone(as_bytes(message))->number);
 }
 
-TEST(StatementRegistry, seen_before) {
-  StatementRegistry registry;
-  EXPECT_FALSE(registry.seen_before(as_bytes(parse_message("", "SELECT 1"))));
-  EXPECT_TRUE(registry.seen_before(as_bytes(parse_message("", "SELECT 1"))));
-  EXPECT_TRUE(registry.seen_before(as_bytes(parse_message("named", "SELECT 1"))));
-  EXPECT_FALSE(registry.seen_before(as_bytes(parse_message("", "SELECT 2"))));
-}
-
 TEST(StatementRegistry, words_of_the_moment) {
   struct {
     const char* text;
