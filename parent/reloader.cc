@@ -126,7 +126,7 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
   inputs_ = *std::move(accepted);
   inputs_.allow_fetching();
   // A key and its certificate take two commands, and neither is valid alone.
-  const bool may_wait = context_.config->dialect == config::Dialect::PgBouncer && !tenant &&
+  const bool may_wait = context_.config->dialect == config::Dialect::PgBouncer && is_ordinary &&
                         name.find("_tls") != std::string_view::npos;
   config::SettingPairs changes = may_wait ? pending_tls_ : config::SettingPairs();
   assign_setting(changes, name, value);

@@ -30,7 +30,6 @@ Modes modes_of(const Config& config) {
                                      .value_or(TransactionRouting::Split),
           .backend_messages =
               enum_of<MessageLog>(config.log_backend_messages, {"none", "terse", "verbose"}),
-          .predict_writes = enum_of<WritePrediction>(config.predict_writes, {"auto", "on", "off"}),
           .client_gets_notices = std::ranges::count(above_notice, config.client_min_messages) == 0,
           .synchronous_commits = config.synchronous_mode != "off",
           .discovers_nodes = config.backend_discovery != "off",

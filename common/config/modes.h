@@ -10,7 +10,6 @@ namespace weir::config {
 enum class AuthType : std::uint8_t { Unset, Any, Trust, Plain, Md5, Scram, Cert, Hba, Ldap, Pam };
 enum class Clustering : std::uint8_t { Streaming, Logical, Raw };
 enum class MessageLog : std::uint8_t { None, Terse, Verbose };
-enum class WritePrediction : std::uint8_t { Auto, On, Off };
 
 // Where pgweir imitates PgBouncer. The differences that depend on a pool are in Route.
 struct Compatibility {
@@ -33,7 +32,6 @@ struct Modes {
   CausalMode causal_reads = CausalMode::Strict;
   TransactionRouting transaction_routing = TransactionRouting::Split;
   MessageLog backend_messages = MessageLog::None;
-  WritePrediction predict_writes = WritePrediction::Auto;
   bool client_gets_notices = true;
   bool synchronous_commits = false; // synchronous_mode is on or strict
   bool discovers_nodes = false;

@@ -25,6 +25,10 @@ constexpr RemovedValue kRemovedValues[] = {
      "a reload always empties the query cache; use SET on the console to keep it"},
     {"plan_unnamed", "off", ""},
     {"plan_unnamed", kAnyOther, "let the driver prepare named statements, which pgweir shares"},
+    {"predict_writes", "auto", ""},
+    {"predict_writes", kAnyOther,
+     "pgweir decides by the transaction's reads; use BEGIN READ ONLY or the hint primary to "
+     "choose the node"},
     {"server_loss_action", "disconnect", ""},
     {"server_loss_action", kAnyOther,
      "a client that loses work with its server is now always disconnected, so delete this setting"},

@@ -60,7 +60,7 @@ protected:
 };
 
 TEST_F(BlockedReplayTest, a_migration_waits_on_the_primary_for_an_idle_split_transaction) {
-  start({{"predict_writes", "off"}});
+  start();
   Connection client = warm_client();
   for (const char* sql : {"SET work_mem = '5MB'", "BEGIN", "SET LOCAL lock_timeout = '7min'",
                           "SET statement_timeout = '8min'", "SAVEPOINT s"})

@@ -203,8 +203,9 @@ TEST_P(SchedulingTest, a_transaction_that_reads_much_before_it_writes_starts_on_
   for (int i = 0; i < 25; ++i) share_on_primary();
   expect_soon("a standby", [&] { return share_on_primary() == 0; });
   EXPECT_FALSE(weir_->logged("LikelyWrite"));
-  client.must("PGPOOL SET predict_writes = true");
-  EXPECT_EQ(share_on_primary(), 1);
+  client.must("PGPOOL SET predict_writes = auto");
+  EXPECT_NE(client.exec("PGPOOL SET predict_writes = on").message.find("was removed"),
+            std::string::npos);
 }
 
 } // namespace

@@ -27,7 +27,6 @@ protected:
     cluster_.wait_replayed();
     start({{"pool_mode", "transaction"},
            {"causal_reads_timeout", "1s"},
-           {"predict_writes", "off"},
            {"auto_promote", "on"},
            {"synchronous_mode", "off"}});
     for (unsigned seed = 1; seed <= 4; ++seed)
@@ -51,6 +50,8 @@ protected:
     const Answer read = client.exec("SELECT n FROM tally WHERE key = " + key + " /* history */");
     const std::string read_at = std::to_string(std::chrono::system_clock::now().time_since_epoch() /
                                                std::chrono::microseconds(1));
+    // Transactions that always write would soon start on the primary.
+    if (random() % 4 == 0) return void(client.exec("COMMIT"));
     std::vector<Answer> answers{read};
     if (read.ok()) {
       const std::string seen = read.value();

@@ -23,7 +23,6 @@ protected:
     settings.insert({{"pool_mode", "transaction"},
                      {"causal_reads", "global"},
                      {"causal_reads_timeout", "10s"},
-                     {"predict_writes", "off"},
                      {"num_init_children", "1"}});
     start(settings);
     Connection client = connect();

@@ -276,7 +276,7 @@ TEST(TenantsWithoutPrivilegeTest, settings_that_cannot_be_read_are_not_lost) {
 
 TEST_F(TenantsTest, a_listed_function_selects_the_tenant_of_a_write) {
   for (const char* list : {"session_safe_function_list", "read_only_function_list"}) {
-    start_pool({{list, "'enter'"}, {"predict_writes", "off"}, {"causal_reads", "off"}});
+    start_pool({{list, "'enter'"}, {"causal_reads", "off"}});
     Connection client = connect();
     client.must("SELECT enter(2)");
     ASSERT_TRUE(weir_->reaches_standby(client, "TABLE doc"));

@@ -25,7 +25,6 @@ protected:
     cluster_.wait_replayed();
     start({{"pool_mode", "transaction"},
            {"causal_reads", "off"},
-           {"predict_writes", "off"},
            {"load_balance_repeatable_read", "on"}});
   }
 

@@ -144,7 +144,7 @@ def import_with_savepoints(session):
     session.call("begin", "")
     look_up(session)
     accepted = []
-    # Some imports are empty. Otherwise predict_writes would rightly start
+    # Some imports are empty. Otherwise pgweir would rightly start
     # them all on the primary, unless other clients share their child.
     for position in range(4 if session.turn % 3 else 0):
         if position == 3:

@@ -107,7 +107,7 @@ REASONS = {
         failover_on_backend_error
         fair_pool_reserve ignore_leading_white_space log_pooler_errors
         memqcache_auto_cache_invalidation
-        pin_computed_settings predict_writes reset_query_list
+        pin_computed_settings reset_query_list
         server_check_query accept_loss site tcp_keepalive use_io_uring""",
     "It replaces the routing that the judge expects. Try it with --set.": """
         app_name_redirect_preference_list cache_safe_memqcache_table_list

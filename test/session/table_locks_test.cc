@@ -65,7 +65,7 @@ protected:
         [&] { return direct().value("SELECT count(*) FROM pg_locks WHERE NOT granted") == "1"; }));
   }
 
-  Stage stage_{Settings{{"predict_writes", "off"}}};
+  Stage stage_;
   std::optional<Client> client_;
 };
 

@@ -1,4 +1,4 @@
-// predict_writes. Its default compares the time of a transaction's reads with the cost of a move,
+// The prediction of writes. It compares the time of a transaction's reads with the cost of a move,
 // which is less than a millisecond.
 #include <gtest/gtest.h>
 
@@ -67,9 +67,6 @@ TEST_F(WritePrediction, an_opening_that_leads_to_writes_starts_on_the_primary) {
   learn();
   EXPECT_EQ(run_transaction("BEGIN", true), 0);
   EXPECT_GT(run_transaction("BEGIN READ ONLY", false), 0);
-  client_.query("PGPOOL SET predict_writes = off");
-  EXPECT_GT(run_transaction("BEGIN", false), 0);
-  client_.query("PGPOOL RESET predict_writes");
   EXPECT_EQ(run_transaction("BEGIN", false), 0);
   EXPECT_GT(run_transaction("BEGIN", false), 0);
 }

@@ -49,6 +49,10 @@ std::uint64_t opening_of(std::uint64_t hash, const Batch& batch) {
   return hash;
 }
 
+bool is_predictable(const lb::Target& target) {
+  return target.reason == lb::Reason::BeginBalanced && !target.read_only;
+}
+
 lb::Target make_target(lb::Scope scope, lb::Reason reason) {
   return {.scope = scope, .reason = reason, .cause = reason};
 }
@@ -236,16 +240,10 @@ Router::TieVerdict Router::plan(const Batch& batch, RoutePlan& plan) {
   return follow_ties(batch, plan, {items.data(), items.size()});
 }
 
-bool Router::is_predictable(const lb::Target& target) const {
-  return target.reason == lb::Reason::BeginBalanced && !target.read_only &&
-         client_.modes().predict_writes != config::WritePrediction::Off;
-}
-
 bool Router::starts_on_primary(std::uint64_t opening) const {
   const WritePredictor& predictor = client_.services.write_predictor;
   return predictor.predicts_write(opening) &&
-         (lb::costs_less_than_move(predictor.read_work(opening)) ||
-          client_.modes().predict_writes == config::WritePrediction::On);
+         lb::costs_less_than_move(predictor.read_work(opening));
 }
 
 // The result waits if the batch should first wait for the standby of its transaction.

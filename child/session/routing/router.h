@@ -76,7 +76,6 @@ private:
   std::optional<lb::Reason> objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
                                                       std::span<const lb::RouteItem> items) const;
   bool may_read_aside(const Batch& batch) const;
-  bool is_predictable(const lb::Target& target) const;
   bool starts_on_primary(std::uint64_t opening) const;
   int current_node() const;
   lb::Placement avoid_stale_standbys(const Batch& batch, const RoutePlan& plan);

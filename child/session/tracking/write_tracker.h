@@ -1,4 +1,4 @@
-// What a session has written, for causal reads, disable_load_balance_on_write and predict_writes.
+// What a session has written, for causal reads, disable_load_balance_on_write and WritePredictor.
 #pragma once
 
 #include "analysis/written_tables.h"

@@ -113,6 +113,7 @@ TEST(RemovedValues, one_is_an_error_that_names_its_replacement) {
       {"[users]\nann = server_loss_action=error", "always disconnected"},
       {"memqcache_clear_on_reload = no", "SET on the console"},
       {"plan_unnamed = true", "named statements"},
+      {"predict_writes = off", "BEGIN READ ONLY"},
       {"switchover_checks = anything", "FORCE"},
       {"transaction_routing = MOVE", "use split"},
       {"[databases]\nshop = transaction_routing=move", "use split"}};
@@ -131,6 +132,7 @@ TEST(RemovedValues, a_line_that_asks_for_what_remains_loads) {
     const LoadOutcome outcome = outcome_of(
         start + "memqcache_clear_on_reload = on\n"
                 "plan_unnamed = 0\n"
+                "predict_writes = auto\n"
                 "so_reuseport_strict_reads = yes\n"
                 "server_loss_action = 'disconnect'\n[users]\nann = server_loss_action=disconnect",
         {{"PGWEIR_SERVER_LOSS_ACTION", "disconnect"}});

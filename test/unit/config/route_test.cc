@@ -77,7 +77,6 @@ TEST(Modes, each_choice_has_a_value_of_its_own) {
   expect_distinct("auth_type", &Modes::auth_type);
   expect_distinct("backend_clustering_mode", &Modes::clustering);
   expect_distinct("log_backend_messages", &Modes::backend_messages);
-  expect_distinct("predict_writes", &Modes::predict_writes);
 }
 
 } // namespace
