@@ -11,7 +11,6 @@
 #include "monitor/observer.h"
 #include "monitor/statements_api.h"
 #include "monitor/status_api.h"
-#include "monitor/status_json.h"
 
 namespace weir {
 std::string_view status_page_html(); // status_page.html, embedded by the build
@@ -73,8 +72,6 @@ private:
     if (path == "/api/v1/status")
       return {HTTP_OK, status_api(observer_.details(), statements_api(statement_report(), config)),
               "application/json"};
-    if (path == "/status.json")
-      return {HTTP_OK, status_json(observer_.details()), "application/json"};
     if (path == "/healthz") return {HTTP_OK, "ok\n"};
     if (path == "/readyz") {
       const std::string reason(observer_.summary().not_ready);

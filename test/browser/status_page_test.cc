@@ -42,7 +42,7 @@ TEST_F(StatusPageTest, the_page_follows_a_failover) {
 
   cluster.kill_hard(0);
   expect_metric("primary_changes_total 1");
-  expect_soon("the event", [&] { return has(get("/status.json"), "node 1 is the primary"); });
+  expect_soon("the event", [&] { return has(get("/api/v1/status"), "node 1 is the primary"); });
   cluster.start(0);
   expect_metric(R"(node_second_primary{node="0"} 1)");
   const std::string after = page(weir);

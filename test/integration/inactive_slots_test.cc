@@ -35,12 +35,13 @@ TEST(InactiveSlots, are_reported_on_every_node_and_their_query_may_fail) {
   }
   EXPECT_TRUE(weir.logged("SELECT pg_drop_replication_slot('left_over');"));
   EXPECT_TRUE(http.replies("/metrics", "\npgweir_inactive_slot_warning_bytes 1048576\n"));
-  EXPECT_TRUE(http.replies("/status.json", "[1,\"left_over\","));
+  EXPECT_TRUE(http.replies("/api/v1/status", R"({"name":"left_over",)"));
   EXPECT_FALSE(http.replies("/metrics", "never_used"));
 
   admin(1).must("SELECT pg_drop_replication_slot('left_over')");
   weir.reload();
-  expect_soon("the dropped slot", [&] { return !http.replies("/status.json", "[1,\"left_"); });
+  expect_soon("the dropped slot",
+              [&] { return !http.replies("/api/v1/status", R"({"name":"left_)"); });
 
   admin(0).must("REVOKE SELECT ON pg_replication_slots FROM PUBLIC");
   weir.reload();

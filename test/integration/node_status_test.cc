@@ -79,7 +79,7 @@ TEST_F(NodeStatusTest, armed_means_that_a_promotion_could_happen_now) {
   ASSERT_TRUE(expect_promotion("blocked", "node 1 does not let \"weir_check\" call pg_promote()"));
   expect_metric("failover_armed 0");
   expect_metric("failover_blocked 1");
-  EXPECT_TRUE(http_.replies("/status.json", "call pg_promote()"));
+  EXPECT_TRUE(http_.replies("/api/v1/status", "call pg_promote()"));
   expect_logged("automatic promotion is blocked: no standby can be promoted");
   sql(0, "GRANT EXECUTE ON FUNCTION pg_promote TO weir_check");
   expect_promotion("armed", "GRANT EXECUTE ON FUNCTION pg_reload_conf()");

@@ -45,7 +45,7 @@ TEST_F(ReadinessTest, fails_while_auth_user_has_the_wrong_password) {
   server.must("ALTER ROLE weir_scram PASSWORD 'changed'");
   http.expect_not_ready("password authentication failed for user \"weir_scram\"");
   EXPECT_TRUE(http.replies("/metrics", "\npgweir_ready 0\n"));
-  EXPECT_TRUE(http.replies("/status.json", "clients cannot log in"));
+  EXPECT_TRUE(http.replies("/api/v1/status", "clients cannot log in"));
   EXPECT_TRUE(weir.logged("clients cannot log in"));
   server.must("ALTER ROLE weir_scram PASSWORD 'scram secret'");
   http.expect_ready();

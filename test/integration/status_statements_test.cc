@@ -27,7 +27,7 @@ TEST(StatusStatementsTest, text_and_names_appear_only_with_http_statement_text) 
   });
   EXPECT_NE(status("$.statements.advice[0].fix").find("STABLE"), std::string::npos);
   EXPECT_EQ(status("$.statements.advice[0].fingerprint").size(), 16U);
-  for (const char* path : {"/api/v1/status", "/status.json", "/metrics", "/"})
+  for (const char* path : {"/api/v1/status", "/metrics", "/"})
     EXPECT_FALSE(http.replies(path, "private")) << path;
 
   weir.set("http_statement_text", "on");

@@ -8,7 +8,6 @@
 #include <sstream>
 
 #include "monitor/statements_api.h"
-#include "monitor/status_json.h"
 #include "test/support/paths.h"
 
 namespace weir::monitor {
@@ -83,19 +82,6 @@ TEST(StatusApi, TheManualListsExactlyItsFields) {
   add_paths(json::parse(status_api(full_snapshot(), statements_api(report, config::Config{}))), "",
             paths);
   EXPECT_EQ(paths, documented_paths());
-}
-
-TEST(StatusJson, KeepsTheReleasedFieldsAndShapes) {
-  json::value reply = json::parse(status_json(full_snapshot()));
-  reply.at("reasons").at(0).at(2) = "explanation";
-  EXPECT_EQ(reply, json::parse(R"({
-    "not_ready": "", "clients": 0, "failover": "", "failover_obstacle": "", "holds_vip": false,
-    "nodes": [{"id": 0, "address": "", "status": "up", "reason": "", "primary": false, "weight": 0.0,
-               "connections": 0, "lag_bytes": -1, "lag_us": -1, "traffic": [4]}],
-    "inactive_slots": [[0, "old", 5]], "slot_warning_bytes": 0, "pools": [["db", "ann", 1, 2, 3, 4]],
-    "budgets": [[0, 7, 1, 0, 0, 0]], "tenants": [["shop", 0, 1, 2, 3]], "coordination": "",
-    "members": [[0, "a", "LEADER"]], "reasons": [["PlainRead", 6, "explanation"]],
-    "events": [[8, "text"]]})"));
 }
 
 } // namespace
