@@ -223,15 +223,12 @@ Result<AuthOptions> split_auth_options(std::span<const AuthField> fields) {
   return options;
 }
 
-Result<std::shared_ptr<const re2::RE2>> compile_name_pattern(const AuthToken& token,
-                                                             Escapes escapes) {
+Result<std::shared_ptr<const re2::RE2>> compile_name_pattern(const AuthToken& token) {
   RE2::Options options;
   options.set_encoding(RE2::Options::EncodingLatin1);
   options.set_dot_nl(true);
   options.set_log_errors(false);
-  const std::string text = token.text.substr(1);
-  auto pattern =
-      std::make_shared<const RE2>(escapes == Escapes::Re2 ? text : with_re2_escapes(text), options);
+  auto pattern = std::make_shared<const RE2>(with_re2_escapes(token.text.substr(1)), options);
   if (pattern->ok()) return pattern;
   const RE2::ErrorCode code = pattern->error_code();
   const bool unbalanced = code == RE2::ErrorMissingParen || code == RE2::ErrorUnexpectedParen ||

@@ -50,12 +50,9 @@ Result<std::vector<AuthField>> split_auth_fields(std::string_view line);
 Result<std::vector<AuthLine>> read_auth_lines(const std::string& path, const config::ReadFile& read,
                                               const RuleFileOptions& options = {});
 Result<AuthOptions> split_auth_options(std::span<const AuthField> fields);
-// \b is a backspace to PostgreSQL, and a word boundary to RE2 and to release 0.1.0.
-enum class Escapes : std::uint8_t { PostgreSql, Re2 };
 
 // Requires token.is_pattern(). The pattern is case-sensitive, not anchored, and matches bytes.
 // Fails with 0A000 for syntax that PostgreSQL may accept and RE2 lacks, such as lookahead.
-Result<std::shared_ptr<const re2::RE2>> compile_name_pattern(const AuthToken& token,
-                                                             Escapes escapes = Escapes::PostgreSql);
+Result<std::shared_ptr<const re2::RE2>> compile_name_pattern(const AuthToken& token);
 
 } // namespace weir::auth

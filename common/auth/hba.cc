@@ -15,12 +15,6 @@ bool matches_name(const HbaNames& field, std::string_view name) {
          });
 }
 
-bool may_match_name(const HbaNames& field, std::string_view name) {
-  return field.has_unknown || std::ranges::any_of(field.other_meanings, [&](const auto& pattern) {
-           return RE2::PartialMatch({name.data(), name.size()}, *pattern);
-         });
-}
-
 bool matches_database(const HbaNames& field, const HbaClient& client) {
   if (client.physical_replication) return field.replication;
   return (field.same_user && client.database == client.user) ||
@@ -65,11 +59,10 @@ Match match_entry(const HbaEntry& entry, const HbaClient& client,
                   const std::optional<IpAddress>& address, const HostNetworks& hosts) {
   if (!matches_connection(entry, client, address, hosts)) return Match::No;
   const bool address_known = !entry.address_unknown && !awaits_name_server(entry, hosts);
-  return std::min(
-      {address_known ? Match::Yes : Match::Maybe,
-       match_of(matches_database(entry.databases, client),
-                may_match_name(entry.databases, client.database) && !client.physical_replication),
-       match_of(matches_name(entry.users, client.user), may_match_name(entry.users, client.user))});
+  return std::min({address_known ? Match::Yes : Match::Maybe,
+                   match_of(matches_database(entry.databases, client),
+                            entry.databases.has_unknown && !client.physical_replication),
+                   match_of(matches_name(entry.users, client.user), entry.users.has_unknown)});
 }
 
 bool checks_nothing(const HbaRule& rule) {

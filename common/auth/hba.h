@@ -57,8 +57,6 @@ struct HbaNames {
   bool has_unknown = false;       // it may cover further names, such as the members of +group
   std::vector<std::string> names; // sorted
   std::vector<std::shared_ptr<const re2::RE2>> patterns;
-  // Those that mean something else with Escapes::Re2. The rule may be meant for their names.
-  std::vector<std::shared_ptr<const re2::RE2>> other_meanings;
 };
 
 // One line: its conditions and its rule.

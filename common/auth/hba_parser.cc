@@ -82,10 +82,11 @@ Status add_name(const AuthToken& token, bool database, HbaNames& out) {
   } else if (database && token.is("replication")) {
     out.replication = true;
   } else if (token.is_pattern()) {
+    // Most readers take them for word boundaries. Such a rule would silently match no name.
+    if (RE2::PartialMatch(token.text, R"((^|[^\\])(\\\\)*\\[bB])"))
+      return invalid_setting(R"(\b and \B are no word boundaries in PostgreSQL; write \y and \Y)");
     auto pattern = compile_name_pattern(token);
     if (!pattern) return fail(pattern.error());
-    const auto other = compile_name_pattern(token, Escapes::Re2);
-    if (other && (*other)->pattern() != (*pattern)->pattern()) out.other_meanings.push_back(*other);
     out.patterns.push_back(std::move(*pattern));
   } else {
     out.names.push_back(token.text);
@@ -190,7 +191,6 @@ public:
     if (!note(take_method(fields_, entry_)) || !note(parse_rule_options(fields_, entry_)))
       entry_.rule = entry_.refusal;
     if (!entry_.host.empty()) resolve_host(resolve);
-    if (ipv4_mapped_) apply_ipv4_mapped(*ipv4_mapped_);
   }
 
   HbaEntry& entry() { return entry_; }
@@ -230,9 +230,6 @@ private:
     for (const AuthToken& token : fields_.front()) {
       if (!note(add_name(token, what == "database", out))) out.has_unknown = true;
     }
-    if (!out.other_meanings.empty())
-      remarks_.emplace_back(R"(\b and \B are no word boundaries here, so write \y and \Y; )"
-                            "a client is refused if its login depends on the difference");
     fields_ = fields_.subspan(1);
     std::sort(out.names.begin(), out.names.end());
   }
@@ -280,7 +277,13 @@ private:
     if (!network) return invalid_setting("invalid address " + quote_redacted(text));
     if (!(written + ".0.0.0").starts_with(address))
       remarks_.push_back("as in PostgreSQL, the address " + written + " means " + address);
-    add_network(*network, ipv6);
+    for (std::size_t i = 0; i < network->address.size(); ++i)
+      network->address[i] &= network->mask[i];
+    entry_.networks.push_back(*network);
+    // IpNetwork takes ::ffff:10.0.0.1 for 10.0.0.1, but PostgreSQL and PgBouncer do not.
+    if (ipv6 && parse_cidr("0.0.0.0/0")->contains(network->address))
+      return invalid_setting(
+          "an IPv4-mapped IPv6 address matches no client; write the IPv4 address");
     return {};
   }
 
@@ -289,25 +292,6 @@ private:
     const std::string mask = full_ipv4_form(fields_[0][0].text);
     if (parse_ip_address(mask)) fields_ = fields_.subspan(1);
     return parse_masked_network(address, mask);
-  }
-
-  // IpNetwork takes ::ffff:10.0.0.1 for 10.0.0.1, but PostgreSQL and PgBouncer do not.
-  void add_network(IpNetwork network, bool ipv6) {
-    for (std::size_t i = 0; i < network.address.size(); ++i) network.address[i] &= network.mask[i];
-    if (ipv6 && parse_cidr("0.0.0.0/0")->contains(network.address)) {
-      ipv4_mapped_ = network;
-    } else {
-      entry_.networks.push_back(network);
-    }
-  }
-
-  // Earlier releases matched IPv4 clients. An upgrade must not admit those that they rejected.
-  void apply_ipv4_mapped(const IpNetwork& network) {
-    const bool rejects = entry_.rule.method == HbaMethod::Reject && !entry_.rule.unenforceable;
-    if (rejects) entry_.networks.push_back(network);
-    remarks_.push_back(std::string("an IPv4-mapped IPv6 address matches no client") +
-                       (rejects ? " in PostgreSQL, but pgweir rejects these IPv4 clients" : "") +
-                       "; write the IPv4 address");
   }
 
   void resolve_host(const ResolveNetworks& resolve) {
@@ -326,7 +310,6 @@ private:
 
   Fields fields_; // those that are not yet read
   HbaEntry entry_;
-  std::optional<IpNetwork> ipv4_mapped_; // the line's address, if it has that form
   std::optional<std::string> malformed_;
   std::optional<std::string> problem_;
   std::vector<std::string> remarks_;

@@ -72,8 +72,6 @@ TEST(UnenforceableRules, RefuseOnlyClientsWhoseLoginDependsOnThem) {
       {"host all all gone.example reject", "md5"},
       {"host all all silent.example trust", "md5"},
       {"host all all silent.example reject", "refused"},
-      {"host all all ::ffff:0:0/96 trust", "md5"},
-      {"host all all ::ffff:0:0/96 reject", "reject"},
       {"host all all 10.1/32 trust", "trust"}};
   for (const auto& [line, expected] : rows) {
     const auto hba = parse(line + kLastRule, false);
@@ -119,6 +117,7 @@ TEST(UnenforceableRules, PostgreSqlFormsNeedNoWarning) {
       {"host all all all pam pam_use_hostname=0", "pam"},
       {"host all /\\yann\\Z all trust", "trust"},
       {"host all /a\\Yn all trust", "trust"},
+      {R"(host all /^ann|\\bob all trust)", "trust"},
       {"include_if_exists none", "md5"},
       {"include_if_exists d/2.conf", "reject"},
       {"include_dir d", "password"}};
@@ -130,24 +129,15 @@ TEST(UnenforceableRules, PostgreSqlFormsNeedNoWarning) {
   }
 }
 
-TEST(UnenforceableRules, AnEscapeWithTwoMeaningsAdmitsOnlyWhomBothAdmit) {
-  const std::pair<std::string, const char*> rows[] = {
-      {"host all /^ann\\b all reject", "refused"},
-      {"host /d\\Bb all all reject", "refused"},
-      {"host all /^bob\\b all reject", "md5"},
-      {"host all /\\bann all scram-sha-256", "scram-sha-256"},
-      {"host all /\\bann all trust", "md5"}};
-  for (const auto& [line, expected] : rows) {
-    const auto hba = parse(line + kLastRule, false);
-    ASSERT_TRUE(hba) << hba.error().message;
-    EXPECT_EQ(method(*hba), expected) << line;
-    EXPECT_EQ(hba->warnings.size(), 1U) << line;
-  }
-}
-
 TEST(UnenforceableRules, MalformedLinesAreWarningsOnlyForPgBouncer) {
   const std::pair<std::string, const char*> rows[] = {
       {"; rules of the shop", "md5"},
+      {"host all all ::ffff:0:0/96 trust", "md5"},
+      {"host all all ::ffff:0:0/96 reject", "refused"},
+      {"host all all ::ffff:11.0.0.0/104 reject", "md5"},
+      {"host all /^ann\\b all reject", "refused"},
+      {"host /d\\Bb all all reject", "refused"},
+      {"host all /\\bann all trust", "md5"},
       {"TYPE DATABASE USER ADDRESS METHOD", "md5"},
       {"garbage", "md5"},
       {"hots all ann all reject", "refused"},
