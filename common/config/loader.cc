@@ -26,7 +26,6 @@
 #include "common/config/pgbouncer.h"
 #include "common/config/removed.h"
 #include "common/config/syntax/ini_lexer.h"
-#include "common/config/syntax/pattern.h"
 #include "common/config/syntax/sections.h"
 #include "common/config/tenants.h"
 #include "common/config/topology.h"
@@ -85,19 +84,10 @@ public:
     settle_weights(config_);
     follow_cpu_quota();
     keep_pgpool_meanings(config_);
-    // Release 0.1.0 took this word for a file name, and the file is the narrower trust.
-    if (config_.server_tls_ca_file == "system" && read_(config_.resolve_path("system"))) {
-      config_.server_tls_ca_file = "./system";
-      warn(request_.path, 0, "server_tls_ca_file: using the file \"system\", not the system's CAs");
-    }
     settle_server_tls(config_);
     settle_promotion(config_);
     if (limit_ssl_to_servers(config_))
       warn(request_.path, 0, "ssl: ssl_cert is not set, so only server connections use TLS");
-    warn_of_patterns("cache_safe_memqcache_table_list", config_.cache_safe_memqcache_table_list,
-                     "it is ignored");
-    warn_of_patterns("cache_unsafe_memqcache_table_list", config_.cache_unsafe_memqcache_table_list,
-                     "no read of a table is cached");
     check_whole();
     add_notices(variables);
     if (errors_ > kMaxErrors) {
@@ -256,12 +246,6 @@ private:
     if (is_ini()) {
       for (std::string& text : trim_section_numbers(line)) warn(path, entry.line, std::move(text));
     }
-    if (entry.section == "tenants") {
-      TenantLine known = drop_unknown_keys(config_.settings, entry.name, std::move(line));
-      for (std::string& text : known.warnings) warn(path, entry.line, std::move(text));
-      if (!known.settings) return;
-      line = *std::move(known.settings);
-    }
     config_.sections[entry.section].insert_or_assign(entry.name, line);
     if (entry.section == "tenants" && config_.settings.tenants.contains(entry.name))
       error(path, entry.line, fmt::format("tenant {} is defined more than once", entry.name));
@@ -316,9 +300,6 @@ private:
             config_, *parameter, with_unit_of_name(*parameter, name, list ? list_value : value));
         !status) {
       const std::string message = fmt::format("{}: {}", name, status.error().message);
-      // Release 0.1.0 accepted any text for it.
-      if (parameter->name == "log_file_mode" && place.source != "console")
-        return warn(place.file, place.line, message + "; it is ignored");
       const bool foreign = place.line > 0 && is_foreign_file(config_);
       if (foreign && parameter->effect != Effect::Now)
         return warn(place.file, place.line, message + "; it is ignored");
@@ -354,16 +335,6 @@ private:
     if (place.line > 0 && is_pgpool_file(config_) && !is_security_parameter(nearest))
       return warn(place.file, place.line, message + "; it is ignored");
     error(place.file, place.line, message);
-  }
-
-  void warn_of_patterns(std::string_view name, const std::vector<std::string>& list,
-                        std::string_view effect) {
-    for (const std::string& text : list) {
-      if (const auto pattern = Pattern::compile(text); !pattern)
-        warn(request_.path, 0,
-             fmt::format("{}: invalid regular expression \"{}\" ({}); {}", name, text,
-                         pattern.error().message, effect));
-    }
   }
 
   void check_whole() {

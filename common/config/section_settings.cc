@@ -204,12 +204,6 @@ std::vector<std::string_view> section_names(unsigned bits) {
   return names;
 }
 
-std::optional<std::string> check_key(std::string_view section, std::string_view key) {
-  const KeyRow* row = find_key(key);
-  if (row != nullptr && (row->key.sections & bit_of(section)) != 0) return std::nullopt;
-  return unknown_key(section, key);
-}
-
 std::vector<std::string> add_settings(SectionTables& tables, std::string_view section,
                                       const std::string& name, const SettingPairs& settings) {
   std::vector<std::string> wrong;
@@ -221,12 +215,12 @@ std::vector<std::string> add_settings(SectionTables& tables, std::string_view se
   note(check_name(bit, name));
   SectionSettings line;
   for (const auto& [key, value] : settings) {
+    const KeyRow* row = find_key(key);
     if (const std::optional<Status> removed = check_removed(key, value)) {
       if (!*removed) note(fmt::format("{}: {}", key, removed->error().message));
-    } else if (auto unknown = check_key(section, key)) {
-      note(*std::move(unknown));
+    } else if (row == nullptr || (row->key.sections & bit) == 0) {
+      note(unknown_key(section, key));
     } else {
-      const KeyRow* row = find_key(key);
       note(row->set(line, *row, value));
     }
   }

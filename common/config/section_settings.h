@@ -89,9 +89,6 @@ using SettingPairs = std::vector<std::pair<std::string, std::string>>;
 std::vector<std::string> add_settings(SectionTables& tables, std::string_view section,
                                       const std::string& name, const SettingPairs& settings);
 
-// Why the section has no such key, or nothing if it has.
-std::optional<std::string> check_key(std::string_view section, std::string_view key);
-
 // The line as SHOW and the log may have it: key=value, secrets as *****.
 std::string settings_text(const SettingPairs& settings);
 

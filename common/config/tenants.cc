@@ -28,27 +28,6 @@ std::optional<std::pair<std::string, std::string>> index_tenants(SectionTables& 
   return std::nullopt;
 }
 
-TenantLine drop_unknown_keys(const SectionTables& tables, const std::string& name,
-                             SettingPairs line) {
-  std::vector<std::string> warnings;
-  std::erase_if(line, [&](const auto& setting) {
-    const auto unknown = check_key("tenants", setting.first);
-    if (unknown) warnings.push_back(*unknown + "; it is ignored");
-    return unknown.has_value();
-  });
-  if (warnings.empty()) return {std::move(line), {}};
-
-  SectionTables trial;
-  trial.tenants = tables.tenants;
-  std::vector<std::string> faults = add_settings(trial, "tenants", name, line);
-  if (tables.tenants.contains(name)) faults.emplace_back("it is defined more than once");
-  if (index_tenants(trial)) faults.emplace_back("it overlaps with another tenant");
-  if (faults.empty()) return {std::move(line), std::move(warnings)};
-  warnings.push_back(
-      fmt::format("the definition of tenant {} is ignored: {}", name, faults.front()));
-  return {std::nullopt, std::move(warnings)};
-}
-
 std::string tenant_of(const Config& config, std::string_view database, std::string_view user) {
   using Match = std::pair<std::string, std::string>;
   const auto& names = config.settings.tenant_names;

@@ -25,15 +25,6 @@ struct TenantPolicy {
 // any.
 std::optional<std::pair<std::string, std::string>> index_tenants(SectionTables& tables);
 
-struct TenantLine {
-  std::optional<SettingPairs> settings; // nothing: the line is ignored
-  std::vector<std::string> warnings;
-};
-// Release 0.1.0 accepted any keys, so a line with unknown ones is never an error. They are left
-// out, and so is the whole line if the rest is no valid addition to `tables`.
-TenantLine drop_unknown_keys(const SectionTables& tables, const std::string& name,
-                             SettingPairs line);
-
 // The name of the pool's line, or else "user/database".
 std::string tenant_of(const Config& config, std::string_view database, std::string_view user);
 // The defaults for a name without a line.

@@ -35,15 +35,6 @@ TEST(SystemCaTest, servers_are_verified_by_the_rules_of_each_dialect) {
     EXPECT_TRUE(weir.reaches_standby(client, "SELECT v FROM plain WHERE id = 1"));
   }
 
-  Pgweir with_file(
-      service.cluster,
-      settings({{"server_tls_sslmode", "verify-full"}, {"server_tls_ca_file", "system"}}),
-      Pgweir::Unstarted{});
-  with_file.add_file("system", read_file(service.files.folder.path("ca.crt")));
-  launch_in(with_file, service.trusting("other.crt"));
-  ASSERT_TRUE(with_file.wait_ready());
-  EXPECT_TRUE(Connection(with_file.conninfo() + " password='app secret'").ok());
-
   Pgweir distrusting(service.cluster, settings({{"server_tls_sslmode", "verify-full"}}),
                      Pgweir::Unstarted{});
   launch_in(distrusting, service.trusting("other.crt"));

@@ -127,6 +127,11 @@ TEST(RemovedValues, one_is_an_error_that_names_its_replacement) {
   EXPECT_EQ(outcome_of(kServers, {{"PGWEIR_SERVER_LOSS_ACTION", "error"}}).errors.size(), 1U);
 }
 
+TEST(InvalidValues, are_errors) {
+  for (const char* mode : {"''", "'rw-------'", "0999", "1777"})
+    EXPECT_EQ(outcome_of(kServers + "log_file_mode = " + mode).errors.size(), 1U) << mode;
+}
+
 TEST(RemovedValues, a_line_that_asks_for_what_remains_loads) {
   for (const std::string& start : {kServers, kPgpool, kIni}) {
     const LoadOutcome outcome = outcome_of(

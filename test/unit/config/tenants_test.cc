@@ -40,20 +40,10 @@ TEST(Tenants, BadLinesAreErrorsWithTheirLine) {
   EXPECT_NE(load_tenants("a = database=d\nb = user=u database=e").config, nullptr);
 }
 
-TEST(Tenants, UnknownKeysAreWarnings) {
-  const LoadOutcome outcome = load_tenants("a = user=u colour=blue limit=9\n"
-                                           "t = any=thing\n"
-                                           "b = user=u schema=other\n"
-                                           "a = user=v schema=other\n"
-                                           "c = user=w weight=heavy pool_size=3",
-                                           {{"[tenants] a", "weight=2"}});
-  ASSERT_NE(outcome.config, nullptr);
-  EXPECT_EQ(outcome.config->settings.tenants.size(), 1U);
-  EXPECT_EQ(tenant_policy(*outcome.config, "a"), (TenantPolicy{0, 9, 2}));
-  std::vector<int> lines;
-  lines.reserve(outcome.warnings.size());
-  for (const ConfError& warning : outcome.warnings) lines.push_back(warning.line);
-  EXPECT_EQ(lines, (std::vector{2, 3, 3, 4, 4, 5, 5, 6, 6}));
+TEST(Tenants, UnknownKeysAreErrors) {
+  const LoadOutcome outcome = load_tenants("a = user=u colour=blue limit=9");
+  ASSERT_EQ(outcome.errors.size(), 1U);
+  EXPECT_PRED_FORMAT2(testing::IsSubstring, "unknown key \"colour\"", outcome.errors[0].message);
   EXPECT_EQ(load_tenants("a = user=u", {{"[tenants] a", "colour=blue"}}).config, nullptr);
 }
 
