@@ -7,6 +7,7 @@
 
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
+#include "common/config/database_route.h"
 #include "common/config/foreign_files.h"
 
 namespace weir::config {
