@@ -80,10 +80,9 @@ TEST_F(CheckSecretTest, an_unusable_secret_is_the_first_thing_that_pgweir_says) 
   EXPECT_TRUE(contains(log.substr(0, log.find('\n')), "failover is off")) << log;
 }
 
-TEST(ScriptCheckTest, doctor_names_what_a_failover_script_lacks_and_runs_nothing) {
+TEST(ScriptCheckTest, doctor_names_a_failover_script_that_cannot_run_and_runs_nothing) {
   Pgweir weir(Cluster::shared(), {}, Pgweir::Unstarted{});
   const std::string script = weir.folder() + "/failover.sh";
-  const std::string key = weir.folder() + "/key";
   weir.set("failover_command", "'" + script + " %H'");
   const auto expect_report = [&](int status, const std::vector<std::string>& parts) {
     const Output doctor = doctor_of(weir);
@@ -92,18 +91,18 @@ TEST(ScriptCheckTest, doctor_names_what_a_failover_script_lacks_and_runs_nothing
   };
   expect_report(1, {"cannot run " + script + ": No such file", "verdict: not ready"});
 
-  weir.add_file("failover.sh", "#!/bin/sh\ntouch " + weir.folder() + "/ran\nOPTIONS=\"-i " + key +
-                                   "\"\nssh $OPTIONS dba@$1 /opt/pg_ctl promote\n");
+  weir.add_file("failover.sh", "#!/bin/sh\ntouch " + weir.folder() + "/ran\n");
   expect_report(1, {"cannot run " + script + ": Permission denied"});
 
   ::chmod(script.c_str(), S_IRWXU | S_IROTH | S_IXOTH);
-  expect_report(1, {"cannot read the ssh key " + key});
+  expect_report(0, {"can run " + script + "\n", "GRANT EXECUTE ON FUNCTION pg_promote",
+                    "verdict: ready.", "your failover command, which doctor has not run"});
 
-  weir.add_file("key", "");
-  give_to_server_user(key);
-  expect_report(0, {"ssh -n -o BatchMode=yes -i " + key + " dba@127.0.0.1 ls /opt/pg_ctl\n",
-                    "GRANT EXECUTE ON FUNCTION pg_promote",
-                    "verdict: ready, if each \"test:\" command above succeeds"});
+  // Only a shell could tell what these run.
+  for (const char* command : {"'exit 0'", "'/no/such/%d.sh'", "'/no/$DIR/failover.sh'"}) {
+    weir.set("failover_command", command);
+    expect_report(0, {"verdict: ready."});
+  }
   EXPECT_FALSE(std::filesystem::exists(weir.folder() + "/ran"));
 }
 

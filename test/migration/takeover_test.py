@@ -101,8 +101,6 @@ class TakeoverTest(unittest.TestCase):
         self.assertEqual(proxy.must(files), before)
         self.assertIn("verdict: ready to replace", report)
         self.assertIn("the most dangerous first", report)
-        for test in set(re.findall(r"^ +test: (.*)", report, re.M)):
-            proxy.must(test)
         return report
 
     def follow(self, heading, page):
@@ -200,10 +198,8 @@ class TakeoverTest(unittest.TestCase):
         self.type(proxy, "sudo apt install")
         self.assertIn("PROBLEM  Pgpool-II runs as postgres",
                       proxy.run(DOCTOR.replace("-u postgres", "")).stdout)
-        for file, text in ((f"{HOME}/.ssh/id_rsa_pgpool", "the ssh key"),
-                           (f"{HOME}/.pgpoolkey", "login as pgpool"),
+        for file, text in ((f"{HOME}/.pgpoolkey", "login as pgpool"),
                            ("/etc/pgpool2/failover.sh", "failover.sh"),
-                           ("/usr/sbin/pcp_attach_node", "pcp_attach_node"),
                            ("/var/log/postgresql/pgpool_status", "status")):
             self.expect_problem(f"mv {file} /srv/away", f"mv /srv/away {file}",
                                 text)

@@ -63,7 +63,7 @@ public:
       DoctorReport::warn(unusable, "if the service has -k or PGPOOLKEYFILE, give it to doctor too. "
                                    "Otherwise store a usable password");
     check_machine(config_, predecessor_.has_value(), report_);
-    check_scripts(config_, predecessor_.has_value(), report_);
+    check_scripts(config_, report_);
     for (const std::string& text : credentials_.settings->warnings) warn(text);
     check_certificate_names();
     check_certificate_files();
@@ -88,8 +88,7 @@ public:
                       "set sr_check_user to a role that can log in");
     const bool needs_both = config::is_pair(config_) && config_.wd_fence_command.empty();
     return DoctorReport::conclude(
-        verdict({report_.problems(), report_.untested(), outlook(), needs_both}, predecessor_),
-        report_.problems());
+        verdict({report_.problems(), outlook(), needs_both}, predecessor_), report_.problems());
   }
 
 private:

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 
 #include <string>
-#include <vector>
 
 #include "common/base/error.h"
 #include "common/base/findings.h"
@@ -40,14 +39,7 @@ public:
   static void not_checked(int node, const char* what, const Error& error) {
     warn(fmt::format("node {}: could not check {}: {}", node, what, error.message));
   }
-  // What doctor cannot test without risk. Each of `commands` succeeds if it works.
-  void untested(const std::string& subject, const std::vector<std::string>& commands) {
-    fmt::print("untested {}\n", subject);
-    for (const std::string& command : commands) fmt::print("         test: {}\n", command);
-    ++untested_;
-  }
   int problems() const { return problems_; }
-  int untested() const { return untested_; }
   // The last two lines. Returns the exit status.
   static int conclude(const std::string& verdict, int problems) {
     fmt::print("verdict: {}\nproblems: {}\n", verdict, problems);
@@ -56,7 +48,6 @@ public:
 
 private:
   int problems_ = 0;
-  int untested_ = 0;
 };
 
 } // namespace weir::tools

@@ -1,4 +1,5 @@
-// The checks of "pgweir doctor" for the operator's commands and scripts. It runs none of them.
+// The checks of "pgweir doctor" for the operator's commands. It runs none of them, and looks only
+// at the program with which a command begins.
 #pragma once
 
 #include "common/config/config.h"
@@ -6,8 +7,6 @@
 
 namespace weir::tools {
 
-// A script may call a program only where it exists, so a missing one is a problem only
-// `before_takeover`, and otherwise a warning.
-void check_scripts(const config::Config& config, bool before_takeover, DoctorReport& report);
+void check_scripts(const config::Config& config, DoctorReport& report);
 
 } // namespace weir::tools

@@ -26,10 +26,8 @@ std::string verdict(const Findings& found, const std::optional<Predecessor>& run
   if (found.problems > 0)
     return fmt::format("not ready. Fix each PROBLEM{}, and run doctor again.",
                        running ? " before you replace " + running->name : "");
-  std::string text =
-      fmt::format("ready{}{}.{}", running ? " to replace " + running->name : "",
-                  found.untested > 0 ? ", if each \"test:\" command above succeeds" : "",
-                  outlook_text(found.failover));
+  std::string text = fmt::format("ready{}.{}", running ? " to replace " + running->name : "",
+                                 outlook_text(found.failover));
   const bool fails_over =
       found.failover == FailoverOutlook::Promotion || found.failover == FailoverOutlook::Command;
   if (fails_over && found.needs_both_members) text += " That needs both members of this pair.";

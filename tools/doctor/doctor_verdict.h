@@ -22,7 +22,6 @@ enum class FailoverOutlook : std::uint8_t {
 
 struct Findings {
   int problems = 0;
-  int untested = 0;
   FailoverOutlook failover = FailoverOutlook::NotApplicable;
   bool needs_both_members = false; // of a pair, for a failover
 };
