@@ -64,11 +64,10 @@ void ObjectLists::compile_lists(const ObjectListSettings& settings, std::string&
   compile_into(write_functions_, settings.write_function_list, "write_function_list", problems);
   compile_into(safe_functions_, settings.session_safe_function_list, "session_safe_function_list",
                problems);
-  // Release 0.1.0 accepted any text in these two, so the loader only warns.
-  std::string ignored;
-  compile_into(cache_unsafe_tables_, settings.cache_unsafe_tables, "", ignored);
-  if (!ignored.empty()) compile_into(cache_unsafe_tables_, {".*"}, "", ignored);
-  compile_into(cache_safe_tables_, settings.cache_safe_tables, "", ignored);
+  compile_into(cache_safe_tables_, settings.cache_safe_tables, "cache_safe_memqcache_table_list",
+               problems);
+  compile_into(cache_unsafe_tables_, settings.cache_unsafe_tables,
+               "cache_unsafe_memqcache_table_list", problems);
   caches_results_ = settings.caches_results;
 }
 

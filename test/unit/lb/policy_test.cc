@@ -108,11 +108,15 @@ TEST(Policy, EveryBadPatternIsNamed) {
   settings.read_only_function_list = {"fine", "(open"};
   settings.write_function_list = {"[a"};
   settings.primary_routing_query_pattern_list = {"a{2,1}"};
+  settings.cache_safe_tables = {"(safe"};
+  settings.cache_unsafe_tables = {"(unsafe"};
   const auto policy = compile_policy(settings);
   ASSERT_FALSE(policy.has_value());
   const std::string& detail = policy.error().detail;
-  for (const char* part : {"read_only_function_list \"(open\"", "write_function_list \"[a\"",
-                           "primary_routing_query_pattern_list \"a{2,1}\""}) {
+  for (const char* part :
+       {"read_only_function_list \"(open\"", "cache_safe_memqcache_table_list \"(safe\"",
+        "cache_unsafe_memqcache_table_list \"(unsafe\"", "write_function_list \"[a\"",
+        "primary_routing_query_pattern_list \"a{2,1}\""}) {
     EXPECT_NE(detail.find(part), std::string::npos) << detail;
   }
   EXPECT_EQ(detail.find("fine"), std::string::npos);
