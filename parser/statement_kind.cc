@@ -105,20 +105,16 @@ constexpr std::pair<std::string_view, StatementKind> kKinds[] = {
     {"LockStmt", StatementKind::Lock},
     {"MergeStmt", StatementKind::Merge},
     {"NotifyStmt", StatementKind::Notify},
-    {"PLAssignStmt", StatementKind::Unknown},
     {"PrepareStmt", StatementKind::Prepare},
-    {"RawStmt", StatementKind::Unknown},
     {"ReassignOwnedStmt", StatementKind::Ddl},
     {"RefreshMatViewStmt", StatementKind::OtherWrite},
     {"ReindexStmt", StatementKind::OtherWrite},
     {"RenameStmt", StatementKind::Ddl},
     {"ReplicaIdentityStmt", StatementKind::Ddl},
-    {"ReturnStmt", StatementKind::Unknown},
     {"RuleStmt", StatementKind::Ddl},
     {"SecLabelStmt", StatementKind::Ddl},
     {"SelectStmt", StatementKind::Select},
     {"SetOperationStmt", StatementKind::Ddl},
-    {"TransactionStmt", StatementKind::Unknown},
     {"TruncateStmt", StatementKind::Ddl},
     {"UnlistenStmt", StatementKind::Unlisten},
     {"UpdateStmt", StatementKind::Update},
@@ -128,22 +124,13 @@ constexpr std::pair<std::string_view, StatementKind> kKinds[] = {
     {"ViewStmt", StatementKind::Ddl},
 };
 
-const std::pair<std::string_view, StatementKind>* find(std::string_view node) {
-  const auto* it =
-      std::lower_bound(std::begin(kKinds), std::end(kKinds), node,
-                       [](const auto& row, std::string_view name) { return row.first < name; });
-  return it != std::end(kKinds) && it->first == node ? it : nullptr;
-}
-
 } // namespace
 
 StatementKind statement_kind(std::string_view node) {
-  const auto* row = find(node);
-  return row != nullptr ? row->second : StatementKind::Unknown;
-}
-
-bool knows_statement(std::string_view node) {
-  return find(node) != nullptr;
+  const auto* it =
+      std::lower_bound(std::begin(kKinds), std::end(kKinds), node,
+                       [](const auto& row, std::string_view name) { return row.first < name; });
+  return it != std::end(kKinds) && it->first == node ? it->second : StatementKind::Unknown;
 }
 
 } // namespace weir::parser

@@ -1,5 +1,5 @@
-// Kind of statement by the name of its node in the grammar. The table names every statement of the
-// grammar; one that it lacks is Unknown, which is the primary, and fails a test.
+// Kind of statement by the name of its node in the grammar. A statement that the table lacks is
+// Unknown, and runs on the primary. A test finds those that a new grammar adds.
 #pragma once
 
 #include <string_view>
@@ -11,7 +11,5 @@ namespace weir::parser {
 // NODE: "SelectStmt" etc. A node with several kinds (VariableSetStmt, CopyStmt) has its most
 // general here; TransactionStmt, RETURN and what stands only inside PL/pgSQL are Unknown.
 StatementKind statement_kind(std::string_view node);
-// The table mentions it.
-bool knows_statement(std::string_view node);
 
 } // namespace weir::parser

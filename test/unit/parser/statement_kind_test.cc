@@ -23,19 +23,21 @@ template <typename Use> void for_each_node_type(Use&& use) {
 }
 
 TEST(StatementKinds, TheTableNamesEveryStatementOfTheGrammar) {
+  const std::set<std::string_view> without_kind{"PLAssignStmt", "RawStmt", "ReturnStmt",
+                                                "TransactionStmt"};
   int statements = 0;
   for_each_node_type([&](const MessageType& type) {
     const std::string_view name = type.short_name;
     if (!name.ends_with("Stmt")) return;
     ++statements;
-    EXPECT_TRUE(knows_statement(name)) << name << " is missing in statement_kind.cc";
+    EXPECT_EQ(statement_kind(name) == StatementKind::Unknown, without_kind.contains(name))
+        << name << ": see statement_kind.cc";
   });
   EXPECT_GT(statements, 100);
 }
 
 TEST(StatementKinds, TheTableNamesNothingElse) {
-  EXPECT_FALSE(knows_statement("NoSuchStmt"));
-  EXPECT_FALSE(knows_statement(""));
+  EXPECT_EQ(statement_kind(""), StatementKind::Unknown);
   EXPECT_EQ(statement_kind("NoSuchStmt"), StatementKind::Unknown);
   EXPECT_EQ(statement_kind("SelectStmt"), StatementKind::Select);
 }
