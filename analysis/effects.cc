@@ -33,14 +33,11 @@ void add_isolation(const Statement& statement, const SetChange& change, Effects&
 }
 
 void add_discard(const Statement& statement, Effects& out) {
+  constexpr std::array kParts{"temp", "temporary", "sequences", "plans"};
   if (statement.all || statement.identifier == "all") {
     out.named.push_back({NamedChange::DiscardAll, {}});
-  } else if (statement.identifier == "temp" || statement.identifier == "temporary") {
-    out.named.push_back({NamedChange::DiscardTemp, {}});
-  } else if (statement.identifier == "sequences") {
-    out.named.push_back({NamedChange::DiscardSequences, {}});
-  } else if (statement.identifier == "plans") {
-    out.named.push_back({NamedChange::DiscardPlans, {}});
+  } else if (std::ranges::count(kParts, statement.identifier) > 0) {
+    out.named.push_back({NamedChange::Cleanup, {}});
   } else {
     out.opaque_state = true;
     out.code.add(parser::CodeEffects::probed());
@@ -55,7 +52,7 @@ void add_named(const Statement& statement, Effects& out) {
   };
   switch (statement.kind) {
   case StatementKind::DeclareCursor: return add(statement.with_hold ? OpenHoldCursor : OpenCursor);
-  case StatementKind::CloseCursor: return add_or_all(CloseCursor, CloseAllCursors);
+  case StatementKind::CloseCursor: return out.named.push_back({Cleanup, {}});
   case StatementKind::Prepare: return add(Prepare);
   case StatementKind::Deallocate: return add_or_all(Deallocate, DeallocateAll);
   case StatementKind::Listen: return add(Listen);

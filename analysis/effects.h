@@ -15,8 +15,6 @@ namespace weir::lb {
 enum class NamedChange : std::uint8_t {
   OpenCursor,     // lives until the end of the transaction
   OpenHoldCursor, // WITH HOLD: lives until closed
-  CloseCursor,
-  CloseAllCursors,
   Prepare,
   Deallocate,
   DeallocateAll,
@@ -24,13 +22,12 @@ enum class NamedChange : std::uint8_t {
   Unlisten,
   UnlistenAll,
   DiscardAll, // all of it: settings, cursors, statements, LISTEN, temp objects, advisory locks
-  DiscardTemp,
-  DiscardSequences,
-  DiscardPlans,
+  Cleanup,    // CLOSE or another DISCARD; a probe finds what is left
   CreateTemp, // a temporary relation of that name; with a second one of the name nothing changes
 };
 
-// One change of a named thing; `name` is a view into the facts, empty for the "all" forms.
+// One change of a named thing; `name` is a view into the facts, empty for Cleanup and the
+// "all" forms.
 struct NamedEffect {
   NamedChange change = NamedChange::OpenCursor;
   std::string_view name;

@@ -167,8 +167,8 @@ TEST(Effects, NamedChanges) {
   const Row rows[] = {
       {StatementKind::DeclareCursor, "c", false, false, NamedChange::OpenCursor, "c"},
       {StatementKind::DeclareCursor, "c", false, true, NamedChange::OpenHoldCursor, "c"},
-      {StatementKind::CloseCursor, "c", false, false, NamedChange::CloseCursor, "c"},
-      {StatementKind::CloseCursor, "", true, false, NamedChange::CloseAllCursors, ""},
+      {StatementKind::CloseCursor, "c", false, false, NamedChange::Cleanup, ""},
+      {StatementKind::CloseCursor, "", true, false, NamedChange::Cleanup, ""},
       {StatementKind::Prepare, "p", false, false, NamedChange::Prepare, "p"},
       {StatementKind::Deallocate, "p", false, false, NamedChange::Deallocate, "p"},
       {StatementKind::Deallocate, "", true, false, NamedChange::DeallocateAll, ""},
@@ -177,9 +177,9 @@ TEST(Effects, NamedChanges) {
       {StatementKind::Unlisten, "", true, false, NamedChange::UnlistenAll, ""},
       {StatementKind::Discard, "all", true, false, NamedChange::DiscardAll, ""},
       {StatementKind::Discard, "all", false, false, NamedChange::DiscardAll, ""},
-      {StatementKind::Discard, "temp", false, false, NamedChange::DiscardTemp, ""},
-      {StatementKind::Discard, "plans", false, false, NamedChange::DiscardPlans, ""},
-      {StatementKind::Discard, "sequences", false, false, NamedChange::DiscardSequences, ""},
+      {StatementKind::Discard, "temp", false, false, NamedChange::Cleanup, ""},
+      {StatementKind::Discard, "plans", false, false, NamedChange::Cleanup, ""},
+      {StatementKind::Discard, "sequences", false, false, NamedChange::Cleanup, ""},
   };
   for (const Row& row : rows) {
     Statement statement = statement_of(row.kind);
@@ -213,7 +213,7 @@ TEST(Effects, NamedChangesKeepTheirOrder) {
   ASSERT_EQ(result.named.size(), 3U);
   EXPECT_EQ(result.named[0].name, "a");
   EXPECT_EQ(result.named[1].name, "b");
-  EXPECT_EQ(result.named[2].change, NamedChange::CloseAllCursors);
+  EXPECT_EQ(result.named[2].change, NamedChange::Cleanup);
 }
 
 TEST(Effects, CommandTags) {
