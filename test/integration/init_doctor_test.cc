@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include "test/support/ini_fixture.h"
-#include "test/support/tls_files.h"
 
 namespace weir::test {
 namespace {
@@ -144,23 +143,6 @@ TEST(DoctorTest, an_auth_query_that_needs_the_search_path_is_only_a_warning) {
   const Output output = run_doctor(weir);
   EXPECT_EQ(output.code, 0) << output.out;
   EXPECT_TRUE(contains(output.out, "depends on search_path")) << output.out;
-}
-
-TEST(DoctorTest, certificate_logins_get_advice_on_dns_names) {
-  const TlsFiles files;
-  for (const char* name : {"", "ca.crt", "proxy.crt", "proxy.key"})
-    give_to_server_user(files.folder.path(name));
-  Pgweir weir(Cluster::shared(),
-              files.for_clients({{"auth_type", "cert"},
-                                 {"ssl_cert_match_dns_names", "on"},
-                                 {"client_tls_sslmode", "verify-full"},
-                                 {"client_tls_ca_file", files.quoted("ca.crt")}}),
-              Pgweir::Unstarted{});
-  const Output advised = run_doctor(weir);
-  EXPECT_EQ(advised.code, 0) << advised.out;
-  EXPECT_TRUE(contains(advised.out, "ssl_cert_match_dns_names = off")) << advised.out;
-  weir.set("ssl_cert_match_dns_names", "off");
-  EXPECT_FALSE(contains(run_doctor(weir).out, "ssl_cert_match_dns_names"));
 }
 
 } // namespace

@@ -37,14 +37,6 @@ constexpr const char* kStreamingStandbys =
     "SELECT host(r.client_addr) FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid) "
     "WHERE r.state = 'streaming' AND r.replay_lsn IS NOT NULL AND a.datid IS NULL";
 
-bool matches_certificate_names(const config::Config& config, const security::Settings& settings) {
-  if (!settings.hba) return config.auth_type == "cert";
-  return std::ranges::any_of(settings.hba->entries, [](const auth::HbaEntry& entry) {
-    return entry.rule.client_cert == auth::ClientCert::VerifyFull &&
-           entry.rule.client_name == auth::ClientName::CommonName;
-  });
-}
-
 class Doctor {
 public:
   explicit Doctor(const parent::Accepted& accepted)
@@ -65,7 +57,6 @@ public:
     check_machine(config_, predecessor_.has_value(), report_);
     check_scripts(config_, report_);
     for (const std::string& text : credentials_.settings->warnings) warn(text);
-    check_certificate_names();
     check_certificate_files();
     if (exposes_passwords(config_))
       DoctorReport::warn(
@@ -107,14 +98,6 @@ private:
 
   bool streams() const { return config_.backend_clustering_mode == "streaming_replication"; }
   static void warn(const std::string& text) { DoctorReport::warn(text); }
-
-  // A pgbouncer.ini keeps PgBouncer's behaviour.
-  void check_certificate_names() const {
-    if (config_.ssl_cert_match_dns_names && config_.dialect != config::Dialect::PgBouncer &&
-        matches_certificate_names(config_, *credentials_.settings))
-      warn("a client certificate logs in as any user that one of its DNS names matches. Set "
-           "ssl_cert_match_dns_names = off, so that only its common name counts, as in PostgreSQL");
-  }
 
   void check_certificate_files() {
     security::Inputs inputs;
