@@ -16,8 +16,7 @@ void Assigner::set(const std::string& name, const std::string& value, const std:
                    const Place& place) {
   if (const std::optional<Status> removed = check_removed(name, value)) {
     if (!*removed)
-      report_.error(place.file, place.line,
-                    fmt::format("{}: {}", name, removed->error().message));
+      report_.error(place.file, place.line, fmt::format("{}: {}", name, removed->error().message));
     return;
   }
   const Parameter* parameter = find_parameter(name);

@@ -25,6 +25,8 @@ constexpr std::array kListsOfPatterns{
     NamedList{"read_only_function_list", &Config::read_only_function_list},
     NamedList{"write_function_list", &Config::write_function_list},
     NamedList{"session_safe_function_list", &Config::session_safe_function_list},
+    NamedList{"cache_safe_memqcache_table_list", &Config::cache_safe_memqcache_table_list},
+    NamedList{"cache_unsafe_memqcache_table_list", &Config::cache_unsafe_memqcache_table_list},
     NamedList{"primary_routing_query_pattern_list", &Config::primary_routing_query_pattern_list}};
 constexpr std::array kListsOfRedirects{
     NamedList{"app_name_redirect_preference_list", &Config::app_name_redirect_preference_list},

@@ -130,6 +130,8 @@ TEST(RemovedValues, one_is_an_error_that_names_its_replacement) {
 TEST(InvalidValues, are_errors) {
   for (const char* mode : {"''", "'rw-------'", "0999", "1777"})
     EXPECT_EQ(outcome_of(kServers + "log_file_mode = " + mode).errors.size(), 1U) << mode;
+  for (const char* list : {"cache_safe_memqcache_table_list", "cache_unsafe_memqcache_table_list"})
+    EXPECT_EQ(outcome_of(kServers + list + " = 'a,(b'").errors.size(), 1U) << list;
 }
 
 TEST(RemovedValues, a_line_that_asks_for_what_remains_loads) {
