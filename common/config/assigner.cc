@@ -14,7 +14,7 @@ namespace weir::config {
 
 void Assigner::set(const std::string& name, const std::string& value, const std::string& list_value,
                    const Place& place) {
-  if (const std::optional<Status> removed = check_removed(name, value)) {
+  if (const std::optional<Status> removed = check_removed(name, value, config_.dialect)) {
     if (!*removed)
       report_.error(place.file, place.line, fmt::format("{}: {}", name, removed->error().message));
     return;

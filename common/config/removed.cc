@@ -17,6 +17,7 @@ struct RemovedValue {
   std::string_view name;
   std::string_view value;       // "on" and "off" stand for every spelling of a Boolean
   std::string_view replacement; // empty: pgweir always behaves like this now
+  bool stays_for_pgbouncer = false;
 };
 
 constexpr RemovedValue kRemovedValues[] = {
@@ -34,6 +35,9 @@ constexpr RemovedValue kRemovedValues[] = {
      "a client that loses work with its server is now always disconnected, so delete this setting"},
     {"so_reuseport_strict_reads", "on", ""},
     {"so_reuseport_strict_reads", "off", ""},
+    {"ssl_cert_match_dns_names", "on",
+     "it let one user log in as another; map the certificate's common name in auth_ident_file",
+     true},
     {"switchover_checks", "refuse", ""},
     {"switchover_checks", kAnyOther,
      "use SWITCHOVER TO n FORCE, or list the losses in accept_loss"},
@@ -47,12 +51,14 @@ bool has_removed_values(std::string_view name) {
                              [name](auto& row) { return is_same_word(name, row.name); });
 }
 
-std::optional<Status> check_removed(std::string_view name, std::string_view value) {
+std::optional<Status> check_removed(std::string_view name, std::string_view value,
+                                    Dialect dialect) {
   std::string_view word = value;
   if (const auto truth = parse_bool(value)) word = *truth ? "on" : "off";
   for (const RemovedValue& row : kRemovedValues) {
     const bool has_value = row.value == kAnyOther || is_same_word(word, row.value);
     if (!is_same_word(name, row.name) || !has_value) continue;
+    if (row.stays_for_pgbouncer && dialect == Dialect::PgBouncer) break;
     if (row.replacement.empty()) return Status();
     return invalid_setting(fmt::format("the value {} was removed; {}", value, row.replacement));
   }

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "common/base/result.h"
+#include "common/config/config.h"
 
 namespace weir::config {
 
@@ -14,6 +15,7 @@ bool has_removed_values(std::string_view name);
 
 // Success if the line `name = value` is to be ignored, and an error if it asks for something that
 // was deleted. Nothing if the line is to be read as usual.
-std::optional<Status> check_removed(std::string_view name, std::string_view value);
+std::optional<Status> check_removed(std::string_view name, std::string_view value,
+                                    Dialect dialect = Dialect::Native);
 
 } // namespace weir::config

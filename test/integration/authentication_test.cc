@@ -3,6 +3,7 @@
 
 #include <pwd.h>
 
+#include "test/support/ini_fixture.h"
 #include "test/support/ldap_server.h"
 #include "test/support/login_fixture.h"
 #include "test/support/pam_service.h"
@@ -80,12 +81,25 @@ TEST_F(AuthenticationTest, certificates_peers_and_channel_binding) {
   EXPECT_EQ(login(weir->socket_conninfo("ann", "app2")), kAdmitted);
   const std::string named_in_dns = tls + files.presenting(files.ca.issue("bob", "DNS:ann"));
   EXPECT_TRUE(mentions(login(named_in_dns), "name mismatch"));
-  weir->set("ssl_cert_match_dns_names", "on");
-  weir->reload();
-  EXPECT_EQ(login(named_in_dns), kAdmitted);
-  EXPECT_EQ(login(tls + files.presenting(files.ca.issue("ann"))), kAdmitted);
   use_rules("hostssl all all all scram-sha-256");
   EXPECT_EQ(login(tls + " password=first channel_binding=require"), kAdmitted);
+}
+
+TEST(CertificateNameTest, a_pgbouncer_ini_accepts_a_dns_name) {
+  TlsFiles files;
+  const IniPgweir weir(Cluster::shared(), "app = @0",
+                       "auth_type = cert\nclient_tls_sslmode = verify-full"
+                       "\nclient_tls_cert_file = " +
+                           files.folder.path("proxy.crt") +
+                           "\nclient_tls_key_file = " + files.folder.path("proxy.key") +
+                           "\nclient_tls_ca_file = " + files.folder.path("ca.crt"));
+  const auto admits = [&](const std::string& names) {
+    return Connection(weir.conninfo() + " sslmode=require" +
+                      files.presenting(files.ca.issue("bob", names)))
+        .ok();
+  };
+  EXPECT_TRUE(admits("DNS:app"));
+  EXPECT_FALSE(admits("DNS:other"));
 }
 
 TEST_F(AuthenticationTest, a_direct_withdrawal_stops_the_next_login) {

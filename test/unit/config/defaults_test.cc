@@ -127,6 +127,17 @@ TEST(RemovedValues, one_is_an_error_that_names_its_replacement) {
   EXPECT_EQ(outcome_of(kServers, {{"PGWEIR_SERVER_LOSS_ACTION", "error"}}).errors.size(), 1U);
 }
 
+TEST(RemovedValues, only_a_pgbouncer_ini_matches_dns_names) {
+  const std::string on = "ssl_cert_match_dns_names = on";
+  for (const std::string& start : {kServers, kPgpool}) {
+    const LoadOutcome outcome = outcome_of(start + on);
+    ASSERT_EQ(outcome.errors.size(), 1U);
+    EXPECT_NE(outcome.errors[0].message.find("auth_ident_file"), std::string::npos);
+  }
+  EXPECT_TRUE(outcome_of(kIni + on).config->ssl_cert_match_dns_names);
+  EXPECT_FALSE(outcome_of(kIni + "ssl_cert_match_dns_names = 0").config->ssl_cert_match_dns_names);
+}
+
 TEST(InvalidValues, are_errors) {
   for (const char* mode : {"''", "'rw-------'", "0999", "1777"})
     EXPECT_EQ(outcome_of(kServers + "log_file_mode = " + mode).errors.size(), 1U) << mode;
