@@ -9,6 +9,7 @@
 #include "child/admin/exact_show.h"
 #include "child/admin/projection.h"
 #include "common/admin/show_version.h"
+#include "common/base/text.h"
 #include "common/config/pgbouncer.h"
 #include "common/config/section_settings.h"
 
@@ -63,6 +64,11 @@ void add_server_users(ConsoleView& view) {
 bool shows_login_counts(const config::Config& config) {
   if (config.show_login_counts != "auto") return config.show_login_counts == "on";
   return config.auth_user != "cnpg_pooler_pgbouncer";
+}
+
+// `names` are separated by spaces.
+bool is_listed(std::string_view names, std::string_view name) {
+  return std::ranges::count(split_fields(names, ' '), name) > 0;
 }
 
 void drop_rows(Rowset& result, std::string_view column, std::string_view values) {
@@ -193,70 +199,37 @@ void adjust_version(Rowset& result, const ConsoleView& /*view*/) {
 
 struct PgBouncerResult {
   ConsoleShow show;
-  std::string columns;
+  std::string_view first_addition; // pgweir's columns begin with it; empty if there are none
   void (*adjust)(Rowset&, const ConsoleView&) = nullptr; // runs before the projection
 };
 
 // SHOW PEERS, PEER_POOLS, DNS_HOSTS, DNS_ZONES and STATE have no additions.
-std::vector<PgBouncerResult> pgbouncer_results(const config::Config& config) {
-  const bool with_login_counts = shows_login_counts(config);
-  const auto logins = [with_login_counts](const std::string& prefix) {
-    return with_login_counts ? " " + prefix + "client_login_count" : "";
-  };
-  const std::string socket = "type user database replication state addr port local_addr local_port "
-                             "connect_time request_time wait wait_us close_needed ptr link "
-                             "remote_pid tls application_name prepared_statements id";
-  const std::string buffers =
-      " recv_pos pkt_pos pkt_remain send_pos send_remain pkt_avail send_avail";
-  const std::string traffic = "database server_assignment_count xact_count query_count "
-                              "bytes_received bytes_sent xact_time query_time wait_time";
-  return {
-      {ConsoleShow::Clients, socket},
-      {ConsoleShow::Servers, socket, adjust_servers},
-      {ConsoleShow::Sockets, socket + buffers},
-      {ConsoleShow::ActiveSockets, socket + buffers},
-      {ConsoleShow::Fds,
-       "fd task user database addr port cancel link client_encoding std_strings datestyle timezone "
-       "password scram_client_key scram_server_key",
-       adjust_fds},
-      {ConsoleShow::Pools,
-       "database user cl_active cl_waiting cl_active_cancel_req cl_waiting_cancel_req sv_active "
-       "sv_active_cancel sv_being_canceled sv_idle sv_used sv_tested sv_login maxwait maxwait_us "
-       "pool_mode load_balance_hosts",
-       set_host_order},
-      {ConsoleShow::Databases,
-       "name host port database force_user pool_size min_pool_size " + config.show_reserve_pool_as +
-           " server_lifetime pool_mode load_balance_hosts max_connections current_connections "
-           "max_client_connections current_client_connections paused disabled",
-       adjust_databases},
-      {ConsoleShow::Users,
-       "name pool_size reserve_pool_size pool_mode max_user_connections current_connections "
-       "max_user_client_connections current_client_connections"},
-      {ConsoleShow::Stats,
-       "database total_server_assignment_count total_xact_count total_query_count total_received "
-       "total_sent total_xact_time total_query_time total_wait_time total_client_parse_count "
-       "total_server_parse_count total_bind_count" +
-           logins("total_") +
-           " avg_server_assignment_count avg_xact_count "
-           "avg_query_count avg_recv avg_sent avg_xact_time avg_query_time avg_wait_time "
-           "avg_client_parse_count avg_server_parse_count avg_bind_count" +
-           logins("avg_")},
-      {ConsoleShow::StatsTotals,
-       traffic + " client_parse_count server_parse_count bind_count" + logins("")},
-      {ConsoleShow::StatsAverages,
-       traffic + " avg_client_parse_count avg_server_parse_count avg_bind_count" + logins("avg_")},
-      {ConsoleShow::Totals, "name value", adjust_totals},
-      {ConsoleShow::Lists, "list items", adjust_lists},
-      {ConsoleShow::Mem, "name size used free memtotal", adjust_mem},
-      {ConsoleShow::Config, "key value default changeable", adjust_config},
-      {ConsoleShow::Version, "version", adjust_version}};
-}
+constexpr PgBouncerResult kPgBouncerResults[] = {
+    {ConsoleShow::Clients, "child"},
+    {ConsoleShow::Servers, "child", adjust_servers},
+    {ConsoleShow::Sockets, "child"},
+    {ConsoleShow::ActiveSockets, "child"},
+    {ConsoleShow::Fds, "child", adjust_fds},
+    {ConsoleShow::Pools, "sv_closing", set_host_order},
+    {ConsoleShow::Databases, "blocked", adjust_databases},
+    {ConsoleShow::Users, "blocked"},
+    {ConsoleShow::Stats, "total_requests"},
+    {ConsoleShow::StatsTotals, {}},
+    {ConsoleShow::StatsAverages, {}},
+    {ConsoleShow::Totals, {}, adjust_totals},
+    {ConsoleShow::Lists, {}, adjust_lists},
+    {ConsoleShow::Mem, {}, adjust_mem},
+    {ConsoleShow::Config, "unit", adjust_config},
+    {ConsoleShow::Version, {}, adjust_version}};
 
-std::optional<PgBouncerResult> find_pgbouncer_result(ConsoleShow show,
-                                                     const config::Config& config) {
-  const std::vector<PgBouncerResult> results = pgbouncer_results(config);
-  const auto found = std::ranges::find(results, show, &PgBouncerResult::show);
-  return found != results.end() ? std::optional(*found) : std::nullopt;
+Rowset with_exact_columns(Rowset result, const PgBouncerResult& exact,
+                          const config::Config& config) {
+  std::vector<std::string> names = names_before(result, exact.first_addition);
+  if (!shows_login_counts(config))
+    std::erase_if(names, [](const auto& name) { return name.ends_with("client_login_count"); });
+  if (exact.show == ConsoleShow::Databases)
+    *std::ranges::find(names, "reserve_pool_size") = config.show_reserve_pool_as;
+  return project(std::move(result), names);
 }
 
 } // namespace
@@ -267,19 +240,19 @@ ShowForm pgbouncer_form(const config::Config& config, std::string_view database)
 }
 
 std::vector<Column> pgbouncer_columns(ConsoleShow show, const config::Config& config) {
-  const auto exact = find_pgbouncer_result(show, config);
-  if (!exact) return console_columns(show);
-  return project({console_columns(show), {}}, exact->columns).columns;
+  const auto* exact = std::ranges::find(kPgBouncerResults, show, &PgBouncerResult::show);
+  if (exact == std::end(kPgBouncerResults)) return console_columns(show);
+  return with_exact_columns({console_columns(show), {}}, *exact, config).columns;
 }
 
 Rowset pgbouncer_rows(ConsoleShow show, ConsoleView view) {
-  const auto exact = find_pgbouncer_result(show, *view.config);
-  if (!exact) return console_rows(show, view);
+  const auto* exact = std::ranges::find(kPgBouncerResults, show, &PgBouncerResult::show);
+  if (exact == std::end(kPgBouncerResults)) return console_rows(show, view);
   merge_consoles(view);
   add_server_users(view);
   Rowset result = console_rows(show, view);
   if (exact->adjust != nullptr) exact->adjust(result, view);
-  return project(std::move(result), exact->columns);
+  return with_exact_columns(std::move(result), *exact, *view.config);
 }
 
 } // namespace weir::admin

@@ -10,21 +10,14 @@ namespace {
 
 struct PgpoolResult {
   ShowCommand command;
-  std::string_view columns; // empty: pgweir adds none
+  std::string_view first_addition; // pgweir's columns begin with it; empty if there are none
 };
 
 constexpr PgpoolResult kPgpoolResults[] = {
-    {ShowCommand::Nodes,
-     "node_id hostname port status pg_status lb_weight role pg_role select_cnt load_balance_node "
-     "replication_delay replication_state replication_sync_state last_status_change"},
-    {ShowCommand::Processes, "pool_pid start_time client_connection_count database username "
-                             "backend_connection_time pool_counter status"},
-    {ShowCommand::Pools, {}},
-    {ShowCommand::Status, {}},
-    {ShowCommand::BackendStats, {}},
-    {ShowCommand::HealthCheckStats, {}},
-    {ShowCommand::Version, {}},
-    {ShowCommand::Cache, {}}};
+    {ShowCommand::Nodes, "reason"},  {ShowCommand::Processes, "clients"},
+    {ShowCommand::Pools, {}},        {ShowCommand::Status, {}},
+    {ShowCommand::BackendStats, {}}, {ShowCommand::HealthCheckStats, {}},
+    {ShowCommand::Version, {}},      {ShowCommand::Cache, {}}};
 
 } // namespace
 
@@ -35,8 +28,8 @@ ShowForm pgpool_form(const config::Config& config, std::string_view database) {
 Rowset as_pgpool_result(ShowCommand command, Rowset extended) {
   const auto* exact = std::ranges::find(kPgpoolResults, command, &PgpoolResult::command);
   if (exact == std::end(kPgpoolResults)) return extended;
-  Rowset result =
-      exact->columns.empty() ? std::move(extended) : project(std::move(extended), exact->columns);
+  const std::vector<std::string> names = names_before(extended, exact->first_addition);
+  Rowset result = project(std::move(extended), names);
   // Pgpool-II returns numbers as text too.
   for (Column& column : result.columns) column.type = kText;
   return result;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "common/base/text.h"
 
 namespace weir::admin {
 namespace {
@@ -17,16 +16,16 @@ std::size_t column_index(const Rowset& result, std::string_view name) {
 
 } // namespace
 
-bool is_listed(std::string_view names, std::string_view name) {
-  while (!names.empty()) {
-    if (take_until(names, ' ') == name) return true;
-  }
-  return false;
+std::vector<std::string> names_before(const Rowset& result, std::string_view first_left_out) {
+  std::vector<std::string> names(first_left_out.empty() ? result.columns.size()
+                                                        : column_index(result, first_left_out));
+  for (std::size_t i = 0; i < names.size(); ++i) names[i] = result.columns[i].name;
+  return names;
 }
 
-Rowset project(Rowset result, std::string_view names) {
-  std::vector<std::size_t> indexes;
-  while (!names.empty()) indexes.push_back(column_index(result, take_until(names, ' ')));
+Rowset project(Rowset result, const std::vector<std::string>& names) {
+  std::vector<std::size_t> indexes(names.size());
+  for (std::size_t i = 0; i < names.size(); ++i) indexes[i] = column_index(result, names[i]);
   const auto select = [&indexes](auto& all) {
     std::remove_reference_t<decltype(all)> selected;
     selected.reserve(indexes.size());

@@ -1,6 +1,7 @@
 // Selects columns and rows of a result by name. Pure.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -8,11 +9,11 @@
 
 namespace weir::admin {
 
-// Lists of names are separated by spaces.
-bool is_listed(std::string_view names, std::string_view name);
+// The names of the columns before `first_left_out`, which the result must have. All if it is empty.
+std::vector<std::string> names_before(const Rowset& result, std::string_view first_left_out);
 
 // The columns in `names`, in that order. The result must have each of them.
-Rowset project(Rowset result, std::string_view names);
+Rowset project(Rowset result, const std::vector<std::string>& names);
 
 // The value of `row` in the column `name`, which `result` must have.
 Row::value_type& cell_of(const Rowset& result, Row& row, std::string_view name);
