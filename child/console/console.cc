@@ -4,11 +4,19 @@
 #include <charconv>
 
 #include "child/admin/exact_show.h"
-#include "child/admin/show.h"
+#include "child/admin/show_cache.h"
 #include "child/admin/show_slots.h"
 #include "child/protocol/batch.h"
 #include "common/admin/process_facts.h"
 #include "common/admin/route_reasons.h"
+#include "common/admin/show_backend_stats.h"
+#include "common/admin/show_failover.h"
+#include "common/admin/show_health_checks.h"
+#include "common/admin/show_nodes.h"
+#include "common/admin/show_pools.h"
+#include "common/admin/show_status.h"
+#include "common/admin/show_version.h"
+#include "common/admin/show_watchdog.h"
 #include "common/base/byte_reader.h"
 #include "common/base/byte_writer.h"
 #include "common/base/sqlstate.h"
@@ -150,6 +158,27 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
   return {};
 }
 
+std::vector<admin::Column> pool_columns(admin::ShowCommand command) {
+  // No result has columns that depend on its rows, so an empty installation shows them all.
+  static const config::Config kConfig{};
+  static const shmem::NodeView kNodes{};
+  switch (command) {
+  case admin::ShowCommand::Nodes: return admin::show_nodes(kNodes, {}, -1, true).columns;
+  case admin::ShowCommand::Processes: return admin::show_processes({}).columns;
+  case admin::ShowCommand::Pools: return admin::show_pools({}).columns;
+  case admin::ShowCommand::Status: return admin::show_status({}).columns;
+  case admin::ShowCommand::BackendStats: return admin::show_backend_stats(kNodes, {}, true).columns;
+  case admin::ShowCommand::HealthCheckStats:
+    return admin::show_health_checks(kNodes, {}, true).columns;
+  case admin::ShowCommand::RouteStats: return admin::show_route_stats(kNodes, {}, {}, true).columns;
+  case admin::ShowCommand::Version: return admin::show_version().columns;
+  case admin::ShowCommand::Watchdog: return admin::show_watchdog(kConfig, {}).columns;
+  case admin::ShowCommand::Failover: return admin::show_failover({}).columns;
+  case admin::ShowCommand::Cache: return admin::show_cache(kConfig, {}).columns;
+  }
+  return {};
+}
+
 tl::unexpected<Error> not_yet(std::string_view name) {
   return fail(make_error(sqlstate::kFeatureNotSupported,
                          "SHOW " + std::string(name) + " is not supported"));
@@ -254,8 +283,8 @@ Result<std::vector<admin::Column>> describe_show(const config::Config& config,
   const auto command = admin::show_command(name);
   if (!command) return not_yet(name);
   if (admin::pgpool_form(config, database) == admin::ShowForm::Extended)
-    return admin::show_columns(*command);
-  return admin::as_pgpool_result(*command, {admin::show_columns(*command), {}}).columns;
+    return pool_columns(*command);
+  return admin::as_pgpool_result(*command, {pool_columns(*command), {}}).columns;
 }
 
 std::vector<std::int16_t> result_formats(Bytes body) {

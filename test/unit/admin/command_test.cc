@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "child/admin/show.h"
-
 namespace weir::admin {
 namespace {
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <set>
 
-#include "child/admin/show.h"
+#include "common/admin/show_version.h"
 #include "common/config/parameter.h"
 #include "test/unit/admin/show_support.h"
 
@@ -140,18 +140,6 @@ TEST(ShowVersion, begins_with_a_release) {
   ASSERT_EQ(std::sscanf(text.c_str(), "%d.%d", &major, &minor), 2) << text;
   EXPECT_EQ(major, 4);
   EXPECT_NE(text.find("pgweir"), std::string::npos);
-}
-
-// What Describe tells is what Execute sends.
-TEST(ShowColumns, are_those_of_the_rows) {
-  const auto nodes = std::make_unique<shmem::NodeView>();
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Nodes)),
-            names_of(show_nodes(*nodes, {}, -1, true).columns));
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Processes)), names_of(show_processes({}).columns));
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Pools)), names_of(show_pools({}).columns));
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Status)),
-            names_of(show_status(std::vector<StatusItem>{}).columns));
-  EXPECT_EQ(names_of(show_columns(ShowCommand::Version)), names_of(show_version().columns));
 }
 
 } // namespace
