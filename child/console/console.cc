@@ -8,7 +8,6 @@
 #include "child/admin/show_slots.h"
 #include "child/protocol/batch.h"
 #include "common/admin/process_facts.h"
-#include "common/admin/route_reasons.h"
 #include "common/admin/show_backend_stats.h"
 #include "common/admin/show_failover.h"
 #include "common/admin/show_health_checks.h"
@@ -131,7 +130,7 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
         services,
         admin::show_health_checks(nodes, mapping.observations().checks(nodes.count), streaming));
   case admin::ShowCommand::RouteStats:
-    return admin::show_route_stats(nodes, node_totals(services), admin::kRouteReasons, streaming);
+    return admin::show_route_stats(nodes, node_totals(services), streaming);
   case admin::ShowCommand::Processes:
     return form == admin::ShowForm::Exact
                ? admin::show_client_slots(processes(), client_limit(services.runtime.config()))
@@ -170,7 +169,7 @@ std::vector<admin::Column> pool_columns(admin::ShowCommand command) {
   case admin::ShowCommand::BackendStats: return admin::show_backend_stats(kNodes, {}, true).columns;
   case admin::ShowCommand::HealthCheckStats:
     return admin::show_health_checks(kNodes, {}, true).columns;
-  case admin::ShowCommand::RouteStats: return admin::show_route_stats(kNodes, {}, {}, true).columns;
+  case admin::ShowCommand::RouteStats: return admin::show_route_stats(kNodes, {}, true).columns;
   case admin::ShowCommand::Version: return admin::show_version().columns;
   case admin::ShowCommand::Watchdog: return admin::show_watchdog(kConfig, {}).columns;
   case admin::ShowCommand::Failover: return admin::show_failover({}).columns;

@@ -1,7 +1,6 @@
 #include "common/admin/show_backend_stats.h"
 
-#include <algorithm>
-
+#include "common/admin/route_reasons.h"
 #include "common/admin/show_text.h"
 
 namespace weir::admin {
@@ -46,18 +45,18 @@ Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::N
 }
 
 Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
-                        std::span<const ReasonText> reasons, bool streaming) {
+                        bool streaming) {
   Rowset out;
   out.columns = {{"node_id", kInt4}, {"hostname"},         {"port", kInt4},     {"role"},
                  {"reason"},         {"decisions", kInt8}, {"dry_runs", kInt8}, {"explanation"}};
   for (std::size_t id = 0; id < nodes.size(); ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const shmem::NodeTotals total = totals_of(totals, id);
-    for (std::size_t i = 0; i < std::min(reasons.size(), shmem::kMaxReasons); ++i) {
+    for (std::size_t i = 0; i < std::size(kRouteReasons); ++i) {
       if (total.decisions[i] == 0 && total.dry_runs[i] == 0) continue;
       out.add(id, node.hostname.view(), node.port,
-              role_text(nodes, static_cast<int>(id), streaming), reasons[i].name,
-              total.decisions[i], total.dry_runs[i], reasons[i].text);
+              role_text(nodes, static_cast<int>(id), streaming), kRouteReasons[i].name,
+              total.decisions[i], total.dry_runs[i], kRouteReasons[i].text);
     }
   }
   return out;

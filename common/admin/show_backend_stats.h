@@ -4,7 +4,6 @@
 
 #include <span>
 
-#include "common/admin/route_reasons.h"
 #include "common/admin/rowset.h"
 #include "common/shmem/counters/statement_counts.h"
 #include "common/shmem/views/node_view.h"
@@ -20,6 +19,6 @@ Rowset show_backend_stats(const shmem::NodeView& nodes, std::span<const shmem::N
 // node_id, hostname, port, role, reason, decisions, dry_runs, explanation.
 // One row for each node and reason that was ever counted there.
 Rowset show_route_stats(const shmem::NodeView& nodes, std::span<const shmem::NodeTotals> totals,
-                        std::span<const ReasonText> reasons, bool streaming);
+                        bool streaming);
 
 } // namespace weir::admin

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "common/admin/route_reasons.h"
 #include "common/config/reference/describe.h"
 
 namespace weir::tools {
@@ -52,18 +53,7 @@ constexpr std::string_view kContents = R"(## Contents
 | limits and figures | [limitations](limitations.md), [benchmarks](benchmarks.md), [evidence](../evidence.md) |
 )";
 
-struct NamedText {
-  std::string_view name;
-  std::string_view text;
-};
-
-constexpr NamedText kReasons[] = {
-#define REASON(name, text) {#name, text},
-#include "common/shmem/views/reasons.def"
-#undef REASON
-};
-
-constexpr NamedText kFixes[] = {
+constexpr admin::ReasonText kFixes[] = {
 #define TUNABLE(reason, cause, fix) {#reason, fix},
 #define MOVABLE(reason, cause, fix) {#reason, fix},
 #define UNMOVABLE(reason, cause)
@@ -104,10 +94,10 @@ std::string routing_reasons_page() {
       "`SHOW ROUTE`, `SHOW ADVICE`, the log and the metrics name the reason for a statement's node "
       "with one of these codes.\n\n"
       "| reason | meaning | to move it to a standby |\n|---|---|---|\n";
-  auto reasons = std::to_array(kReasons);
-  std::ranges::sort(reasons, {}, &NamedText::name);
+  auto reasons = std::to_array(admin::kRouteReasons);
+  std::ranges::sort(reasons, {}, &admin::ReasonText::name);
   for (const auto& [name, text] : reasons) {
-    const auto* fix = std::ranges::find(kFixes, name, &NamedText::name);
+    const auto* fix = std::ranges::find(kFixes, name, &admin::ReasonText::name);
     page += fmt::format("| `{}` | {} | {} |\n", name, as_cell(text),
                         fix != std::end(kFixes) ? as_cell(fix->text) : "");
   }

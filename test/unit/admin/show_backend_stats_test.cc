@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/admin/route_reasons.h"
 #include "test/unit/admin/show_support.h"
 
 namespace weir::admin {
@@ -49,18 +50,17 @@ TEST_F(BackendStats, pgpools_columns_in_its_order) {
 }
 
 TEST_F(BackendStats, one_row_a_node_and_reason) {
-  const std::vector<ReasonText> reasons{{"First", "the first"}, {"Second", "the second"}};
-  const Rowset rows = show_route_stats(view_, totals_, reasons, true);
+  const Rowset rows = show_route_stats(view_, totals_, true);
   expect_sound(rows);
   ASSERT_EQ(rows.rows.size(), 2U);
   EXPECT_EQ(cell(rows, 0, "node_id"), "0");
-  EXPECT_EQ(cell(rows, 0, "reason"), "First");
+  EXPECT_EQ(cell(rows, 0, "reason"), kRouteReasons[0].name);
   EXPECT_EQ(cell(rows, 0, "decisions"), "0");
   EXPECT_EQ(cell(rows, 0, "dry_runs"), "5");
   EXPECT_EQ(cell(rows, 1, "node_id"), "1");
-  EXPECT_EQ(cell(rows, 1, "reason"), "Second");
+  EXPECT_EQ(cell(rows, 1, "reason"), kRouteReasons[1].name);
   EXPECT_EQ(cell(rows, 1, "decisions"), "7");
-  EXPECT_EQ(cell(rows, 1, "explanation"), "the second");
+  EXPECT_EQ(cell(rows, 1, "explanation"), kRouteReasons[1].text);
 }
 
 } // namespace
