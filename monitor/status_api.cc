@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "common/admin/route_reasons.h"
 #include "common/admin/show_failover.h"
 #include "common/base/version.h"
-#include "monitor/primary_reads.h"
 #include "monitor/problems.h"
 
 namespace weir::monitor {
@@ -141,12 +141,26 @@ json::object certificate_object(const security::CertificateExpiry& one) {
   return {{"kind", one.kind}, {"file", one.file}, {"expiry_epoch_seconds", one.expires_at}};
 }
 
+// Reasons that say a statement had to run on the primary, whatever the operator does.
+bool is_write_reason(std::string_view name) {
+  constexpr std::array<std::string_view, 9> kNames = {
+      "Write",     "Ddl",        "Utility",      "TransactionControl", "SessionChange",
+      "CopyOther", "SelectInto", "ModifyingCte", "NothingToRun"};
+  return std::ranges::find(kNames, name) != kNames.end();
+}
+
+// Why reads ran on the primary since pgweir started, whichever node that was at the time.
 json::array primary_reads_array(const Snapshot& now) {
-  std::vector<PrimaryReads> rows = primary_reads(now);
-  std::ranges::stable_sort(rows, std::greater(), &PrimaryReads::count);
-  return objects_of(rows, [](const PrimaryReads& one) {
-    return json::object{
-        {"reason", one.reason}, {"count", one.count}, {"explanation", one.explanation}};
+  std::multimap<std::uint64_t, admin::ReasonText, std::greater<>> by_count;
+  for (std::size_t i = 0; i < std::size(admin::kRouteReasons); ++i) {
+    const admin::ReasonText& reason = admin::kRouteReasons[i];
+    std::uint64_t count = 0;
+    for (const NodeState& node : now.nodes) count += node.totals.as_primary[i];
+    if (count > 0 && !is_write_reason(reason.name)) by_count.emplace(count, reason);
+  }
+  return objects_of(by_count, [](const auto& entry) {
+    const auto& [count, reason] = entry;
+    return json::object{{"reason", reason.name}, {"count", count}, {"explanation", reason.text}};
   });
 }
 

@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "monitor/primary_reads.h"
-
 namespace weir::monitor {
 namespace {
 
@@ -34,19 +32,6 @@ TEST(History, LatencyErrorsAndFailedLoginsCoverTheLastMinute) {
   now.waiting_clients = 0;
   history.add_to(now);
   EXPECT_EQ(now.waiting_seconds, 0);
-}
-
-TEST(PrimaryReads, APromotedNodesReadsAsAStandbyAreLeftOut) {
-  Snapshot now;
-  now.nodes.resize(2);
-  now.nodes[1].primary = true;
-  now.nodes[1].totals.decisions[0] = now.nodes[1].totals.decisions[2] = 500;
-  now.nodes[0].totals.as_primary[0] = 7;
-  now.nodes[1].totals.as_primary[0] = 2;
-  const std::vector<PrimaryReads> rows = primary_reads(now);
-  ASSERT_EQ(rows.size(), 1U);
-  EXPECT_EQ(rows[0].reason, "PlainRead");
-  EXPECT_EQ(rows[0].count, 9U);
 }
 
 } // namespace

@@ -84,5 +84,18 @@ TEST(StatusApi, TheManualListsExactlyItsFields) {
   EXPECT_EQ(paths, documented_paths());
 }
 
+TEST(PrimaryReads, APromotedNodesReadsAsAStandbyAreLeftOut) {
+  Snapshot now;
+  now.nodes.resize(2);
+  now.nodes[1].primary = true;
+  now.nodes[1].totals.decisions[0] = now.nodes[1].totals.decisions[2] = 500;
+  now.nodes[0].totals.as_primary[0] = 7;
+  now.nodes[1].totals.as_primary[0] = 2;
+  const json::array rows = json::parse(status_api(now, {})).at("primary_reads").as_array();
+  ASSERT_EQ(rows.size(), 1U);
+  EXPECT_EQ(rows[0].at("reason").as_string(), "PlainRead");
+  EXPECT_EQ(rows[0].at("count").as_int64(), 9);
+}
+
 } // namespace
 } // namespace weir::monitor
