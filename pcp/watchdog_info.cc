@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <boost/json.hpp>
 #include <cstddef>
 #include <string_view>
 #include <vector>
@@ -15,12 +16,7 @@ using Presence = shmem::PgweirView::Presence;
 using shmem::WatchdogState;
 
 std::string json_quoted(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += static_cast<unsigned char>(c) < ' ' ? '?' : c;
-  }
-  return out + '"';
+  return boost::json::serialize(boost::json::string(text));
 }
 
 std::string name_of(const config::PgweirConfig& pgweir) {

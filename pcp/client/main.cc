@@ -1,5 +1,4 @@
 // The pcp_* commands: one program, which does what its name says.
-#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,6 +10,7 @@
 #include <string>
 
 #include "common/base/text_lines.h"
+#include "common/base/user_name.h"
 #include "pcp/client/client.h"
 #include "pcp/client/options.h"
 #include "pcp/client/pass_file.h"
@@ -19,11 +19,6 @@
 namespace {
 
 using namespace weir;
-
-std::string own_name() {
-  const passwd* entry = getpwuid(geteuid());
-  return entry != nullptr ? entry->pw_name : "";
-}
 
 std::optional<std::string> stored_password(const pcp::ClientOptions& options) {
   const char* set = std::getenv("PCPPASSFILE");
@@ -57,7 +52,7 @@ std::string password_for(const pcp::ClientOptions& options) {
 }
 
 Result<std::string> run(pcp::ClientOptions options) {
-  if (options.user.empty()) options.user = own_name();
+  if (options.user.empty()) options.user = user_name(::geteuid());
   pcp::Client client(options.debug);
   WEIR_TRY(client.connect(options.host, options.port));
   const std::string password = password_for(options);

@@ -123,7 +123,7 @@ const std::map<std::string, Rule>& rules() {
       {"pcp",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
          "common/auth", "common/admin", "pcp/messages"},
-        {"event2/", "fmt/"}}},
+        {"boost/json", "event2/", "fmt/"}}},
       {"pcp/messages", {{"common/base", "common/auth"}, {"fmt/"}}},
       {"pcp/client", {{"common/base", "pcp/messages"}, {"fmt/", "boost/json"}}},
       {"watchdog",
