@@ -32,8 +32,6 @@ struct Words {
   std::vector<std::string> commands;
   bool version = false;
   bool manual = false;
-  bool clear_oidmaps = false;
-  bool debug_assertions = false;
 };
 
 // The one table of options: parsing, --help and the manual page come from it.
@@ -58,11 +56,9 @@ void declare(CLI::App& app, Options& options, Words& words) {
                "on SIGTERM, let open transactions finish and then disconnect all clients");
   app.add_flag("-D,--discard-status", options.discard_status,
                "discard the stored node status, such as which nodes are detached");
-  app.add_flag("-C,--clear-oidmaps", words.clear_oidmaps,
-               "no effect; accepted for compatibility with Pgpool-II");
+  app.add_flag("-C,--clear-oidmaps", "no effect; accepted for compatibility with Pgpool-II");
   app.add_flag("-d,--debug", options.debug, "log debugging messages");
-  app.add_flag("-x,--debug-assertions", words.debug_assertions,
-               "no effect; accepted for compatibility with Pgpool-II");
+  app.add_flag("-x,--debug-assertions", "no effect; accepted for compatibility with Pgpool-II");
   app.add_option("-m,--mode", words.mode,
                  "shutdown mode for stop: smart (wait for clients; the default), fast or immediate")
       ->check(CLI::IsMember({"s", "smart", "f", "fast", "i", "immediate"}))

@@ -366,10 +366,6 @@ Asked asked_by(ConsoleShow show) {
   return kShows[static_cast<std::size_t>(show)].asked;
 }
 
-std::string_view show_name(ConsoleShow show) {
-  return kShows[static_cast<std::size_t>(show)].name;
-}
-
 std::string console_help() {
   std::string text = "\n";
   const auto add_show = [&text](std::string name, std::string_view help) {

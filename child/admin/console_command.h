@@ -47,8 +47,6 @@ enum class Asked : std::uint32_t {
   Activity = 32 // the clients that are not idle, with SocketFacts::activity
 };
 Asked asked_by(ConsoleShow show);
-// "clients" and so on.
-std::string_view show_name(ConsoleShow show);
 // One line a command, for SHOW HELP.
 std::string console_help();
 

@@ -216,12 +216,6 @@ std::string roff(std::string_view text) {
 
 } // namespace
 
-std::vector<std::string_view> tool_names() {
-  std::vector<std::string_view> names;
-  for (const Tool& tool : kTools) names.push_back(tool.name);
-  return names;
-}
-
 ParsedLine parse_line(const std::vector<std::string>& arguments) {
   ParsedLine line;
   std::string_view name = arguments.empty() ? std::string_view() : std::string_view(arguments[0]);

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "pcp/messages/pcp_protocol.h"
@@ -33,7 +32,6 @@ struct ParsedLine {
 // (getopt).
 ParsedLine parse_line(const std::vector<std::string>& arguments);
 
-std::vector<std::string_view> tool_names();
 // The manual page of all commands.
 std::string client_manual();
 

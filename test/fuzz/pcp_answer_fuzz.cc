@@ -13,6 +13,12 @@ namespace {
 
 using namespace weir;
 
+constexpr std::string_view kToolNames[] = {
+#define TOOL(name, ...) name,
+#include "pcp/client/tools.def"
+#undef TOOL
+};
+
 void require(bool condition) {
   if (!condition) std::abort();
 }
@@ -33,7 +39,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
           .assign(texts.begin() + 1, texts.end());
     rest = rest.subspan(next.size);
   }
-  for (const std::string_view tool : pcp::tool_names()) {
+  for (const std::string_view tool : kToolNames) {
     for (const char* more : {"-a", "-v"}) {
       pcp::ClientOptions options = pcp::parse_line({std::string(tool)}).options;
       options.all = more[1] == 'a';

@@ -125,10 +125,14 @@ TEST(ParseConsole, shows) {
 
 TEST(ParseConsole, every_show_has_its_name_and_help) {
   const std::string help = console_help();
-  for (int i = 0; i <= static_cast<int>(ConsoleShow::Help); ++i) {
-    const auto show = static_cast<ConsoleShow>(i);
-    const auto command = parse_console("SHOW " + std::string(show_name(show)));
-    ASSERT_TRUE(command) << show_name(show);
+  const std::pair<std::string, ConsoleShow> shows[] = {
+#define SHOW(enumerator, name, ...) {name, ConsoleShow::enumerator},
+#include "child/admin/console_commands.def"
+#undef SHOW
+  };
+  for (const auto& [name, show] : shows) {
+    const auto command = parse_console("SHOW " + name);
+    ASSERT_TRUE(command) << name;
     EXPECT_EQ(command->show, show);
   }
   for (const char* line : {"\tSHOW POOLS: ", "\tSHOW POOL_NODES: ", "\tSHOW STATS_TOTALS: ",

@@ -127,10 +127,9 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   for (int i = 0; i < static_cast<int>(ConsoleShow::Help); ++i) {
     const auto show = static_cast<ConsoleShow>(i);
     const Rowset rows = console_rows(show, view_);
-    EXPECT_EQ(names(rows.columns, 99), names(console_columns(show), 99)) << show_name(show);
-    EXPECT_EQ(rows.rows.empty(), show == ConsoleShow::Peers || show == ConsoleShow::DnsZones)
-        << show_name(show);
-    for (const Row& row : rows.rows) EXPECT_EQ(row.size(), rows.columns.size()) << show_name(show);
+    EXPECT_EQ(names(rows.columns, 99), names(console_columns(show), 99)) << i;
+    EXPECT_EQ(rows.rows.empty(), show == ConsoleShow::Peers || show == ConsoleShow::DnsZones) << i;
+    for (const Row& row : rows.rows) EXPECT_EQ(row.size(), rows.columns.size()) << i;
   }
 }
 

@@ -85,9 +85,15 @@ TEST(PcpOptions, mistakes) {
             std::string::npos);
 }
 
+constexpr std::string_view kToolNames[] = {
+#define TOOL(name, ...) name,
+#include "pcp/client/tools.def"
+#undef TOOL
+};
+
 TEST(PcpOptions, help_and_version) {
-  EXPECT_EQ(tool_names().size(), 15U);
-  for (const std::string_view tool : tool_names()) {
+  EXPECT_EQ(std::size(kToolNames), 15U);
+  for (const std::string_view tool : kToolNames) {
     for (const char* option : {"--help", "-?", "-V", "--version"}) {
       const ParsedLine line = parse_line({std::string(tool), option});
       EXPECT_EQ(line.kind, ParsedLine::Kind::Print) << tool << option;
