@@ -15,6 +15,7 @@
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
 #include "common/base/text.h"
+#include "common/base/utf8.h"
 #include "common/config/statement_limits.h"
 #include "common/config/tenants.h"
 
@@ -103,21 +104,11 @@ const SessionParameter* session_parameter(std::string_view name) {
   return it == std::end(kSessionParameters) ? nullptr : it;
 }
 
-// Not cut within a character of UTF-8.
-std::string_view shown(std::string_view text) {
-  if (text.size() <= kLongestShown) return text;
-  text = text.substr(0, kLongestShown);
-  while (!text.empty() && (static_cast<unsigned char>(text.back()) & 0xc0U) == 0x80U)
-    text.remove_suffix(1);
-  if (!text.empty() && (static_cast<unsigned char>(text.back()) & 0x80U) != 0)
-    text.remove_suffix(1);
-  return text;
-}
-
 tl::unexpected<Error> invalid(std::string_view text, std::string hint = {}) {
-  return fail(make_error(sqlstate::kSyntaxError,
-                         fmt::format("invalid command '{}', use SHOW HELP;", shown(text)), {},
-                         std::move(hint)));
+  return fail(make_error(
+      sqlstate::kSyntaxError,
+      fmt::format("invalid command '{}', use SHOW HELP;", utf8_prefix(text, kLongestShown)), {},
+      std::move(hint)));
 }
 
 std::string_view without_end(std::string_view text) {

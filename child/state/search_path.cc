@@ -1,6 +1,7 @@
 #include "child/state/search_path.h"
 
 #include "common/base/ascii.h"
+#include "common/base/utf8.h"
 
 #include <algorithm>
 #include <cctype>
@@ -14,10 +15,7 @@ bool separates_schemas(char c) {
 
 // The server cuts a name after 63 bytes, between two characters.
 void truncate_schema(std::string& name) {
-  std::size_t size = 63;
-  if (name.size() <= size) return;
-  while (size > 0 && (name[size] & 0xC0) == 0x80) --size;
-  name.resize(size);
+  name.resize(utf8_prefix(name, 63).size());
 }
 
 } // namespace

@@ -16,6 +16,12 @@ inline bool is_valid_utf8(std::string_view text) {
   return true;
 }
 
+// At most `size` bytes from the start, cut between two characters.
+inline std::string_view utf8_prefix(std::string_view text, std::size_t size) {
+  while (size > 0 && size < text.size() && (text[size] & 0xC0) == 0x80) --size;
+  return text.substr(0, size);
+}
+
 // Replaces each byte that does not start a valid sequence with U+FFFD.
 inline std::string valid_utf8(std::string_view text) {
   namespace utf = boost::locale::utf;
