@@ -103,7 +103,26 @@ protected:
 // fails at once.
 UniqueFd connect_socket(std::string_view host, int port, const config::Config* tuning = nullptr);
 
-class Backend final : public StreamHandler, public ServerStatements {
+// The members of a Backend that stay as they are when it goes to another child: see hand_over.h.
+struct BackendFacts {
+  ServerAddress server;
+  std::uint64_t serial = 0; // Runtime::next_serial(), for pooled connections
+  ServerId server_id = 0;   // of a pooled connection that RoleFinder has identified
+  Sighting sighting;        // as AddressWatch has read it, or else that of its endpoint
+  std::int32_t pid = 0;
+  std::string cancel_key; // as the server sent it; no client learns it
+  std::uint64_t uses = 0;
+  // changes of logins (login_defaults.h) that it was opened behind, for certain
+  std::uint64_t login_change = 0;
+  std::uint64_t defaults = 0; // the DefaultsId of its login
+  Baseline baseline;
+  // ServerStatus::outside_ddl at its login or last reset.
+  std::uint64_t outside_ddl = 0;
+  // The custom parameters that its earlier clients may have set. No reset removes their names.
+  parser::SettingBits custom_settings = 0;
+};
+
+class Backend final : public StreamHandler, public ServerStatements, public BackendFacts {
 public:
   Backend(const BackendServices& services, int node, BackendKey key);
   ~Backend();
@@ -204,19 +223,12 @@ public:
   bool input_adds_up() const { return received_ == taken_ + on_offer_ + left_over_.size(); }
 
   // Facts of the login.
-  ServerAddress server;
-  std::uint64_t serial = 0; // Runtime::next_serial(), for pooled connections
-  ServerId server_id = 0;   // of a pooled connection that RoleFinder has identified
-  Sighting sighting;        // as AddressWatch has read it, or else that of its endpoint
   ProbedReplay replay;
   auth::AskedMethod auth_method = auth::AskedMethod::Unknown;
-  std::int32_t pid = 0;
-  std::string cancel_key; // as the server sent it; never leaves this process
   ReportedParameters parameters;
   IgnoredReplies ignored; // see anticipate()
   Monotonic connected_at;
   Monotonic released_at;
-  std::uint64_t uses = 0;
   BackendObserver* observer = nullptr; // set for every connection that has a lease
   BackendGroup* home = nullptr;        // where the cache has it
   int row = -1;                        // slot in the shared backend rows
@@ -225,13 +237,10 @@ public:
   bool counted = false;                // among this child's connections in use
   bool finishes_read = false;   // a switchover does not wait for its read; it is closed afterwards
   std::uint32_t generation = 0; // of its group's settings when it was opened
-  // changes of logins (login_defaults.h) that it was opened behind, for certain
-  std::uint64_t login_change = 0;
-  std::uint64_t defaults = 0; // the DefaultsId of its login
-  ledger::LeaseId lease = -1; // its place in the account of all connections; -1: it needs none
-  UsageCounts::Hold hold;     // for the statement that acquired it, while a session has it
-  std::uint64_t running = 0;  // the fingerprint of the statement that its transaction runs now
-  Monotonic sent_at{};        // of its session's latest batch
+  ledger::LeaseId lease = -1;   // its place in the account of all connections; -1: it needs none
+  UsageCounts::Hold hold;       // for the statement that acquired it, while a session has it
+  std::uint64_t running = 0;    // the fingerprint of the statement that its transaction runs now
+  Monotonic sent_at{};          // of its session's latest batch
 
   // What of a session has been applied here, in its versions; 0: a fresh connection, or one made
   // like it. kAsImage: it was given back with a session's state, which IMAGE tells.
@@ -250,19 +259,14 @@ public:
   // kSeveral: more than one.
   static constexpr std::uint64_t kSeveral = ~std::uint64_t{0};
   std::uint64_t drawn_by = 0;
-  // The custom parameters that its earlier clients may have set. No reset removes their names.
-  parser::SettingBits custom_settings = 0;
   // The transaction status of the last ReadyForQuery.
   char status = 'I';
   // What the server said before it ended this connection; empty: nothing, or it has not.
   Error farewell;
-  Baseline baseline;
   bool owes_baseline = false;   // a RESET of its client has just removed a part of it
   bool commit_canceled = false; // a cancel request may end a commit's wait for a standby
   // It may have settings that no probe shows: DISCARD ALL must run before another client uses it.
   bool needs_reset = false;
-  // ServerStatus::outside_ddl at its login or last reset.
-  std::uint64_t outside_ddl = 0;
   std::uint64_t current_outside_ddl() const;
   // Its clients may have run code whose definition pgweir did not know, and left state.
   bool predates_outside_ddl() const { return outside_ddl != current_outside_ddl(); }

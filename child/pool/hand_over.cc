@@ -54,28 +54,15 @@ bool HandOver::give(std::unique_ptr<Backend>& backend, const ledger::CallIn& cal
   parcel.place = backend->place();
   parcel.database = backend->key().database;
   parcel.user = backend->key().user;
-  parcel.host = backend->server.host;
-  parcel.address = backend->server.address;
-  parcel.port = backend->server.port;
+  parcel.facts = static_cast<const BackendFacts&>(*backend);
   parcel.route = backend->home->route->fingerprint;
-  parcel.serial = backend->serial;
-  parcel.server_id = backend->server_id;
-  parcel.sighting = backend->sighting;
-  parcel.backend_pid = backend->pid;
-  parcel.cancel_key = backend->cancel_key;
   parcel.has_statements = !backend->shared.empty() || !backend->unusable.empty();
   parcel.has_drawn = backend->drawn_by != 0;
   parcel.connected_ms = monotonic_milliseconds(backend->connected_at);
   parcel.sent_ms = monotonic_milliseconds(services_.runtime.loop().now());
-  parcel.uses = backend->uses;
-  parcel.login_change = backend->login_change;
-  parcel.defaults = backend->defaults;
   parcel.parameters.assign(backend->parameters.begin(), backend->parameters.end());
   if (backend->image != nullptr) parcel.image = *backend->image;
   parcel.has_unknown_image = backend->ran_code_for != 0 || backend->image == unknown_image();
-  parcel.baseline = backend->baseline;
-  parcel.outside_ddl = backend->outside_ddl;
-  parcel.custom_settings = backend->custom_settings;
   parcel.ignored_replies = backend->ignored.outstanding();
   const std::string bytes = encode_parcel(parcel);
   if (bytes.size() > kMaxParcelBytes) return false;
@@ -154,25 +141,14 @@ bool HandOver::adopt(Arrived& arrived) {
   case Leases::Answer::Granted: break;
   }
   services_.runtime.wake_child(parcel.giver);
-  backend->server = {std::move(parcel.host), std::move(parcel.address), parcel.port};
-  backend->serial = parcel.serial;
-  backend->server_id = parcel.server_id;
-  backend->sighting = parcel.sighting;
-  backend->pid = parcel.backend_pid;
-  backend->cancel_key = std::move(parcel.cancel_key);
+  static_cast<BackendFacts&>(*backend) = std::move(parcel.facts);
   const std::int64_t now_ms = monotonic_milliseconds(services_.runtime.loop().now());
   backend->connected_at = Monotonic(Milliseconds(std::min(parcel.connected_ms, now_ms)));
-  backend->uses = parcel.uses;
-  backend->login_change = parcel.login_change;
-  backend->defaults = parcel.defaults;
   backend->generation = group.generation;
   backend->drawn_by = parcel.has_drawn ? Backend::kSeveral : 0;
   backend->image =
       parcel.has_unknown_image ? unknown_image() : cache_.images().intern(std::move(parcel.image));
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
-  backend->baseline = std::move(parcel.baseline);
-  backend->outside_ddl = parcel.outside_ddl;
-  backend->custom_settings = parcel.custom_settings;
   backend->ignored = IgnoredReplies(static_cast<std::uint32_t>(parcel.ignored_replies));
   backend->take_over(std::move(arrived.fd));
   services_.addresses.watch(*backend,

@@ -37,32 +37,18 @@ struct Parcel {
   std::uint64_t place = 0; // the node's address as the giver knows it: Cluster::place
   std::string database;
   std::string user;
-  std::int32_t backend_pid = 0;
-  std::string cancel_key;
+  BackendFacts facts;
   bool has_statements = false;   // prepared under names that only the giver knows
   bool has_drawn = false;        // somebody may have drawn from sequences there
   std::int64_t connected_ms = 0; // monotonic, as is the next
   // older than HandOver::kPatience it is void: the giver has it back, and its lease may be
   // another's
   std::int64_t sent_ms = 0;
-  std::uint64_t uses = 0;
-  std::uint64_t login_change = 0;
   std::vector<std::pair<std::string, std::string>> parameters; // ParameterStatus
   StateImage image;
-  std::string host; // these three: Backend::server
-  std::string address;
-  std::int32_t port = 0;
-  std::uint64_t route = 0; // ConnectionTimes::route
-  std::uint64_t serial = 0;
-  ServerId server_id = 0;
-  Baseline baseline = {};
-  std::uint64_t outside_ddl = 0;
-  parser::SettingBits custom_settings = 0;
+  std::uint64_t route = 0;           // ConnectionTimes::route
   std::uint64_t ignored_replies = 0; // see Backend::anticipate()
-  Sighting sighting = {};
-  std::uint64_t defaults = 0;
-  bool has_unknown_image = false; // in place of `image`
-  bool operator==(const Parcel& other) const;
+  bool has_unknown_image = false;    // in place of `image`
 };
 
 // One datagram; longer parcels are not sent.

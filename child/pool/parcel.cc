@@ -10,15 +10,16 @@ BOOST_DESCRIBE_STRUCT(Sighting, (), (id, system, timeline, in_recovery))
 
 namespace weir::child {
 
-// Append new members at the end: see record.h.
 BOOST_DESCRIBE_STRUCT(StateImage::Setting, (), (parameter, replay))
 BOOST_DESCRIBE_STRUCT(StateImage, (), (settings))
 BOOST_DESCRIBE_STRUCT(Baseline, (), (kind, values, statements, asked, privileged))
+BOOST_DESCRIBE_STRUCT(ServerAddress, (), (host, address, port))
+BOOST_DESCRIBE_STRUCT(BackendFacts, (),
+                      (server, serial, server_id, sighting, pid, cancel_key, uses, login_change,
+                       defaults, baseline, outside_ddl, custom_settings))
 BOOST_DESCRIBE_STRUCT(Parcel, (),
-                      (giver, lease, node, place, database, user, backend_pid, cancel_key,
-                       has_statements, has_drawn, connected_ms, sent_ms, uses, login_change,
-                       parameters, image, host, address, port, route, serial, server_id, baseline,
-                       outside_ddl, custom_settings, ignored_replies, sighting, defaults,
+                      (giver, lease, node, place, database, user, facts, has_statements, has_drawn,
+                       connected_ms, sent_ms, parameters, image, route, ignored_replies,
                        has_unknown_image))
 
 namespace {
@@ -32,19 +33,15 @@ bool is_valid_parcel(const Parcel& parcel) {
   for (const StateImage::Setting& setting : parcel.image.settings) {
     if (!is_name(setting.parameter) || !is_name(setting.replay)) return false;
   }
-  if (parcel.baseline.values.size() != parcel.baseline.statements.size()) return false;
+  if (parcel.facts.baseline.values.size() != parcel.facts.baseline.statements.size()) return false;
   return parcel.giver >= 0 && parcel.lease >= 0 && parcel.node >= 0 &&
          parcel.node < shmem::kMaxNodes && is_name(parcel.database) && is_name(parcel.user) &&
-         parcel.backend_pid > 0 && parcel.connected_ms >= 0 && parcel.sent_ms >= 0 &&
+         parcel.facts.pid > 0 && parcel.connected_ms >= 0 && parcel.sent_ms >= 0 &&
          parcel.parameters.size() <= ReportedParameters::kMaxNames &&
          parcel.image.settings.size() <= kMaxSettings;
 }
 
 } // namespace
-
-bool Parcel::operator==(const Parcel& other) const {
-  return encode_parcel(*this) == encode_parcel(other);
-}
 
 std::string encode_parcel(const Parcel& parcel) {
   std::string out;

@@ -15,13 +15,13 @@ Parcel full() {
   parcel.place = 0x1122334455667788;
   parcel.database = "app";
   parcel.user = "somebody";
-  parcel.backend_pid = 4711;
-  parcel.cancel_key = std::string("\0\1\2\3", 4);
+  parcel.facts.pid = 4711;
+  parcel.facts.cancel_key = std::string("\0\1\2\3", 4);
   parcel.has_statements = true;
   parcel.connected_ms = 123456789;
   parcel.sent_ms = 123999999;
-  parcel.uses = 99;
-  parcel.login_change = 12;
+  parcel.facts.uses = 99;
+  parcel.facts.login_change = 12;
   parcel.parameters = {{"TimeZone", "UTC"}, {"application_name", ""}};
   parcel.image.settings = {{"search_path", "SET search_path = 'a, b'"}};
   return parcel;
@@ -36,14 +36,14 @@ TEST(parcel, comes_out_as_it_went_in) {
   EXPECT_EQ(again->place, 0x1122334455667788U);
   EXPECT_EQ(again->database, "app");
   EXPECT_EQ(again->user, "somebody");
-  EXPECT_EQ(again->backend_pid, 4711);
-  EXPECT_EQ(again->cancel_key, full().cancel_key);
+  EXPECT_EQ(again->facts.pid, 4711);
+  EXPECT_EQ(again->facts.cancel_key, full().facts.cancel_key);
   EXPECT_TRUE(again->has_statements);
   EXPECT_FALSE(again->has_drawn);
   EXPECT_EQ(again->connected_ms, 123456789);
   EXPECT_EQ(again->sent_ms, 123999999);
-  EXPECT_EQ(again->uses, 99U);
-  EXPECT_EQ(again->login_change, 12U);
+  EXPECT_EQ(again->facts.uses, 99U);
+  EXPECT_EQ(again->facts.login_change, 12U);
   EXPECT_EQ(again->parameters, full().parameters);
   EXPECT_EQ(again->image.settings, full().image.settings);
 }
@@ -67,7 +67,7 @@ TEST(parcel, what_cannot_be_is_refused) {
       {"a node beyond all", [](Parcel& p) { p.node = 1000; }},
       {"no database", [](Parcel& p) { p.database.clear(); }},
       {"a name with a NUL", [](Parcel& p) { p.user = std::string("a\0b", 3); }},
-      {"no process", [](Parcel& p) { p.backend_pid = 0; }},
+      {"no process", [](Parcel& p) { p.facts.pid = 0; }},
       {"connected before time began", [](Parcel& p) { p.connected_ms = -1; }},
       {"a setting without a name", [](Parcel& p) { p.image.settings[0].parameter.clear(); }},
       {"too many parameters",
