@@ -6,21 +6,9 @@
 namespace weir::child {
 namespace {
 
-class NodeGroup final : public ServerGroup {
-public:
-  NodeGroup(const Cluster& nodes, const config::Route& route)
-      : ServerGroup(nodes.nodes(), &nodes, route.catalog) {}
-
-  std::uint64_t role_namespace() const override { return 0; }
-  ServerAddress next_server(const config::Route& /*route*/, int node) const override {
-    const shmem::Node& row = nodes().at(node);
-    const std::string host(row.hostname.view());
-    return {host, row.address.view().empty() ? host : std::string(row.address.view()), row.port};
-  }
-  std::string name_of(int node, const ServerAddress& /*server*/) const override {
-    return fmt::format("node {}", node);
-  }
-};
+bool is_on_nodes(const config::Route& route) {
+  return route.server && !route.server->direct();
+}
 
 const shmem::NodeView& one_healthy_node() {
   static const auto view = [] {
@@ -37,44 +25,46 @@ const shmem::NodeView& one_healthy_node() {
   return *view;
 }
 
-// Also stands for an unknown database, whose logins fail before they need a server.
-class HostGroup final : public ServerGroup {
-public:
-  HostGroup(DirectHosts& hosts, const config::Route& route)
-      : ServerGroup(one_healthy_node(), nullptr, route.catalog), hosts_(hosts) {
-    if (route.server)
-      servers_ = fmt::format("{} {}", route.server->port, fmt::join(route.server->hosts, ","));
-  }
-
-  std::uint64_t role_namespace() const override { return std::hash<std::string>()(servers_) | 1U; }
-  ServerAddress next_server(const config::Route& route, int /*node*/) const override {
-    return {hosts_.next_host(route.database, route.server.value()), {}, route.server.value().port};
-  }
-  Lookup resolve(ServerAddress& server) const override {
-    if (hosts_.resolving(server.host)) return Lookup::Pending;
-    server.address = hosts_.address(server.host);
-    return server.address.empty() ? Lookup::Failed : Lookup::Done;
-  }
-  void on_failed(const config::Route& route, const ServerAddress& server) const override {
-    if (route.server) hosts_.failed(route.database, *route.server, server);
-  }
-  bool still_lists(const ServerAddress& server) const override { return hosts_.is_current(server); }
-  std::string name_of(int /*node*/, const ServerAddress& server) const override {
-    return fmt::format("server {}:{}", server.host, server.port);
-  }
-
-private:
-  DirectHosts& hosts_;
-  std::string servers_;
-};
-
 } // namespace
 
+ServerGroup::ServerGroup(const Cluster& cluster, DirectHosts& hosts, const config::Route& route)
+    : cluster_(is_on_nodes(route) ? &cluster : nullptr),
+      nodes_(is_on_nodes(route) ? cluster.nodes() : one_healthy_node()), hosts_(hosts),
+      catalog_(route.catalog) {
+  if (replicates()) return;
+  const std::string servers =
+      route.server ? fmt::format("{} {}", route.server->port, fmt::join(route.server->hosts, ","))
+                   : "";
+  role_namespace_ = std::hash<std::string>()(servers) | 1U;
+}
+
+ServerAddress ServerGroup::next_server(const config::Route& route, int node) const {
+  if (!replicates())
+    return {hosts_.next_host(route.database, route.server.value()), {}, route.server.value().port};
+  const shmem::Node& row = nodes_.at(node);
+  const std::string host(row.hostname.view());
+  return {host, row.address.view().empty() ? host : std::string(row.address.view()), row.port};
+}
+
+ServerGroup::Lookup ServerGroup::resolve(ServerAddress& server) const {
+  if (replicates()) return Lookup::Done;
+  if (hosts_.resolving(server.host)) return Lookup::Pending;
+  server.address = hosts_.address(server.host);
+  return server.address.empty() ? Lookup::Failed : Lookup::Done;
+}
+
+void ServerGroup::on_failed(const config::Route& route, const ServerAddress& server) const {
+  if (!replicates() && route.server) hosts_.failed(route.database, *route.server, server);
+}
+
+std::string ServerGroup::name_of(int node, const ServerAddress& server) const {
+  return replicates() ? fmt::format("node {}", node)
+                      : fmt::format("server {}:{}", server.host, server.port);
+}
+
 ServerGroupPtr ServerGroups::of(const config::Route& route) {
-  const bool on_nodes = route.server && !route.server->direct();
-  ServerGroupPtr& group = groups_[{on_nodes, route.catalog}];
-  if (group == nullptr && on_nodes) group = std::make_shared<NodeGroup>(cluster_, route);
-  if (group == nullptr) group = std::make_shared<HostGroup>(hosts_, route);
+  ServerGroupPtr& group = groups_[{is_on_nodes(route), route.catalog}];
+  if (group == nullptr) group = std::make_shared<ServerGroup>(cluster_, hosts_, route);
   return group;
 }
 

@@ -13,7 +13,8 @@ namespace weir::child {
 
 class ServerGroup {
 public:
-  virtual ~ServerGroup() = default;
+  // An unknown database gets a group of hosts. Its logins fail before they need a server.
+  ServerGroup(const Cluster& cluster, DirectHosts& hosts, const config::Route& route);
 
   const shmem::NodeView& nodes() const { return nodes_; }
   // Takes the writes; -1 while there is none.
@@ -34,27 +35,27 @@ public:
   // See catalog_name.h.
   const std::string& catalog() const { return catalog_; }
   // Equal for groups whose role names refer to the same roles.
-  virtual std::uint64_t role_namespace() const = 0;
+  std::uint64_t role_namespace() const { return role_namespace_; }
 
   // For a new connection. resolve() fills in an address that is still missing.
   enum class Lookup : std::uint8_t { Done, Pending, Failed };
-  virtual ServerAddress next_server(const config::Route& route, int node) const = 0;
-  virtual Lookup resolve(ServerAddress& /*server*/) const { return Lookup::Done; }
+  ServerAddress next_server(const config::Route& route, int node) const;
+  Lookup resolve(ServerAddress& server) const;
   // The next connection tries another server, if the node has one.
-  virtual void on_failed(const config::Route& /*route*/, const ServerAddress& /*server*/) const {}
+  void on_failed(const config::Route& route, const ServerAddress& server) const;
   // False if its host name has lost the address. For a backend node, see Backend::has_moved().
-  virtual bool still_lists(const ServerAddress& /*server*/) const { return true; }
+  bool still_lists(const ServerAddress& server) const {
+    return replicates() || hosts_.is_current(server);
+  }
   // For messages.
-  virtual std::string name_of(int node, const ServerAddress& server) const = 0;
-
-protected:
-  ServerGroup(const shmem::NodeView& nodes, const Cluster* cluster, std::string catalog)
-      : nodes_(nodes), cluster_(cluster), catalog_(std::move(catalog)) {}
+  std::string name_of(int node, const ServerAddress& server) const;
 
 private:
-  const shmem::NodeView& nodes_;
   const Cluster* cluster_;
+  const shmem::NodeView& nodes_;
+  DirectHosts& hosts_;
   std::string catalog_;
+  std::uint64_t role_namespace_ = 0;
 };
 using ServerGroupPtr = std::shared_ptr<const ServerGroup>;
 
