@@ -11,8 +11,8 @@
 #include <unordered_map>
 
 #include "child/admin/console_command.h"
-#include "child/listener.h"
 #include "child/runtime/shared_rows.h"
+#include "child/runtime/socket_end.h"
 #include "child/session/client_session.h"
 #include "child/session_table.h"
 #include "child/state/session_snapshot.h"
@@ -44,23 +44,16 @@ std::int64_t epoch_of(Monotonic moment) {
                        std::chrono::duration_cast<Wall::duration>(monotonic_now() - moment));
 }
 
-void name_address(const sockaddr_storage& address, std::string& text, std::int32_t& port) {
-  text = address.ss_family == AF_UNIX ? "unix" : peer_text(address, port);
-}
-
 // Both ends of a socket; of a Unix socket PORT and the pid of the other process.
 void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
+  const auto name = [port](const SocketEnd& end) {
+    return std::pair(end.family == AF_UNIX ? "unix" : end.address, end.port != 0 ? end.port : port);
+  };
   facts.fd = fd;
-  facts.port = facts.local_port = port;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
-    name_address(address, facts.address, facts.port);
-  size = sizeof address;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0)
-    name_address(address, facts.local_address, facts.local_port);
+  std::tie(facts.address, facts.port) = name(socket_end(fd, ::getpeername));
+  std::tie(facts.local_address, facts.local_port) = name(socket_end(fd, ::getsockname));
   ucred peer{};
-  size = sizeof peer;
+  socklen_t size = sizeof peer;
   if (facts.address == "unix" && facts.remote_pid == 0 &&
       ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0)
     facts.remote_pid = peer.pid;

@@ -33,8 +33,7 @@ constexpr Milliseconds kExhaustedPause{200};
 // With fewer, one child's failure would disconnect too many clients.
 constexpr int kLeastSpread = 4;
 
-} // namespace
-
+// The numeric address and its port, or "[local]" and 0 if it is not an IP address.
 std::string peer_text(const sockaddr_storage& address, int& port) {
   char text[INET6_ADDRSTRLEN] = {};
   if (address.ss_family == AF_INET) {
@@ -57,6 +56,8 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
   port = 0;
   return "[local]";
 }
+
+} // namespace
 
 Listener::Listener(const LoginServices& services, SessionTable& sessions,
                    std::function<void()> before_accept)

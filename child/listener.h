@@ -2,8 +2,6 @@
 // on average.
 #pragma once
 
-#include <sys/socket.h>
-
 #include <vector>
 
 #include "child/login/login_services.h"
@@ -14,9 +12,6 @@
 namespace weir::child {
 
 class SessionTable;
-
-// The numeric address and its port, or "[local]" and 0 if it is not an IP address.
-std::string peer_text(const sockaddr_storage& address, int& port);
 
 class Listener {
 public:

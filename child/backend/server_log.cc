@@ -1,7 +1,6 @@
 #include "child/backend/server_log.h"
 
-#include <netdb.h>
-
+#include "child/runtime/socket_end.h"
 #include "common/base/log.h"
 
 namespace weir::child {
@@ -21,17 +20,10 @@ log::Context server_context(const Backend& backend) {
 
 // Empty for a Unix socket.
 std::string local_end(int fd) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
-  std::array<char, NI_MAXHOST> host{};
-  std::array<char, NI_MAXSERV> port{};
-  auto* generic = reinterpret_cast<sockaddr*>(&address);
-  if (::getsockname(fd, generic, &size) != 0 || address.ss_family == AF_UNIX ||
-      ::getnameinfo(generic, size, host.data(), host.size(), port.data(), port.size(),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-    return {};
-  return address.ss_family == AF_INET6 ? fmt::format(" (from [{}]:{})", host.data(), port.data())
-                                       : fmt::format(" (from {}:{})", host.data(), port.data());
+  const SocketEnd end = socket_end(fd, ::getsockname);
+  if (end.address.empty()) return {};
+  return end.family == AF_INET6 ? fmt::format(" (from [{}]:{})", end.address, end.port)
+                                : fmt::format(" (from {}:{})", end.address, end.port);
 }
 
 } // namespace

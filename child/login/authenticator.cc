@@ -1,13 +1,13 @@
 #include "child/login/authenticator.h"
 
 #include <fmt/format.h>
-#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "child/admin/console_view.h"
 #include "child/login/auth_policy.h"
 #include "child/login/client_log.h"
+#include "child/runtime/socket_end.h"
 #include "common/auth/pam.h"
 #include "common/base/sqlstate.h"
 #include "common/security/proxy_networks.h"
@@ -28,25 +28,6 @@ std::optional<uid_t> peer_uid(const ClientIdentity& client, int fd) {
   return peer.uid;
 }
 
-struct SocketEnd {
-  std::string address; // numeric; empty if unknown
-  std::string port;
-};
-
-// `get_name` is getsockname() or getpeername().
-SocketEnd socket_end(int fd, decltype(::getsockname) get_name) {
-  sockaddr_storage storage{};
-  auto* address = reinterpret_cast<sockaddr*>(&storage);
-  socklen_t size = sizeof storage;
-  std::array<char, NI_MAXHOST> host{};
-  std::array<char, NI_MAXSERV> port{};
-  if (get_name(fd, address, &size) != 0 ||
-      ::getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-    return {};
-  return {host.data(), port.data()};
-}
-
 LoginOrigin client_origin(const ClientIdentity& client, int fd, const config::Config& config) {
   if (client.is_local()) {
     const std::optional<uid_t> uid = peer_uid(client, fd);
@@ -63,7 +44,7 @@ LoginOrigin client_origin(const ClientIdentity& client, int fd, const config::Co
   const SocketEnd sender = socket_end(fd, ::getpeername);
   const bool header_names_no_client = security::sends_proxy_header(config, sender.address) &&
                                       client.peer == sender.address &&
-                                      std::to_string(client.peer_port) == sender.port;
+                                      client.peer_port == sender.port;
   if (header_names_no_client) return LoginOrigin::Elsewhere;
   // The loopback address in a header is that of the load balancer's machine.
   return std::max(origin_at(client.peer), origin_at(sender.address));
