@@ -16,27 +16,17 @@ namespace {
 // At one turn of the loop.
 constexpr int kAtOnce = 16;
 
-// One is expected; others are closed, and none leaks.
-constexpr std::size_t kMostDescriptors = 8;
-
+// A datagram has at most one descriptor.
 struct Control {
-  alignas(cmsghdr) std::array<char, CMSG_SPACE(kMostDescriptors * sizeof(int))> room{};
+  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> room{};
 };
 
 UniqueFd descriptor_of(msghdr& message) {
-  UniqueFd last;
-  std::size_t count = 0;
-  for (cmsghdr* one = CMSG_FIRSTHDR(&message); one != nullptr; one = CMSG_NXTHDR(&message, one)) {
-    if (one->cmsg_level != SOL_SOCKET || one->cmsg_type != SCM_RIGHTS) continue;
-    for (std::size_t at = 0; at + sizeof(int) <= one->cmsg_len - CMSG_LEN(0); at += sizeof(int)) {
-      int number = -1;
-      std::memcpy(&number, CMSG_DATA(one) + at, sizeof number);
-      last = UniqueFd(number);
-      ++count;
-    }
-  }
-  if (count != 1 || (message.msg_flags & MSG_CTRUNC) != 0) last.reset();
-  return last;
+  const cmsghdr* header = CMSG_FIRSTHDR(&message);
+  if (header == nullptr || header->cmsg_type != SCM_RIGHTS) return {};
+  int number = -1;
+  std::memcpy(&number, CMSG_DATA(header), sizeof number);
+  return UniqueFd(number);
 }
 
 } // namespace

@@ -19,7 +19,7 @@ class Siblings {
 public:
   // A client with its session; a server connection with its lease; an accepted secret.
   enum class Kind : std::uint8_t { Client = 'C', Connection = 'S', Credential = 'K' };
-  // BYTES live during the call; the descriptor is not valid if not exactly one came.
+  // BYTES live during the call; the descriptor is not valid if none came.
   using OnArrival = std::function<void(Bytes bytes, UniqueFd fd)>;
 
   // One datagram; longer ones are not sent.
