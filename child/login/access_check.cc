@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "child/login/auth_policy.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::child {
@@ -126,6 +127,22 @@ void AccessCheck::finish(Result<AccessVerdict> result) {
   poll_.disarm();
   services_.runtime.loop().defer(
       guard_.wrap([done = done_, result = std::move(result)] { done(result); }));
+}
+
+std::unique_ptr<AccessCheck> start_deferred_check(const LoginServices& services,
+                                                  const ClientIdentity& client,
+                                                  const std::optional<auth::Secret>& secret,
+                                                  std::function<void(const Status&)> done) {
+  auto checked = [&credentials = services.credentials, target = client.key.target(),
+                  user = client.user, secret,
+                  done = std::move(done)](const Result<AccessVerdict>& verdict) {
+    if (!verdict) return done(fail(verdict.error()));
+    if (!verdict->accepted) return done(fail(no_password_for_server(user)));
+    if (secret && verdict->method != auth::AskedMethod::Trust)
+      credentials.accepted(target, *secret, verdict->began);
+    done({});
+  };
+  return std::make_unique<AccessCheck>(services, client.key, secret, std::move(checked));
 }
 
 } // namespace weir::child

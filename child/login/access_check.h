@@ -7,6 +7,7 @@
 #pragma once
 
 #include "child/login/login_probe.h"
+#include "child/login/login_result.h"
 
 namespace weir::child {
 
@@ -47,5 +48,12 @@ private:
   Timer poll_;
   CallbackGuard guard_;
 };
+
+// For a client that was admitted during PAUSE, when no server could be asked. It waits for RESUME,
+// for at most query_wait_timeout. An error is the reason to disconnect the client.
+std::unique_ptr<AccessCheck> start_deferred_check(const LoginServices& services,
+                                                  const ClientIdentity& client,
+                                                  const std::optional<auth::Secret>& secret,
+                                                  std::function<void(const Status&)> done);
 
 } // namespace weir::child

@@ -33,7 +33,7 @@ struct LoginResult {
   LoginInfoPtr info;
   ParameterList reported;           // ParameterStatus values that differ from the pair's
   std::unique_ptr<Backend> backend; // a connection opened with this client's startup parameters
-  bool check_deferred = false;      // no server has confirmed the login: see DeferredCheck
+  bool check_deferred = false;      // start_deferred_check() must confirm the login
   Monotonic verified_at{};          // of the server login on which the client was admitted
   std::string auth_reply{}; // still to be sent, also to the console; ends with AuthenticationOk
 };

@@ -9,7 +9,7 @@
 
 namespace weir::child {
 
-class DeferredCheck;
+class AccessCheck;
 
 class RequestLoop final : Waiter, WaitingRead, BackendUser, BackendWaiter, ReadHost, SessionParts {
 public:
@@ -115,7 +115,7 @@ private:
   InputScheduler& scheduler_;
   const int slot_;
   int move_to_ = -1;
-  std::unique_ptr<DeferredCheck> login_check_;
+  std::unique_ptr<AccessCheck> login_check_;
 };
 
 } // namespace weir::child

@@ -1,6 +1,6 @@
 #include "child/session/request_loop.h"
 
-#include "child/login/deferred_check.h"
+#include "child/login/access_check.h"
 #include "child/login/failure_cause.h"
 #include "common/base/sqlstate.h"
 
@@ -107,9 +107,9 @@ bool RequestLoop::awaits_login_check(Batch& batch) {
   if (is_paused && local.is_own_command(batch)) return false;
   set_phase(ClientState::AwaitBackend);
   if (login_check_ == nullptr) {
-    login_check_ = std::make_unique<DeferredCheck>(
-        client_.services, client_.identity, client_.secret,
-        [this](const Status& outcome) { on_login_checked(outcome); });
+    login_check_ =
+        start_deferred_check(client_.services, client_.identity, client_.secret,
+                             [this](const Status& outcome) { on_login_checked(outcome); });
   }
   return true;
 }

@@ -33,7 +33,7 @@ struct ClientContext {
   ClientIdentity identity;
   LoginInfoPtr login; // null before the login ends, and on the console
   std::optional<auth::Secret> secret;
-  bool check_deferred = false; // no server has confirmed the login: see DeferredCheck
+  bool check_deferred = false; // start_deferred_check() must confirm the login
   bool on_standby_port = false;
   // route = standby is in effect. It follows wants_standby() when the session can change its
   // server.
