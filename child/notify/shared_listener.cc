@@ -151,8 +151,8 @@ private:
   bool take_slot(int primary) {
     const process::RoleContext& context = services_.runtime.context();
     slot_.emplace(*context.ledger, context.slot);
-    shmem::Observation seen;
-    if (context.mapping->observations().read(primary, seen) && seen.max_connections > 0 &&
+    const shmem::Observation seen = services_.cluster.observation(primary);
+    if (seen.max_connections > 0 &&
         !ledger::listeners_fit(services_.runtime.config(),
                                seen.max_connections - seen.reserved_connections,
                                context.ledger->leased_on(primary), context.ledger->listeners()))

@@ -154,7 +154,6 @@ struct BackendGroup {
     Monotonic alone_at{};
     Monotonic resumed_at{};  // the end of the last PAUSE
     Monotonic answered_at{}; // a connection was last returned
-    Monotonic checked_at{};  // a health check was last requested
     Monotonic reported_at{};
     std::optional<Monotonic> listeners_reported_at;
   } share;

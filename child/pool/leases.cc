@@ -60,13 +60,11 @@ config::EffectivePool Leases::settings_of(const ledger::PoolName& pool) const {
 ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
   const config::Config& config = services_.runtime.config();
   const bool on_node = pool.node >= 0 && pool.node < shmem::kDirectNode;
-  shmem::Observation node;
   std::int32_t ceiling = config::kNoLimit;
-  if (on_node) {
-    services_.runtime.context().mapping->observations().read(pool.node, node);
-    ceiling = ledger::node_budget(config, node, pool.node == services_.cluster.nodes().primary,
-                                  ledger_.listeners());
-  }
+  if (on_node)
+    ceiling =
+        ledger::node_budget(config, services_.cluster.observation(pool.node),
+                            pool.node == services_.cluster.nodes().primary, ledger_.listeners());
   ledger::Limits limits = ledger::limits_of(settings_of(pool), ceiling);
   limits.planned = on_node && config::plans_budget(config);
   return limits;

@@ -151,16 +151,10 @@ bool PoolShares::is_serving(const BackendGroup& group) const {
 bool PoolShares::has_answered_since(BackendGroup& group, Monotonic since) {
   const int node = group.key.node;
   if (node == shmem::kDirectNode || group.share.answered_at > since) return true;
-  const process::RoleContext& context = services_.runtime.context();
-  shmem::Observation seen;
-  const bool can_check =
-      context.mapping->observations().read(node, seen) && seen.answer == shmem::Answer::Ok;
+  const shmem::Observation seen = services_.cluster.observation(node);
+  const bool can_check = seen.answer == shmem::Answer::Ok;
   if (!can_check || seen.asked_at_ms >= monotonic_milliseconds(since)) return true;
-  if (now() - group.share.checked_at >= kRefreshPeriod) {
-    group.share.checked_at = now();
-    context.mapping->looks().add(node);
-    context.wakes->at(process::RoleContext::kHealthWake).notify();
-  }
+  services_.cluster.request_check(node);
   return false;
 }
 

@@ -81,14 +81,11 @@ public:
   Endpoints& endpoints() { return endpoints_; }
   std::int64_t connect_timeout(int node) const; // ms
   bool node_accepts(int node) const {
-    return node == shmem::kDirectNode || (node >= 0 && node < nodes_.count &&
-                                          nodes_.nodes[static_cast<std::size_t>(node)].usable());
+    return node == shmem::kDirectNode || (nodes_.has(node) && nodes_.at(node).usable());
   }
   // Also true for a suspected node, which still serves its open connections.
   bool keeps_connections(int node) const {
-    return node == shmem::kDirectNode ||
-           (node >= 0 && node < nodes_.count &&
-            nodes_.nodes[static_cast<std::size_t>(node)].keeps_connections());
+    return node == shmem::kDirectNode || (nodes_.has(node) && nodes_.at(node).keeps_connections());
   }
   // Where to ask about roles and passwords: the primary, or while it is unusable a standby; -1 if
   // there is neither.
