@@ -44,11 +44,9 @@ void ReplicaCancels::advance() {
 
 void ReplicaCancels::send(Request& request, const Addresses& addresses) {
   for (const std::string& address : addresses) {
-    const auto on_end = [this, &request, address, copy = request.copies.size()](bool delivered) {
+    const auto on_end = [this, &request, address](bool delivered) {
       --request.unanswered;
       if (!delivered) warn("could not connect to " + address);
-      if (copy < request.copies.size())
-        services_.runtime.loop().destroy_later(std::move(request.copies[copy]));
     };
     ++request.unanswered;
     auto started = CancelRequest::start_at(

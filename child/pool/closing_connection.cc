@@ -29,11 +29,8 @@ void ClosingConnection::on_readable() {
   if (got.outcome == Stream::Outcome::WouldBlock) return;
   if (got.outcome != Stream::Outcome::Data) return ended_(*this);
   in_vain_ += got.count;
-  if (in_vain_ < kReadInVain || cancelled_) return;
-  cancelled_ = true;
-  cancel_ = CancelRequest::start(services_, server_, pid_, key_, [this](bool) {
-    services_.runtime.loop().destroy_later(std::move(cancel_));
-  });
+  if (in_vain_ < kReadInVain || cancel_ != nullptr) return;
+  cancel_ = CancelRequest::start(services_, server_, pid_, key_, [](bool) {});
 }
 
 } // namespace weir::child

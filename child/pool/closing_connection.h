@@ -42,7 +42,6 @@ private:
   std::unique_ptr<Stream> stream_;
   std::unique_ptr<CancelRequest> cancel_;
   std::size_t in_vain_ = 0;
-  bool cancelled_ = false;
 };
 
 } // namespace weir::child
