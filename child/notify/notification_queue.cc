@@ -13,7 +13,7 @@ void NotificationQueue::add(NotificationPtr notification) {
 
 void NotificationQueue::keep_only(const ClientChannels::Names& channels) {
   std::erase_if(waiting_, [&](const NotificationPtr& one) {
-    if (one->channel.empty() || channels.contains(one->channel)) return false;
+    if (channels.contains(one->channel)) return false;
     bytes_ -= one->message.size();
     return true;
   });

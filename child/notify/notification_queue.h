@@ -12,7 +12,7 @@
 namespace weir::child {
 
 struct Notification {
-  std::string channel; // empty: a notice to everybody
+  std::string channel;
   std::string message; // as it goes to the client
 };
 using NotificationPtr = std::shared_ptr<const Notification>;

@@ -1,8 +1,8 @@
 // Listens for the clients of shared_listen: one service connection to the primary for each database
 // (and client_encoding, which nearly always is one) has the channels of all of this child's
-// clients. If it is lost it is opened anew and told all channels again, and everybody who listens
-// hears that something may be missing. It does not count against max_service_connections, because
-// each of its clients would otherwise pin a connection. Its limit is in ledger/listener_budget.h.
+// clients. If it is lost, those clients are disconnected. It does not count against
+// max_service_connections, because each of its clients would otherwise pin a connection. Its limit
+// is in ledger/listener_budget.h.
 #pragma once
 
 #include <functional>

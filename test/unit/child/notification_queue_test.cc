@@ -26,12 +26,11 @@ TEST(NotificationQueueTest, whole_messages_in_order) {
   EXPECT_EQ(take(queue, 5), "");
 }
 
-TEST(NotificationQueueTest, other_channels_are_forgotten_and_notices_are_not) {
+TEST(NotificationQueueTest, other_channels_are_forgotten) {
   NotificationQueue queue(100);
-  for (const char* channel : {"a", "b", "", "a"})
-    queue.add(notification(channel, *channel == '\0' ? "notice " : "message "));
+  for (const char* channel : {"a", "b", "a"}) queue.add(notification(channel, channel));
   queue.keep_only({"b"});
-  EXPECT_EQ(take(queue, 100), "message notice ");
+  EXPECT_EQ(take(queue, 100), "b");
 }
 
 TEST(NotificationQueueTest, too_many) {
