@@ -92,7 +92,7 @@ Error with_holders(Error error, const Holders& holders, bool pools_sessions) {
   if (count(Pin::Transaction) > 0) {
     parts.push_back(fmt::format("{} idle in a transaction", count(Pin::Transaction)));
     remedies +=
-        " idle_transaction_timeout ends idle transactions. One that reads on a standby also holds a connection to the primary, unless it is READ ONLY or transaction_routing is move.";
+        " idle_transaction_timeout ends idle transactions. One that reads on a standby also holds a connection to the primary, unless it is READ ONLY.";
   }
   if (count(Pin::None) > 0) {
     parts.push_back(fmt::format("{} {}", count(Pin::None),
