@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <utility>
 
@@ -40,12 +39,8 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
     const auto& v4 = reinterpret_cast<const sockaddr_in&>(address);
     port = ntohs(v4.sin_port);
     // inet_ntop() uses sprintf(), which would be a noticeable part of a login.
-    char* end = text;
-    for (const std::byte part : std::as_bytes(std::span(&v4.sin_addr, 1))) {
-      end = std::to_chars(end, end + 3, static_cast<int>(part)).ptr;
-      *end++ = '.';
-    }
-    return {text, end - 1};
+    const auto* parts = reinterpret_cast<const std::uint8_t*>(&v4.sin_addr);
+    return fmt::format("{}.{}.{}.{}", parts[0], parts[1], parts[2], parts[3]);
   }
   if (address.ss_family == AF_INET6) {
     const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);

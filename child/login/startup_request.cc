@@ -7,6 +7,8 @@
 
 #include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
+#include "common/base/text.h"
+#include "common/config/units.h"
 
 namespace weir::child {
 namespace {
@@ -28,13 +30,9 @@ bool is_fixed(std::string_view name) {
 
 // Accepts "database" or a boolean. Empty means no replication.
 Result<std::string> replication_mode(std::string_view value) {
-  const std::string word = lower(value);
-  const auto begins = [&](std::string_view whole, std::size_t least) {
-    return word.size() >= least && whole.starts_with(word);
-  };
   if (value == "database") return "database";
-  if (begins("true", 1) || begins("yes", 1) || begins("on", 2) || word == "1") return "true";
-  if (begins("false", 1) || begins("no", 1) || begins("off", 2) || word == "0") return "";
+  const std::optional<bool> is_physical = config::parse_bool(value);
+  if (is_physical && value == trim_spaces(value)) return *is_physical ? "true" : "";
   return fail(make_fatal(sqlstate::kInvalidParameterValue,
                          fmt::format("invalid value for parameter \"replication\": \"{}\"", value),
                          {}, "Valid values are: \"false\", 0, \"true\", 1, \"database\"."));
@@ -100,8 +98,7 @@ Status read_login_target(const wire::StartupMessage& startup, const auth::Passwo
 // Named parameters override "options", whatever their order in the packet.
 Status read_startup_settings(const wire::StartupMessage& startup, StartupRequest& request) {
   for (const auto& [name, value] : startup.params) {
-    const Status added = name == "options" ? add_startup_options(request, value) : Status();
-    if (!added) return fail(added.error());
+    if (name == "options") WEIR_TRY(add_startup_options(request, value));
   }
   for (const auto& [raw_name, value] : startup.params) {
     const std::string name = lower(raw_name);

@@ -1,9 +1,8 @@
 #include "child/read/read_shape.h"
 
 #include <array>
-#include <charconv>
 
-#include "common/base/ascii.h"
+#include "common/base/number.h"
 #include "common/wire/frame.h"
 
 namespace weir::child {
@@ -45,11 +44,7 @@ std::optional<std::string_view> ReadShape::match_reply(Bytes bytes, char status)
 }
 
 std::uint64_t rows_in_tag(std::string_view tag) {
-  std::size_t start = tag.size();
-  while (start > 0 && is_digit(tag[start - 1])) --start;
-  std::uint64_t rows = 0;
-  std::from_chars(tag.data() + start, tag.data() + tag.size(), rows);
-  return rows;
+  return parse_number<std::uint64_t>(tag.substr(tag.rfind(' ') + 1)).value_or(0);
 }
 
 } // namespace weir::child
