@@ -101,7 +101,7 @@ void BackendLogin::fail_later(Error error, LoginFailure::Kind kind) {
 }
 
 void BackendLogin::on_backend_drained(Backend& backend) {
-  if (finished_ || backend.state() != BackendState::Connecting) return;
+  if (!done_ || backend.state() != BackendState::Connecting) return;
   if (const int error = backend.stream().connect_error(); error != 0)
     return fail({.error = connect_error(error)});
   backend.set_state(BackendState::Authenticating);
@@ -139,7 +139,7 @@ std::size_t BackendLogin::on_backend_bytes(Backend&, Bytes bytes) {
     return bytes.size();
   }
   std::size_t taken = 0;
-  while (!finished_) {
+  while (done_) {
     const Bytes rest = bytes.subspan(taken);
     const wire::FrameHeader header = wire::peek_frame(wire::Direction::FromServer, rest);
     if (header.status == wire::FrameStatus::NeedMore) break;
@@ -239,8 +239,8 @@ void BackendLogin::on_backend_lost(Backend& backend, const Error& error) {
 }
 
 void BackendLogin::finish(const LoginFailure* failure) {
-  if (finished_) return;
-  finished_ = true;
+  if (!done_) return;
+  const Done done = std::exchange(done_, nullptr);
   backend_.auth_method = method();
   deadline_.disarm();
   next_step_.disarm();
@@ -248,7 +248,6 @@ void BackendLogin::finish(const LoginFailure* failure) {
   token_.cancel();
   if (failure != nullptr && failure->is_outage())
     backend_.servers()->on_failed(*route_, backend_.server);
-  Done done = std::move(done_);
   done(failure);
 }
 

@@ -91,11 +91,10 @@ private:
   security::LoginToken token_;
   TlsNegotiation tls_;
   std::optional<auth::BackendAuth> auth_; // after the handshake, which gives the channel binding
-  Done done_;
+  Done done_;                             // null once it has finished
   const config::RoutePtr route_ = backend_.route();
   Timer deadline_;
   Timer next_step_;
-  bool finished_ = false;
   CallbackGuard guard_;
 };
 

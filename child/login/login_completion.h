@@ -30,9 +30,6 @@ public:
   // Adds `info`, `reported` and `backend` to `authenticated`.
   LoginCompletion(const LoginServices& services, const ClientIdentity& identity,
                   LoginResult authenticated, Done done, Purpose purpose = Purpose::Login);
-  ~LoginCompletion() = default;
-  LoginCompletion(const LoginCompletion&) = delete;
-  LoginCompletion& operator=(const LoginCompletion&) = delete;
 
   void start() { proceed(); }
   // Closes its server connection. Nothing calls back after this.

@@ -351,7 +351,6 @@ void BackendCache::on_connector_done(Connector::Job job, Connector::Outcome outc
   switch (outcome) {
   case LoginFailed: return login_failed(std::move(job), failure);
   case CheckPassed: return deliver(std::move(job));
-  case HostSkipped:
   case CheckFailed: return reject(std::move(job), CloseCause::CheckFailed, true);
   case DefaultsDiffer:
     group.saturated_until = services_.runtime.loop().now() + kSaturatedPause;

@@ -128,7 +128,7 @@ void Connector::connect_query_failed(Attempt& attempt, const Error& cause) {
   Backend& backend = *attempt.backend;
   log::warning("connect_query of database \"{}\" failed on node {}: {}", backend.key().database,
                backend.node(), cause.one_line());
-  if (skip_host(backend)) return finish(attempt, Outcome::HostSkipped);
+  if (skip_host(backend)) return finish(attempt, Outcome::CheckFailed);
   finish(attempt, Outcome::LoginFailed,
          {.kind = LoginFailure::Kind::Refused,
           .error = make_error(cause.sqlstate, "connect_query failed: " + cause.message,

@@ -24,8 +24,7 @@ public:
     Opened,
     LoginFailed,
     CheckPassed,
-    CheckFailed,
-    HostSkipped,    // connect_query has failed, and the entry has another host to try
+    CheckFailed,    // server_check_query, or connect_query if the entry has another host to try
     Outdated,       // its login may predate a change of the defaults, which the next one will have
     DefaultsDiffer, // a standby has other defaults than the primary is known to have
   };

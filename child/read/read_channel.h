@@ -82,7 +82,6 @@ private:
   };
 
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
-  void on_backend_drained(Backend&) override {}
   void on_backend_lost(Backend& backend, const Error& error) override;
   void finish_head(Bytes reply, std::int64_t now_us);
   std::int64_t head_age_us(std::int64_t now_us) const;

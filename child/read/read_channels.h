@@ -28,9 +28,6 @@ protected:
 class ReadChannels {
 public:
   ReadChannels(const BackendServices& services, BackendCache& pool);
-  ReadChannels(const ReadChannels&) = delete;
-  ReadChannels& operator=(const ReadChannels&) = delete;
-  ~ReadChannels() = default;
 
   // A channel of the group with room for the read, or null. The caller must add the read.
   ReadChannel* find(const BackendGroup& group, const ChannelCandidate& read);
