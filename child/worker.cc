@@ -69,7 +69,6 @@ Status Worker::start() {
   tick_.set(loop(), [this] { tick(); });
   tick_.arm(kTick);
   siblings_.start(loop());
-  backends_.hand_over().start();
   vip_clients_.look();
   listener_.start();
   if (control_.state().shutdown != shmem::PoolerAction::None) begin_shutdown();

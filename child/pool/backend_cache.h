@@ -94,7 +94,6 @@ public:
   // What was to go to a sibling: it is closed already, or nobody took it.
   void handed_away(std::unique_ptr<Backend> backend);
 
-  std::size_t waiting() const { return waiting_; }
   // Tells, by database and user, of closed connections that their server has not ended yet.
   void
   each_closing(const std::function<void(const std::string&, const std::string&, int)>& tell) const;

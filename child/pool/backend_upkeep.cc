@@ -13,7 +13,6 @@
 #include "common/base/sqlstate.h"
 #include "common/config/config.h"
 #include "common/security/token_source.h"
-#include "common/wire/encode.h"
 
 namespace weir::child {
 namespace {
@@ -368,8 +367,7 @@ void BackendCache::close_evicted() {
     if (group == nullptr) continue;
     const auto it = std::ranges::find(group->idle, eviction.lease, &Backend::lease);
     if (it == group->idle.end() || !leases_.is_evicted(**it)) continue;
-    std::iter_swap(group->idle.begin(), it);
-    make_room(*group, CloseCause::LimitLowered);
+    close(take_out(*group, it), CloseCause::LimitLowered);
   }
 }
 

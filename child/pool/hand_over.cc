@@ -7,7 +7,6 @@
 #include "child/pool/backend_cache.h"
 #include "child/pool/leases.h"
 #include "child/runtime/siblings.h"
-#include "common/base/log.h"
 #include "common/process/role_context.h"
 
 namespace weir::child {
@@ -24,9 +23,6 @@ HandOver::HandOver(const PoolServices& services, BackendCache& cache)
     take_in();
     check();
   });
-}
-
-void HandOver::start() {
   services_.siblings.take(Siblings::Kind::Connection,
                           [this](Bytes bytes, UniqueFd fd) { receive(bytes, std::move(fd)); });
 }

@@ -67,7 +67,6 @@ public:
   static constexpr Milliseconds kPatience{200};
 
   HandOver(const PoolServices& services, BackendCache& cache);
-  void start();
 
   // Sends the idle BACKEND, which is no longer in its group's list, to the one who called. False:
   // that is not possible, and it is still the caller's.

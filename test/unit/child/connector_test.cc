@@ -236,9 +236,9 @@ TEST_F(ConnectorTest, TheCacheChecksAnIdleConnectionOfASaturatedServer) {
   cache.give_back(std::move(job.backend));
   pool.saturated_until = Monotonic::max();
   ASSERT_FALSE(cache.acquire(request, *this).full);
-  EXPECT_EQ(cache.waiting(), 1U);
+  EXPECT_EQ(rows.own_row().waiting.load(), 1U);
   play({ready()});
-  EXPECT_EQ(cache.waiting(), 0U);
+  EXPECT_EQ(rows.own_row().waiting.load(), 0U);
   cache.discard(std::move(job.backend), CloseCause::Evicted);
   EXPECT_EQ(pool.total, 0);
   runtime.loop().turn();
