@@ -1,11 +1,17 @@
 // The region of the ledger and what is done to it under its mutex: names, sums, rows from free and
 // to free, repair. Only ledger*.cc use it.
 //
-//   part                 changed by                          kept right by
-//   Header               whoever has the mutex               sums are made anew from the rows after
-//   an owner's death ChildHead, LeaseRow  Free -> Held, Handed -> Adopted, Returned -> Free under
-//   the mutex; else that child, or the parent once it is dead WaitRow              Free -> Waiting,
-//   Gone -> Free and who is called under the mutex; else that child
+//   part       changed under the mutex         otherwise changed by
+//   Header     names, sums, limits, the plan   anybody: `unsettled` and `recall`
+//   LeaseRow   Free -> Held                    its child, or the parent once that is dead
+//              Handed -> Adopted
+//              Returned -> Free
+//   WaitRow    Free -> Waiting                 its child
+//              Gone -> Free
+//              who is called
+//   ChildHead  the counts of its rows          the same as its lease rows
+//
+// If the owner of the mutex dies, the sums are rebuilt from the rows.
 //
 // All zeros but the mutex is an empty ledger. A row counts by its `state`, which is written last
 // when it comes to life.
