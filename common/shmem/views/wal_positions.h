@@ -15,6 +15,7 @@
 
 #include "common/base/atomic_max.h"
 #include "common/base/server_identity.h"
+#include "common/shmem/published.h"
 #include "common/shmem/views/node_view.h"
 #include "common/shmem/views/primary_samples.h"
 
@@ -116,21 +117,10 @@ public:
   PrimarySamples& primary_samples() { return primary_samples_; }
   const PrimarySamples& primary_samples() const { return primary_samples_; }
 
-  // The fields may come from two successive samples, but from one server.
+  // One whole sample. If health overwrites it during every try, the result is an expired one.
   Replay standby(int node) const {
-    const Standby& one = standbys_.at(static_cast<std::size_t>(node));
-    Replay replay{.server = one.server};
-    replay.expires_at = one.expires_at;
-    replay.write_horizon_us = one.write_horizon_us;
-    replay.flush_horizon_us = one.flush_horizon_us;
-    replay.lsn = one.lsn;
-    replay.xmin = one.xmin;
-    replay.running_since_us = one.running_since_us;
-    replay.flushes = {one.flush_lag_us, one.flush_delay_us};
-    replay.writes = {one.write_lag_us, one.write_delay_us};
-    replay.complete_at_us = one.complete_at_us;
-    replay.most_advanced = one.most_advanced;
-    if (one.server != replay.server) replay.expires_at = 0;
+    Replay replay;
+    standbys_.at(static_cast<std::size_t>(node)).read(replay);
     return replay;
   }
   // A position of the primary that includes the writes completed by `written_at`; 0 if none is
@@ -157,23 +147,7 @@ public:
 
   // For health.
   void publish(int node, const Replay& replay) {
-    Standby& standby = standbys_.at(static_cast<std::size_t>(node));
-    if (standby.server != replay.server) {
-      standby.expires_at = 0; // first, so that no reader pairs one server with another's position
-      standby.server = replay.server;
-    }
-    standby.write_horizon_us = replay.write_horizon_us;
-    standby.flush_horizon_us = replay.flush_horizon_us;
-    standby.lsn = replay.lsn;
-    standby.xmin = replay.xmin;
-    standby.running_since_us = replay.running_since_us;
-    standby.flush_lag_us = replay.flushes.lag_us;
-    standby.flush_delay_us = replay.flushes.delay_us;
-    standby.write_lag_us = replay.writes.lag_us;
-    standby.write_delay_us = replay.writes.delay_us;
-    standby.complete_at_us = replay.complete_at_us;
-    standby.most_advanced = replay.most_advanced;
-    standby.expires_at = replay.expires_at;
+    standbys_.at(static_cast<std::size_t>(node)).publish(replay);
   }
   void publish_primary(std::uint64_t lsn, std::int64_t sampled_at) {
     primary_lsn_ = lsn;
@@ -195,23 +169,7 @@ public:
   }
 
 private:
-  struct Standby {
-    std::atomic<std::int64_t> write_horizon_us;
-    std::atomic<std::int64_t> flush_horizon_us;
-    std::atomic<std::uint64_t> lsn;
-    std::atomic<std::uint64_t> xmin;
-    std::atomic<std::int64_t> expires_at;
-    std::atomic<ServerId> server;
-    std::atomic<std::int64_t> running_since_us;
-    std::atomic<std::int64_t> flush_lag_us;
-    std::atomic<std::int64_t> flush_delay_us;
-    std::atomic<std::int64_t> write_lag_us;
-    std::atomic<std::int64_t> write_delay_us;
-    std::atomic<std::int64_t> complete_at_us;
-    std::atomic<bool> most_advanced;
-  };
-
-  std::array<Standby, kMaxNodes> standbys_{};
+  std::array<Published<Replay>, kMaxNodes> standbys_{};
   std::atomic<std::uint64_t> primary_lsn_{0};
   std::atomic<std::int64_t> primary_sampled_at_{0};
   std::atomic<std::int64_t> sampled_at_us_{0};
