@@ -27,17 +27,10 @@ public:
   bool read(NodeView& view, const std::function<void()>& midway = {}) const;
 
 private:
-  static_assert(sizeof(Node) % 8 == 0 && alignof(Node) == 8);
-  static constexpr std::size_t kNodeWords = sizeof(Node) / 8;
+  // The bytes of a NodeView, up to the end of its last slot in use.
   struct Copy {
-    std::atomic<std::uint64_t> count;
-    std::atomic<std::int64_t> primary;
-    std::atomic<std::int64_t> primary_lost_at_ms;
-    std::atomic<bool> held;
-    std::atomic<bool> abandons_anchors;
-    std::atomic<bool> is_promoting;
-    std::atomic<std::int32_t> successor;
-    std::array<std::atomic<std::uint64_t>, kNodeWords * kMaxNodes> words;
+    std::atomic<std::size_t> used;
+    std::array<std::atomic<std::uint64_t>, sizeof(NodeView) / 8> words;
   };
 
   std::atomic<std::uint64_t> epoch_{0};   // of the newest whole copy; its lowest bit says which
