@@ -36,7 +36,6 @@
 #include "common/shmem/observations.h"
 #include "common/shmem/published.h"
 #include "common/shmem/report_desk.h"
-#include "common/shmem/request_ring.h"
 #include "common/shmem/server_reports.h"
 #include "common/shmem/service_row.h"
 #include "common/shmem/session_rows.h"
@@ -114,6 +113,8 @@ struct ServerStatus {
   std::atomic<std::int64_t> client_capacity{0}; // of each child, by its descriptors; the parent's
   // By their hash: the functions that the log has named for keeping a session on the primary.
   std::array<std::atomic<std::uint64_t>, 256> logged_pin_causes{};
+  // By node: a child has begun to serve clients there. It then wakes the parent, which clears this.
+  std::array<std::atomic<bool>, kMaxNodes> newly_used{};
   // Children set these two.
   std::atomic<bool> warned_of_newer_server{false};
   std::atomic<bool> currval_called{false};    // or lastval(), on a shared connection
@@ -170,8 +171,7 @@ struct ChildPart {
   MemoryRow memory;
   CacheRow cache;
   CancelMailbox cancels;
-  RequestRing requests;
-  NodeRequestDesk node_requests;            // of its console; looked at when the ring says so
+  NodeRequestDesk node_requests;            // of its console
   std::array<NodeCounts, kMaxNodes> counts; // only those of nodes in use are ever touched
   ReportHead report;
   DatabaseTable databases;

@@ -69,7 +69,6 @@ public:
   CacheRow& cache_row(int slot) { return child(slot).cache; }
   CancelMailbox& cancel_mailbox(int slot) { return child(slot).cancels; }
   NodeRequestDesk& node_requests(int slot) { return child(slot).node_requests; }
-  RequestRing& requests(int slot) { return child(slot).requests; }
   DatabaseTable& databases(int slot) { return child(slot).databases; }
   ClientCounts& client_counts(int slot) { return child(slot).clients; }
   UsageTable& usage(int slot) { return child(slot).usage; }
@@ -110,7 +109,7 @@ public:
   std::uint32_t total_clients();
 
   // The parent, when the child of SLOT is gone: its rows are empty again, its cancels are dropped,
-  // a restart is counted. What it had asked of the parent stays in its ring.
+  // a restart is counted.
   void reset_child(int slot);
 
 private:

@@ -107,6 +107,8 @@ public:
   };
   // The oldest request that nobody has taken.
   std::optional<Asked> take() {
+    // Most desks are never used, and reading their slots would allocate the pages.
+    if (last_use_.load(std::memory_order_relaxed) == 0) return std::nullopt;
     std::optional<Ticket> oldest;
     for (std::uint32_t i = 0; i < kSlots; ++i) {
       if (slots_[i].state.load(std::memory_order_acquire) != State::Asked) continue;

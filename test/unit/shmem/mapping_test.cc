@@ -103,7 +103,7 @@ TEST(Mapping, parts_do_not_overlap) {
   for (int slot = 0; slot < 3; ++slot) {
     add(mapping->child_row(slot));
     add(mapping->cancel_mailbox(slot));
-    add(mapping->requests(slot));
+    add(mapping->node_requests(slot));
     add_span(mapping->session_rows(slot));
     add_span(mapping->backend_rows(slot));
     EXPECT_EQ(mapping->session_rows(slot).size(), 50U);
@@ -159,7 +159,7 @@ TEST(Mapping, is_shared_with_what_is_forked) {
     if (mapping->status().started_at != 12345) _exit(1);
     mapping->child_row(2).pid = getpid();
     mapping->session_row(2, 7).publish(client("alice"));
-    mapping->requests(2).push({Request::Kind::NodeSeen, 5});
+    mapping->status().newly_used[5] = true;
     mapping->suspicions().add(3);
     for (int i = 0; i < 10; ++i) mapping->counts(2, 1).count(StatementClass::Select);
     mapping->counts(2, 1).count(ErrorClass::Fatal);
@@ -184,7 +184,7 @@ TEST(Mapping, is_shared_with_what_is_forked) {
   EXPECT_EQ(totals.decisions[7], 1U);
   EXPECT_EQ(totals.dry_runs[kMaxReasons - 1], 1U);
   EXPECT_EQ(mapping->totals(2).of(StatementClass::Select), 0U);
-  EXPECT_EQ(mapping->requests(2).pop()->node, 5);
+  EXPECT_TRUE(mapping->status().newly_used[5]);
 }
 
 TEST(Mapping, a_dead_child_leaves_an_empty_slot) {
@@ -201,7 +201,7 @@ TEST(Mapping, a_dead_child_leaves_an_empty_slot) {
     for (int i = 0; i < 3; ++i) mapping->session_row(1, i).publish(client("bob"));
     mapping->backend_row(1, 0).publish(backend(0));
     mapping->backend_row(1, 1).publish(backend(1));
-    mapping->requests(1).push({Request::Kind::NodeSeen, 4});
+    mapping->status().newly_used[4] = true;
     mapping->session_row(1, 2).publish(client("carol"), die);
   });
   mapping->cancel_mailbox(1).post({1, 2});
@@ -232,7 +232,7 @@ TEST(Mapping, a_dead_child_leaves_an_empty_slot) {
   SessionRow other;
   ASSERT_TRUE(mapping->session_row(0, 0).read(other));
   EXPECT_TRUE(other.in_use);
-  EXPECT_EQ(mapping->requests(1).pop()->node, 4) << "what it asked for is still asked for";
+  EXPECT_TRUE(mapping->status().newly_used[4]) << "the parent still learns of it";
   // The next child goes on in the same slot.
   mapping->session_row(1, 2).publish(client("dave"));
   SessionRow session;
