@@ -294,13 +294,12 @@ void Server::await_shutdown() {
 void Server::on_wake() {
   context_.wakes->at(process::RoleContext::kParentWake).drain();
   token_renewer_->update();
-  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
-    while (const auto request = context_.mapping->requests(slot).pop()) {
-      if (request->kind == shmem::Request::Kind::NodeSeen) cluster_->nodes().seen(request->node);
-      if (request->kind == shmem::Request::Kind::NodeAsked)
-        inbox_.take(context_.mapping->node_requests(slot), context_.child_wake(slot));
-    }
+  for (int node = 0; node < shmem::kMaxNodes; ++node) {
+    auto& is_used = context_.mapping->status().newly_used[static_cast<std::size_t>(node)];
+    if (is_used.exchange(false)) cluster_->nodes().seen(node);
   }
+  for (int slot = 0; slot < context_.mapping->children(); ++slot)
+    inbox_.take(context_.mapping->node_requests(slot), context_.child_wake(slot));
   inbox_.take(context_.mapping->node_requests(),
               context_.wakes->at(process::RoleContext::kPcpWake));
   inbox_.take(context_.mapping->watchdog().from_peers,

@@ -5,15 +5,6 @@
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
-namespace {
-
-constexpr Milliseconds kAskRetry{10};
-
-} // namespace
-
-NodeAsker::NodeAsker(Runtime& runtime) : runtime_(runtime) {
-  timer_.set(runtime.loop(), [this] { look(); });
-}
 
 bool NodeAsker::ask(const shmem::NodeRequest& request, const void* owner, Done done) {
   shmem::Mapping& mapping = *runtime_.context().mapping;
@@ -21,8 +12,7 @@ bool NodeAsker::ask(const shmem::NodeRequest& request, const void* owner, Done d
   const auto ticket = mapping.node_requests(slot).ask(request);
   if (!ticket) return false;
   waiting_.push_back({*ticket, owner, std::move(done)});
-  untold_ = true;
-  look();
+  runtime_.context().wake_parent();
   return true;
 }
 
@@ -42,11 +32,6 @@ void NodeAsker::look() {
     if (outcome && one.done) told.emplace_back(std::move(one.done), *outcome);
     return outcome.has_value();
   });
-  if (untold_ && mapping.requests(slot).push({shmem::Request::Kind::NodeAsked, -1})) {
-    untold_ = false;
-    runtime_.context().wake_parent();
-  }
-  if (untold_) timer_.arm(kAskRetry); // the ring is full
   for (auto& [done, outcome] : told) done(outcome);
 }
 

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "child/runtime/runtime.h"
-#include "common/base/io/event.h"
 #include "common/shmem/node_request.h"
 
 namespace weir::child {
@@ -13,7 +12,7 @@ namespace weir::child {
 class NodeAsker {
 public:
   using Done = std::function<void(const shmem::NodeOutcome&)>;
-  explicit NodeAsker(Runtime& runtime);
+  explicit NodeAsker(Runtime& runtime) : runtime_(runtime) {}
 
   // DONE is called later, once, unless OWNER withdraws. False: too many wait already.
   bool ask(const shmem::NodeRequest& request, const void* owner, Done done);
@@ -30,9 +29,7 @@ private:
   };
 
   Runtime& runtime_;
-  Timer timer_;
   std::vector<Waiting> waiting_;
-  bool untold_ = false; // the parent does not know yet that something lies there
 };
 
 } // namespace weir::child

@@ -158,9 +158,8 @@ void SharedRows::use_node(int node) {
   const auto index = static_cast<std::size_t>(node);
   if (!node_seen_.test(index) && node != shmem::kDirectNode) {
     node_seen_.set(index);
-    if (context_.mapping->requests(context_.slot).push({shmem::Request::Kind::NodeSeen, node})) {
-      context_.wake_parent();
-    }
+    context_.mapping->status().newly_used[index] = true;
+    context_.wake_parent();
   }
 }
 

@@ -84,11 +84,9 @@ void InProcessProxy::start_parent() {
 
 void InProcessProxy::on_wake() {
   context_.wakes->at(RoleContext::kParentWake).drain();
-  for (int slot = 0; slot < context_.mapping->children(); ++slot) {
-    while (const auto request = context_.mapping->requests(slot).pop()) {
-      WEIR_CHECK(request->kind == shmem::Request::Kind::NodeSeen);
-      cluster_->nodes().seen(request->node);
-    }
+  for (int node = 0; node < shmem::kMaxNodes; ++node) {
+    auto& is_used = context_.mapping->status().newly_used[static_cast<std::size_t>(node)];
+    if (is_used.exchange(false)) cluster_->nodes().seen(node);
   }
   cluster_->update();
 }
