@@ -24,18 +24,17 @@ public:
   // of strict reads that use only tables.
   enum class Lane : std::uint8_t { Client, Service, StrictTables };
 
-  // With too few words nothing is recorded and nothing is limited.
+  // `words` has one for each lane, and two for each entry.
   explicit CatalogChecks(std::span<std::uint64_t> words) : words_(words) {}
 
   // 0 if there is no entry.
   std::uint64_t get(std::uint64_t object, Mark mark) const {
-    if (!is_usable()) return 0;
     const std::uint64_t key = key_of(object, mark);
     const std::uint64_t value = word(index_of(key)).load();
     return word(index_of(key) + 1).load() == seal(key, value) ? value : 0;
   }
   void raise(std::uint64_t object, Mark mark, std::uint64_t value) const {
-    if (!is_usable() || get(object, mark) >= value) return;
+    if (get(object, mark) >= value) return;
     const std::uint64_t key = key_of(object, mark);
     word(index_of(key)).store(value);
     word(index_of(key) + 1).store(seal(key, value));
@@ -43,16 +42,15 @@ public:
 
   // The time that must pass until the checks so far are paid for.
   std::uint64_t debt(Lane lane, std::uint64_t now) const {
-    return is_usable() ? std::max(word(static_cast<std::size_t>(lane)).load(), now) - now : 0;
+    return std::max(word(static_cast<std::size_t>(lane)).load(), now) - now;
   }
   void charge(Lane lane, std::uint64_t now, std::uint64_t time) const {
-    if (is_usable()) word(static_cast<std::size_t>(lane)).store(now + debt(lane, now) + time);
+    word(static_cast<std::size_t>(lane)).store(now + debt(lane, now) + time);
   }
 
 private:
   static constexpr std::size_t kLanes = 3;
 
-  bool is_usable() const { return words_.size() >= kLanes + 2; }
   std::atomic_ref<std::uint64_t> word(std::size_t index) const {
     return std::atomic_ref<std::uint64_t>(words_[index]);
   }

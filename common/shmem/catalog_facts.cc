@@ -13,6 +13,7 @@
 // Words 3 to the end of the key are compared as they are.
 #include "common/shmem/catalog_facts.h"
 #include "common/base/catalog_name.h"
+#include "common/base/check.h"
 #include "common/shmem/catalog_facts_encoding.h"
 
 #include <algorithm>
@@ -27,8 +28,6 @@
 namespace weir::shmem {
 
 struct CatalogFacts::Header {
-  std::uint64_t magic;
-  std::uint64_t bytes;
   std::uint64_t epoch;
   std::uint64_t base;           // the epoch of the last bump_epoch()
   std::uint64_t state;          // generation (upper half), bytes of its arena in use (lower half)
@@ -41,7 +40,6 @@ struct CatalogFacts::Header {
 
 namespace {
 
-constexpr std::uint64_t kMagic = 0x7065677769666163;
 constexpr std::size_t kHeaderBytes = 64;
 constexpr std::uint32_t kFirstOffset = 8; // 0 means none
 constexpr int kMaxSteps = 64;             // along one bucket
@@ -115,9 +113,7 @@ std::optional<std::string_view> take_versions(std::span<const std::uint64_t>& wo
 } // namespace
 
 CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
-  const bool aligned =
-      reinterpret_cast<std::uintptr_t>(memory.data()) % alignof(std::uint64_t) == 0;
-  if (!aligned || memory.size() < kMinBytes) return {};
+  WEIR_CHECK(memory.size() >= kMinBytes);
   static_assert(sizeof(Header) <= kHeaderBytes);
   const std::size_t bytes = std::min(memory.size(), kMaxBytes) / 16 * 16;
   const std::size_t changes = bytes / 512;
@@ -125,7 +121,6 @@ CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
   const std::size_t half = (bytes - kHeaderBytes - (changes + check_words) * 8) / 16 * 8;
   const std::size_t buckets = std::bit_floor(half / 256);
   auto* header = new (memory.data()) Header{};
-  header->bytes = bytes;
   header->epoch = header->base = 1;
   header->changes = static_cast<std::uint32_t>(changes);
   header->check_words = static_cast<std::uint32_t>(check_words);
@@ -136,21 +131,15 @@ CatalogFacts CatalogFacts::create(std::span<std::byte> memory) {
   for (const std::uint32_t generation : {0U, 1U})
     std::memset(facts.head_of(generation, 0), 0, buckets * 8);
   std::fill_n(facts.changes().data(), changes + check_words, 0);
-  header->magic = kMagic;
   return facts;
 }
 
 CatalogFacts CatalogFacts::attach(std::span<std::byte> memory) {
-  const bool aligned =
-      reinterpret_cast<std::uintptr_t>(memory.data()) % alignof(std::uint64_t) == 0;
-  if (!aligned || memory.size() < kMinBytes) return {};
-  auto* header = reinterpret_cast<Header*>(memory.data());
-  return header->magic == kMagic && header->bytes <= memory.size() ? CatalogFacts(header)
-                                                                   : CatalogFacts();
+  return CatalogFacts(std::launder(reinterpret_cast<Header*>(memory.data())));
 }
 
 std::uint64_t CatalogFacts::epoch() const {
-  return valid() ? load(header_->epoch, std::memory_order_acquire) : 0;
+  return load(header_->epoch, std::memory_order_acquire);
 }
 
 std::span<std::uint64_t> CatalogFacts::changes() const {
@@ -190,15 +179,14 @@ void CatalogFacts::record_change(std::span<std::uint64_t* const> words,
 }
 
 void CatalogFacts::bump_epoch() const {
-  if (valid()) record_change(std::array{&header_->base}, header_->shared_changes);
+  record_change(std::array{&header_->base}, header_->shared_changes);
 }
 
 void CatalogFacts::note_shared_change() const {
-  if (valid()) record_change({}, header_->shared_changes);
+  record_change({}, header_->shared_changes);
 }
 
 void CatalogFacts::invalidate(std::string_view database, std::span<const std::string> names) const {
-  if (!valid()) return;
   std::vector<std::uint64_t*> words;
   const auto add = [&](std::string_view name) {
     const std::uint64_t places = change_places(database, name);
@@ -210,34 +198,29 @@ void CatalogFacts::invalidate(std::string_view database, std::span<const std::st
 }
 
 void CatalogFacts::invalidate_all(std::string_view database) const {
-  if (!valid()) return;
   const std::size_t index = database_index(database);
   record_change(std::array{&changes()[index]}, changes()[index + 1]);
 }
 
 std::uint64_t CatalogFacts::version(std::string_view database) const {
-  if (!valid()) return 1;
   return 1 + load(header_->shared_changes, std::memory_order_acquire) + own_changes(database);
 }
 
 std::uint64_t CatalogFacts::own_changes(std::string_view database) const {
-  return valid() ? load(changes()[database_index(database) + 1], std::memory_order_acquire) : 0;
+  return load(changes()[database_index(database) + 1], std::memory_order_acquire);
 }
 
 std::uint64_t CatalogFacts::base_epoch(std::string_view database) const {
-  if (!valid()) return 0;
   return std::max(load(header_->base, std::memory_order_acquire),
                   load(changes()[database_index(database)], std::memory_order_acquire));
 }
 
 bool CatalogFacts::has_changed(std::string_view database, std::string_view name,
                                std::uint64_t epoch) const {
-  return !valid() || base_epoch(database) > epoch ||
-         has_changed(change_places(database, name), epoch);
+  return base_epoch(database) > epoch || has_changed(change_places(database, name), epoch);
 }
 
 CatalogChecks CatalogFacts::checks() const {
-  if (!valid()) return CatalogChecks({});
   return CatalogChecks({changes().data() + header_->changes, header_->check_words});
 }
 
@@ -252,7 +235,7 @@ bool CatalogFacts::is_current(std::span<const std::uint64_t>& value) const {
 }
 
 std::uint32_t CatalogFacts::generation() const {
-  return valid() ? upper_of(load(header_->state, std::memory_order_acquire)) : 0;
+  return upper_of(load(header_->state, std::memory_order_acquire));
 }
 
 std::uint64_t* CatalogFacts::head_of(std::uint32_t generation, std::uint64_t hash) const {
@@ -303,7 +286,7 @@ bool CatalogFacts::insert(std::uint64_t epoch, std::string_view database, FactKi
                           std::uint32_t now, std::span<const std::string> dependencies,
                           std::string_view versions) const {
   const std::uint64_t base = base_epoch(database);
-  if (!valid() || epoch < base || epoch > this->epoch()) return false;
+  if (epoch < base || epoch > this->epoch()) return false;
   if (database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return false;
   static constexpr SchemaFact kAnySchema{};
   const std::vector<std::uint64_t> key = make_key(base, database, kind, name);
@@ -377,7 +360,7 @@ CatalogAnswer CatalogFacts::find(std::string_view database, FactKind kind, std::
                                  std::uint32_t now, std::uint32_t max_age,
                                  std::vector<std::uint64_t>& buffer, Origin* origin) const {
   if (origin != nullptr) *origin = {};
-  if (!valid() || database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return {};
+  if (database.size() > kMaxNameBytes || name.size() > kMaxNameBytes) return {};
   const std::vector<std::uint64_t> key = make_key(base_epoch(database), database, kind, name);
   const std::uint32_t current = generation();
   const std::uint32_t previous = current - 1;

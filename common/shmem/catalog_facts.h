@@ -45,16 +45,11 @@ public:
   // behind pgweir's back, or by a transaction that has not committed yet.
   static constexpr std::uint32_t kAbsentSeconds = 10;
 
-  CatalogFacts() = default; // no table: nothing is known, nothing is kept
-
   // Lays the table out in MEMORY (zeroed or not, 8-byte aligned, at least kMinBytes), once, before
   // the first fork.
   static CatalogFacts create(std::span<std::byte> memory);
-  // The table that `create` made in MEMORY. A region that holds none gives a table that knows
-  // nothing.
+  // The table that `create` made in MEMORY.
   static CatalogFacts attach(std::span<std::byte> memory);
-
-  bool valid() const { return header_ != nullptr; }
 
   // Grows with each bump; 0 is never current. Read it *before* asking the server: an answer that
   // was overtaken by a change of the catalogue is then never found.
@@ -83,8 +78,8 @@ public:
     std::uint32_t learnt = 0;
   };
 
-  // Publishes what is known of NAME as of EPOCH. False if it is too large, the epoch is over, or
-  // there is no table. Of a fact that is too large one SchemaFact with an empty schema name and all
+  // Publishes what is known of NAME as of EPOCH. False if it is too large, or the epoch is
+  // over. Of a fact that is too large one SchemaFact with an empty schema name and all
   // flags false is kept, which readers must take as "an object of any schema, nothing known of it".
   // NOW: any monotonic seconds, the same clock as for find(). `dependencies`: the names of
   // all objects that the fact describes, its own included; empty if they could be any.
@@ -128,7 +123,7 @@ private:
   bool find_in(std::uint32_t generation, std::span<const std::uint64_t> key,
                std::vector<std::uint64_t>& buffer) const;
 
-  Header* header_ = nullptr;
+  Header* header_;
 };
 
 // The look-up that routing is given: a table, the current time and the age limit.

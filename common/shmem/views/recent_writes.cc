@@ -5,11 +5,11 @@
 #include <new>
 
 #include "common/base/atomic_max.h"
+#include "common/base/check.h"
 
 namespace weir::shmem {
 namespace {
 
-constexpr std::uint64_t kRecentWritesMagic = 0x77656972'72637432; // "weirrct2"
 constexpr std::size_t kProbes = 16;
 constexpr std::size_t kMaxEntries = 1U << 20U;
 
@@ -35,7 +35,6 @@ struct RecentWrites::Slot {
 };
 
 struct RecentWrites::Header {
-  std::uint64_t magic;
   std::uint64_t entries;
   std::int64_t created_at;
   std::atomic<std::int64_t> everything_at; // 0: never
@@ -49,26 +48,20 @@ std::size_t RecentWrites::bytes_for(std::size_t entries) {
 RecentWrites RecentWrites::create(std::span<std::byte> memory, std::int64_t now) {
   static_assert(std::atomic<std::uint64_t>::is_always_lock_free && alignof(Header) == 8 &&
                 sizeof(Header) % 8 == 0);
-  const bool aligned = reinterpret_cast<std::uintptr_t>(memory.data()) % 8 == 0;
-  if (!aligned || memory.size() < bytes_for(0)) return {};
+  WEIR_CHECK(memory.size() >= bytes_for(0));
   auto* header = reinterpret_cast<Header*>(memory.data());
   header->entries = std::min((memory.size() - sizeof(Header)) / sizeof(Slot), kMaxEntries);
   header->created_at = now;
   // the slots are valid as zeros: not touching them costs no memory
-  header->magic = kRecentWritesMagic;
   return RecentWrites(header);
 }
 
 RecentWrites RecentWrites::attach(std::span<std::byte> memory) {
-  if (memory.size() < bytes_for(0)) return {};
-  auto* header = std::launder(reinterpret_cast<Header*>(memory.data()));
-  const bool whole = header->magic == kRecentWritesMagic && header->entries >= kProbes &&
-                     header->entries <= (memory.size() - sizeof(Header)) / sizeof(Slot);
-  return whole ? RecentWrites(header) : RecentWrites();
+  return RecentWrites(std::launder(reinterpret_cast<Header*>(memory.data())));
 }
 
 std::int64_t RecentWrites::created_at() const {
-  return header_ != nullptr ? header_->created_at : 0;
+  return header_->created_at;
 }
 
 RecentWrites::Slot& RecentWrites::slot(std::uint64_t key, std::size_t probe) const {
@@ -102,26 +95,25 @@ bool RecentWrites::try_note(std::uint64_t key, std::int64_t now, std::int64_t ga
 
 void RecentWrites::note(std::uint64_t key, std::int64_t now, std::int64_t gap) const {
   constexpr int kAttempts = 16;
-  for (int attempt = 0; header_ != nullptr && attempt < kAttempts; ++attempt) {
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
     if (try_note(key, now, gap)) return;
   }
   note_everything(now);
 }
 
 void RecentWrites::note_everything(std::int64_t now) const {
-  if (header_ != nullptr) raise_to(header_->everything_at, now);
+  raise_to(header_->everything_at, now);
 }
 
 void RecentWrites::note_known_write(std::int64_t now) const {
-  if (header_ != nullptr) raise_to(header_->known_write_at, now);
+  raise_to(header_->known_write_at, now);
 }
 
 std::int64_t RecentWrites::last_known_write() const {
-  return header_ != nullptr ? header_->known_write_at.load() : 0;
+  return header_->known_write_at;
 }
 
 RecentWrites::Written RecentWrites::find(std::uint64_t key) const {
-  if (header_ == nullptr) return {time_of(kTimeMask), time_of(kTimeMask)};
   Written written;
   for (std::size_t probe = 0; probe < kProbes; ++probe) {
     const Slot& one = slot(key, probe);

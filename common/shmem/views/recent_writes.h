@@ -20,15 +20,12 @@ public:
     std::int64_t last = 0;  // 0: never
   };
 
-  RecentWrites() = default; // no table: everything counts as written in the far future
-
   static std::size_t bytes_for(std::size_t entries);
   // Call once, before the first fork. `memory` must be zeroed and 8-byte aligned.
   static RecentWrites create(std::span<std::byte> memory, std::int64_t now);
-  // The table that create() made in `memory`, or no table.
+  // The table that create() made in `memory`.
   static RecentWrites attach(std::span<std::byte> memory);
 
-  bool valid() const { return header_ != nullptr; }
   std::int64_t created_at() const;
 
   // A pause of more than `gap` starts a new run of writes.
@@ -47,7 +44,7 @@ private:
   Slot& slot(std::uint64_t key, std::size_t probe) const;
   bool try_note(std::uint64_t key, std::int64_t now, std::int64_t gap) const;
 
-  Header* header_ = nullptr;
+  Header* header_;
 };
 
 std::uint64_t written_key(std::string_view database, std::string_view name);

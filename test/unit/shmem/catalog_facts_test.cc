@@ -114,7 +114,6 @@ protected:
 };
 
 TEST_F(Table, NothingIsKnownAtFirst) {
-  EXPECT_TRUE(facts_.valid());
   EXPECT_EQ(check_number(facts_, 1, buffer_), 0);
 }
 
@@ -127,7 +126,6 @@ TEST_F(Table, AFactIsFoundAsItWasWritten) {
 TEST_F(Table, AnotherProcessMappingSeesIt) {
   ASSERT_TRUE(insert_number(facts_, 1));
   const CatalogFacts other = CatalogFacts::attach(mapping_.span());
-  ASSERT_TRUE(other.valid());
   EXPECT_EQ(check_number(other, 1, buffer_), 1);
 }
 
@@ -284,25 +282,6 @@ TEST(CatalogFacts, AnyBytesInTheArenaAreHarmless) {
     for (std::uint64_t i = 0; i < n; ++i)
       ASSERT_GE(check_number(facts, i, buffer), 0) << "seed " << seed;
   }
-}
-
-TEST(CatalogFacts, WithoutATableNothingIsKept) {
-  const CatalogFacts none;
-  std::vector<std::uint64_t> buffer;
-  EXPECT_FALSE(none.valid());
-  EXPECT_FALSE(insert_number(none, 1));
-  EXPECT_EQ(check_number(none, 1, buffer), 0);
-  none.bump_epoch();
-  EXPECT_EQ(none.epoch(), 0U);
-}
-
-TEST(CatalogFacts, SmallUnalignedOrForeignMemoryIsNoTable) {
-  alignas(8) static std::byte memory[CatalogFacts::kMinBytes + 16] = {};
-  EXPECT_FALSE(CatalogFacts::create(std::span(memory).first(CatalogFacts::kMinBytes - 1)).valid());
-  EXPECT_FALSE(CatalogFacts::create(std::span(memory).subspan(1)).valid());
-  EXPECT_FALSE(CatalogFacts::attach(memory).valid());
-  EXPECT_TRUE(CatalogFacts::create(memory).valid());
-  EXPECT_TRUE(CatalogFacts::attach(memory).valid());
 }
 
 TEST(CatalogFacts, TheViewOfRoutingAppliesTheAgeLimit) {

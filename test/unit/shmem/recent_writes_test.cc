@@ -24,7 +24,6 @@ std::uint64_t key(int n) {
 
 TEST(RecentWrites, FindsWhatWasNoted) {
   Memory memory(64);
-  ASSERT_TRUE(memory.table.valid());
   EXPECT_EQ(memory.table.find(key(1)).last, 0);
   memory.table.note(key(1), 1500, 100);
   const RecentWrites other = RecentWrites::attach(memory.bytes());
@@ -70,16 +69,6 @@ TEST(RecentWrites, TimesDoNotWrapAfterMonths) {
   EXPECT_EQ(memory.table.find(key(2)).last, kYear);
   memory.table.note_everything(kYear - 1);
   EXPECT_EQ(memory.table.find(key(1)).last, kYear - 1);
-}
-
-TEST(RecentWrites, WithoutATableEverythingWasWritten) {
-  EXPECT_GT(RecentWrites().find(key(1)).last, std::int64_t{1} << 39U);
-  std::vector<std::uint64_t> zeros(1000);
-  EXPECT_FALSE(RecentWrites::attach(std::as_writable_bytes(std::span(zeros))).valid());
-  EXPECT_FALSE(RecentWrites::create(std::as_writable_bytes(std::span(zeros)).first(40), 1).valid());
-  zeros[0] = 0x7765697272637432;
-  zeros[1] = 1000000; // more than there is room for
-  EXPECT_FALSE(RecentWrites::attach(std::as_writable_bytes(std::span(zeros))).valid());
 }
 
 // There are more keys than entries, so the threads evict each other's all the time.
