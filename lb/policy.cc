@@ -65,9 +65,6 @@ Result<Policy> compile_policy(const PolicySettings& settings) {
     return fail(make_error(sqlstate::kInvalidParameterValue, "invalid regular expression",
                            std::move(problems)));
   }
-  auto redirects = RedirectLists::compile(settings.redirects);
-  if (!redirects) return fail(redirects.error());
-  policy.redirects_ = std::move(*redirects);
   auto relations = ObjectRelations::compile(settings.object_relations);
   if (!relations) return fail(relations.error());
   if (settings.write_keeps == WriteKeeps::Tables) policy.set_relations(std::move(*relations));
@@ -91,9 +88,7 @@ Result<Policy> compile_policy(const config::Config& config) {
   }
   settings.delay_limit = delay_limit_of(config);
   settings.algorithm = algorithm_of(config);
-  settings.redirects.app_name_redirect_preference_list = config.app_name_redirect_preference_list;
-  settings.redirects.database_redirect_preference_list = config.database_redirect_preference_list;
-  settings.redirects.user_redirect_preference_list = config.user_redirect_preference_list;
+  settings.redirects = RedirectLists(config);
   return compile_policy(settings);
 }
 

@@ -36,7 +36,7 @@ struct PolicySettings : ObjectListSettings {
   Algorithm algorithm = Algorithm::Weighted;
   DelayLimit delay_limit;
   std::vector<std::string> primary_routing_query_pattern_list;
-  RedirectSettings redirects;
+  RedirectLists redirects;
   std::vector<std::string> object_relations; // dml_adaptive_object_relationship_list
 };
 
@@ -59,7 +59,7 @@ public:
   // Where the redirect lists send the reads of such a session.
   Redirect redirect(std::string_view app_name, std::string_view database,
                     std::string_view user) const {
-    return redirects_.find(app_name, database, user);
+    return settings_.redirects.find(app_name, database, user);
   }
 
 private:
@@ -69,10 +69,9 @@ private:
 
   PolicySettings settings_;
   Patterns primary_queries_;
-  RedirectLists redirects_;
 };
 
-// Fails (22023) if a pattern is no valid regular expression, or a redirect or pair of objects
+// Fails (22023) if a pattern is no valid regular expression, or a pair of objects
 // cannot be read; the detail names each such entry and its parameter. Empty entries do not count.
 Result<Policy> compile_policy(const PolicySettings& settings);
 

@@ -1,22 +1,21 @@
 #include "lb/redirect.h"
 
-#include <array>
 #include <cstddef>
 #include <utility>
 
-#include "common/base/sqlstate.h"
+#include "common/base/check.h"
 
 namespace weir::lb {
 namespace {
 
-Redirect redirect_of(const config::RedirectEntry& entry) {
-  using To = config::RedirectEntry::To;
-  switch (entry.to) {
-  case To::Primary: return {Redirect::To::Primary, -1, entry.ratio};
-  case To::Standby: return {Redirect::To::Standby, -1, entry.ratio};
-  case To::Node: break;
+std::vector<config::RedirectEntry> entries_of(const std::vector<std::string>& texts) {
+  std::vector<config::RedirectEntry> entries;
+  for (const std::string& text : texts) {
+    Result<config::RedirectEntry> entry = config::parse_redirect(text);
+    WEIR_CHECK(entry.has_value());
+    entries.push_back(std::move(*entry));
   }
-  return {Redirect::To::Node, entry.node, entry.ratio};
+  return entries;
 }
 
 bool holds(const NodeSet& nodes, int node) {
@@ -37,44 +36,19 @@ RedirectChoice one_of(const NodeSet& some, int instead, const NodeSet& allowed) 
 
 } // namespace
 
-void RedirectLists::add(List list, const std::vector<std::string>& texts, const char* parameter,
-                        std::string& problems) {
-  for (const std::string& text : texts) {
-    if (text.empty()) continue;
-    const auto entry = config::parse_redirect(text);
-    auto pattern = entry ? config::Pattern::compile(entry->pattern)
-                         : Result<config::Pattern>(fail(entry.error()));
-    if (pattern) {
-      entries_.push_back({list, std::move(*pattern), redirect_of(*entry)});
-      continue;
-    }
-    if (!problems.empty()) problems += "; ";
-    problems += std::string(parameter) + ": " + pattern.error().message;
-  }
-}
-
-Result<RedirectLists> RedirectLists::compile(const RedirectSettings& settings) {
-  RedirectLists lists;
-  std::string problems;
-  lists.add(List::AppName, settings.app_name_redirect_preference_list,
-            "app_name_redirect_preference_list", problems);
-  lists.add(List::Database, settings.database_redirect_preference_list,
-            "database_redirect_preference_list", problems);
-  lists.add(List::User, settings.user_redirect_preference_list, "user_redirect_preference_list",
-            problems);
-  if (!problems.empty()) {
-    return fail(
-        make_error(sqlstate::kInvalidParameterValue, "invalid redirect", std::move(problems)));
-  }
-  return lists;
-}
+RedirectLists::RedirectLists(const config::Config& config)
+    : app_names_(entries_of(config.app_name_redirect_preference_list)),
+      databases_(entries_of(config.database_redirect_preference_list)),
+      users_(entries_of(config.user_redirect_preference_list)) {}
 
 Redirect RedirectLists::find(std::string_view app_name, std::string_view database,
                              std::string_view user) const {
-  const std::array names{app_name, database, user}; // by List
-  for (const Entry& entry : entries_) {
-    if (entry.list == List::AppName && app_name.empty()) continue;
-    if (entry.pattern.matches(names[static_cast<std::size_t>(entry.list)])) return entry.redirect;
+  for (const auto& [list, name] : {std::pair(&app_names_, app_name),
+                                   std::pair(&databases_, database), std::pair(&users_, user)}) {
+    if (list == &app_names_ && name.empty()) continue;
+    for (const config::RedirectEntry& entry : *list) {
+      if (entry.pattern.matches(name)) return entry.redirect;
+    }
   }
   return {};
 }

@@ -2,39 +2,22 @@
 // the nodes that routing allows for a read and never add one.
 #pragma once
 
-#include <cstdint>
-#include <string>
 #include <string_view>
 #include <vector>
 
-#include "common/base/result.h"
+#include "common/config/config.h"
 #include "common/config/redirect.h"
-#include "common/config/syntax/pattern.h"
 #include "lb/eligible.h"
 
 namespace weir::lb {
 
-// The entry that counts for a session.
-struct Redirect {
-  enum class To : std::uint8_t { None, Primary, Standby, Node };
-  To to = To::None;
-  int node = -1;    // with To::Node
-  double ratio = 1; // how often it counts
-  bool operator==(const Redirect&) const = default;
-};
-
-// The three lists as configured.
-struct RedirectSettings {
-  std::vector<std::string> app_name_redirect_preference_list;
-  std::vector<std::string> database_redirect_preference_list;
-  std::vector<std::string> user_redirect_preference_list;
-};
+using config::Redirect;
 
 class RedirectLists {
 public:
-  // Fails (22023) if an entry cannot be read; the detail names each such entry and its parameter.
-  // Empty ones do not count.
-  static Result<RedirectLists> compile(const RedirectSettings& settings);
+  RedirectLists() = default;
+  // The loader has checked the entries.
+  explicit RedirectLists(const config::Config& config);
 
   // The first entry that matches, of the list of applications, else of databases, else of users: as
   // Pgpool-II has it. APP_NAME is that of the startup packet; an empty one is looked for in no
@@ -42,17 +25,9 @@ public:
   Redirect find(std::string_view app_name, std::string_view database, std::string_view user) const;
 
 private:
-  enum class List : std::uint8_t { AppName, Database, User };
-  struct Entry {
-    List list;
-    config::Pattern pattern;
-    Redirect redirect;
-  };
-
-  void add(List list, const std::vector<std::string>& texts, const char* parameter,
-           std::string& problems);
-
-  std::vector<Entry> entries_; // in the order of precedence
+  std::vector<config::RedirectEntry> app_names_;
+  std::vector<config::RedirectEntry> databases_;
+  std::vector<config::RedirectEntry> users_;
 };
 
 // What a redirect leaves to choose from.

@@ -67,7 +67,7 @@ void check_list_entries(const Config& config, std::vector<Conflict>& out) {
   for (const auto& [name, list] : kListsOfRedirects) {
     for (const std::string& text : config.*list) {
       const auto entry = parse_redirect(text);
-      if (!entry && !text.empty()) out.push_back({name, entry.error().message});
+      if (!entry) out.push_back({name, entry.error().message});
     }
   }
 }
@@ -109,8 +109,8 @@ void note_missing_redirect_nodes(const Config& config, std::vector<std::string>&
   for (const auto& [name, list] : kListsOfRedirects) {
     for (const std::string& text : config.*list) {
       const auto entry = parse_redirect(text);
-      if (!entry || entry->to != RedirectEntry::To::Node) continue;
-      const auto id = static_cast<std::size_t>(entry->node);
+      if (!entry || entry->redirect.to != Redirect::To::Node) continue;
+      const auto id = static_cast<std::size_t>(entry->redirect.node);
       if (id >= config.backends.size() || !config.backends[id].is_configured())
         out.push_back(fmt::format("{}: node {} in \"{}\" is not configured", name, id, text));
     }

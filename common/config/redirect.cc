@@ -7,7 +7,6 @@
 #include "common/base/ascii.h"
 #include "common/base/number.h"
 #include "common/base/text.h"
-#include "common/config/syntax/pattern.h"
 
 namespace weir::config {
 namespace {
@@ -26,37 +25,38 @@ Result<RedirectEntry> parse_redirect(std::string_view text) {
   if (colon == std::string_view::npos) {
     return bad_redirect("\"{}\" has no colon; expected name:node or name:node(ratio)", text);
   }
-  RedirectEntry entry;
-  entry.pattern = trim_spaces(text.substr(0, colon));
+  Redirect redirect{Redirect::To::Primary};
+  const std::string_view name = trim_spaces(text.substr(0, colon));
   std::string_view node = trim_spaces(text.substr(colon + 1));
-  if (entry.pattern.empty()) return bad_redirect("\"{}\" has no name before the colon", text);
+  if (name.empty()) return bad_redirect("\"{}\" has no name before the colon", text);
   if (node.ends_with(')')) {
     const std::size_t open = node.find('(');
     if (open == std::string_view::npos)
       return bad_redirect("\"{}\" has no opening parenthesis", text);
     const std::string_view ratio = trim_spaces(node.substr(open + 1, node.size() - open - 2));
-    entry.ratio = number_between(ratio, 0.0, 1.0).value_or(-1);
-    if (entry.ratio < 0) {
+    redirect.ratio = number_between(ratio, 0.0, 1.0).value_or(-1);
+    if (redirect.ratio < 0) {
       return bad_redirect("\"{}\" in \"{}\" is not a valid ratio (a number from 0 to 1)", ratio,
                           text);
     }
     node = trim_spaces(node.substr(0, open));
   }
   if (is_same_word(node, "standby")) {
-    entry.to = RedirectEntry::To::Standby;
+    redirect.to = Redirect::To::Standby;
   } else if (const auto number = number_between(node, 0, kLastNode)) {
-    entry.to = RedirectEntry::To::Node;
-    entry.node = *number;
+    redirect.to = Redirect::To::Node;
+    redirect.node = *number;
   } else if (!is_same_word(node, "primary")) {
     return bad_redirect(
         "\"{}\" in \"{}\" is not a valid node (primary, standby or a number from 0 to {})", node,
         text, kLastNode);
   }
-  if (const auto pattern = Pattern::compile(entry.pattern); !pattern) {
-    return bad_redirect("\"{}\" in \"{}\" is not a valid regular expression: {}", entry.pattern,
-                        text, pattern.error().message);
+  const Result<Pattern> pattern = Pattern::compile(name);
+  if (!pattern) {
+    return bad_redirect("\"{}\" in \"{}\" is not a valid regular expression: {}", name, text,
+                        pattern.error().message);
   }
-  return entry;
+  return RedirectEntry{*pattern, redirect};
 }
 
 } // namespace weir::config

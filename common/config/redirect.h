@@ -3,24 +3,30 @@
 // standby or a node's number. Pure.
 #pragma once
 
-#include <string>
+#include <cstdint>
 #include <string_view>
 
 #include "common/base/result.h"
+#include "common/config/syntax/pattern.h"
 
 namespace weir::config {
 
-struct RedirectEntry {
-  enum class To { Primary, Standby, Node };
-  std::string pattern; // for Pattern::compile
-  To to = To::Primary;
+// Where the reads of a session go.
+struct Redirect {
+  enum class To : std::uint8_t { None, Primary, Standby, Node };
+  To to = To::None;
   int node = -1;    // with To::Node, 0 … 127
   double ratio = 1; // how often it counts, 0 … 1
+  bool operator==(const Redirect&) const = default;
+};
+
+struct RedirectEntry {
+  Pattern pattern;
+  Redirect redirect; // never To::None
 };
 
 // The pattern ends at the last colon, so that it may hold some itself. Blanks around each part do
-// not count. Fails (22023) with a message that quotes what is wrong; the pattern is compiled to see
-// whether it can be.
+// not count. Fails (22023) with a message that quotes what is wrong.
 Result<RedirectEntry> parse_redirect(std::string_view text);
 
 } // namespace weir::config

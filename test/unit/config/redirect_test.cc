@@ -7,19 +7,19 @@
 namespace weir::config {
 namespace {
 
-using To = RedirectEntry::To;
+using To = Redirect::To;
 
 TEST(redirect, entries) {
   struct Case {
     const char* text;
-    const char* pattern;
+    const char* name; // that the pattern matches
     To to;
     int node;
     double ratio;
   };
   const Case cases[] = {
       {"postgres:primary", "postgres", To::Primary, -1, 1},
-      {"mydb[01]:1", "mydb[01]", To::Node, 1, 1},
+      {"mydb[01]:1", "mydb1", To::Node, 1, 1},
       {"mydb2:standby(0.3)", "mydb2", To::Standby, -1, 0.3},
       {" psql : Primary ( 0.25 ) ", "psql", To::Primary, -1, 0.25},
       {"a:127(0)", "a", To::Node, 127, 0},
@@ -27,16 +27,15 @@ TEST(redirect, entries) {
       {"a:0(1.0)", "a", To::Node, 0, 1},
       // the last colon counts
       {"My App: reports:STANDBY(.5)", "My App: reports", To::Standby, -1, 0.5},
-      {"a(b|c):2(1)", "a(b|c)", To::Node, 2, 1},
+      {"a(b|c):2(1)", "ac", To::Node, 2, 1},
   };
   for (const Case& one : cases) {
     SCOPED_TRACE(one.text);
     const auto entry = parse_redirect(one.text);
     ASSERT_TRUE(entry.has_value()) << entry.error().message;
-    EXPECT_EQ(entry->pattern, one.pattern);
-    EXPECT_EQ(entry->to, one.to);
-    EXPECT_EQ(one.to == To::Node ? entry->node : -1, one.node);
-    EXPECT_EQ(entry->ratio, one.ratio);
+    EXPECT_TRUE(entry->pattern.matches(one.name));
+    EXPECT_FALSE(entry->pattern.matches(std::string(one.name) + " "));
+    EXPECT_EQ(entry->redirect, (Redirect{one.to, one.node, one.ratio}));
   }
 }
 

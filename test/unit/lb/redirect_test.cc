@@ -10,12 +10,6 @@ namespace {
 
 using To = Redirect::To;
 
-RedirectLists compiled(const RedirectSettings& settings) {
-  auto lists = RedirectLists::compile(settings);
-  EXPECT_TRUE(lists.has_value());
-  return std::move(lists).value();
-}
-
 NodeSet set_of(const std::vector<int>& ids) {
   NodeSet set;
   for (const int id : ids) set.set(static_cast<std::size_t>(id));
@@ -23,11 +17,11 @@ NodeSet set_of(const std::vector<int>& ids) {
 }
 
 TEST(RedirectLists, ApplicationBeforeDatabaseBeforeUser) {
-  RedirectSettings settings;
+  config::Config settings;
   settings.app_name_redirect_preference_list = {"psql:1", "batch.*:primary"};
   settings.database_redirect_preference_list = {"sales:2(0.5)"};
   settings.user_redirect_preference_list = {"report.*:standby"};
-  const RedirectLists lists = compiled(settings);
+  const RedirectLists lists(settings);
   struct Case {
     const char* app_name;
     const char* database;
@@ -50,34 +44,20 @@ TEST(RedirectLists, ApplicationBeforeDatabaseBeforeUser) {
 }
 
 TEST(RedirectLists, TheFirstEntryThatMatchesCounts) {
-  RedirectSettings settings;
-  settings.database_redirect_preference_list = {"a.*:1", "", "ab:2"};
-  EXPECT_EQ(compiled(settings).find("x", "ab", "u").node, 1);
+  config::Config settings;
+  settings.database_redirect_preference_list = {"a.*:1", "ab:2"};
+  EXPECT_EQ(RedirectLists(settings).find("x", "ab", "u").node, 1);
 }
 
 TEST(RedirectLists, AnApplicationWithoutANameIsInNoList) {
-  RedirectSettings settings;
+  config::Config settings;
   settings.app_name_redirect_preference_list = {".*:1"};
-  EXPECT_EQ(compiled(settings).find("", "d", "u").to, To::None);
-  EXPECT_EQ(compiled(settings).find("x", "d", "u").to, To::Node);
+  EXPECT_EQ(RedirectLists(settings).find("", "d", "u").to, To::None);
+  EXPECT_EQ(RedirectLists(settings).find("x", "d", "u").to, To::Node);
 }
 
-TEST(RedirectLists, EveryBadEntryIsNamedWithItsParameter) {
-  RedirectSettings settings;
-  settings.app_name_redirect_preference_list = {"fine:1", "a"};
-  settings.database_redirect_preference_list = {"b:nowhere"};
-  settings.user_redirect_preference_list = {"(c:1"};
-  const auto lists = RedirectLists::compile(settings);
-  ASSERT_FALSE(lists.has_value());
-  EXPECT_EQ(lists.error().sqlstate, "22023");
-  const std::string& detail = lists.error().detail;
-  for (const char* part : {"app_name_redirect_preference_list: \"a\"",
-                           "database_redirect_preference_list: \"nowhere\"",
-                           "user_redirect_preference_list: \"(c\""}) {
-    EXPECT_NE(detail.find(part), std::string::npos) << detail;
-  }
-  EXPECT_EQ(detail.find("fine"), std::string::npos);
-  EXPECT_EQ(compiled({}).find("a", "d", "u"), Redirect{});
+TEST(RedirectLists, WithoutEntriesNothingIsRedirected) {
+  EXPECT_EQ(RedirectLists().find("a", "d", "u"), Redirect{});
 }
 
 // What is left of the allowed nodes by one draw; node 0 is the primary.
