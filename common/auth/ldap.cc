@@ -43,15 +43,6 @@ std::string escape_value(std::string_view value, std::string_view special) {
   return out;
 }
 
-std::string filter_for(std::string filter, std::string_view user) {
-  constexpr std::string_view kPlaceholder = "$username";
-  const std::string value = escape_value(user, "*()\\");
-  for (std::size_t at = 0; (at = filter.find(kPlaceholder, at)) != std::string::npos;
-       at += value.size())
-    filter.replace(at, kPlaceholder.size(), value);
-  return filter;
-}
-
 // Shuts a socket down at a deadline, unless it is destroyed first. libldap's own timeouts do not
 // cover the TLS handshake.
 class SocketDeadline {
@@ -180,7 +171,8 @@ private:
   // The DN of the only entry that matches.
   Result<std::string> search(const std::string& user) {
     WEIR_TRY(check(bind(options_.bind_dn, options_.bind_password), "bind for the search"));
-    const std::string filter = filter_for(options_.search_filter, user);
+    const std::string filter =
+        with_replaced(options_.search_filter, "$username", escape_value(user, "*()\\"));
     std::string no_attributes = LDAP_NO_ATTRS;
     std::array<char*, 2> attributes{no_attributes.data(), nullptr};
     LDAP* const handle = handle_.get();

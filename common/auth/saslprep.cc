@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
 
 namespace weir::auth {
 namespace {
@@ -26,10 +27,7 @@ std::string with_corrected_ideographs(std::string text) {
       {"\U0002F91F", "\U000243AB"},
       {"\U0002F95F", "\u7AEE"},
       {"\U0002F9BF", "\u45D7"}};
-  for (const auto& [from, to] : kCorrections) {
-    for (std::size_t at = 0; (at = text.find(from, at)) != std::string::npos;)
-      text.replace(at, from.size(), to);
-  }
+  for (const auto& [from, to] : kCorrections) text = with_replaced(std::move(text), from, to);
   return text;
 }
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
 #include "common/config/removed.h"
 #include "common/config/units.h"
 
@@ -254,14 +255,11 @@ std::string show_parameter(const Config& config, const Parameter& parameter) {
   case Kind::ENUM: return field_of<std::string>(config, parameter);
   case Kind::LIST:
   case Kind::QUERIES: {
-    const char separator = parameter.kind == Kind::LIST ? ',' : ';';
+    const std::string separator = parameter.kind == Kind::LIST ? "," : ";";
     std::string text;
     for (const std::string& item : field_of<std::vector<std::string>>(config, parameter)) {
       if (!text.empty()) text += separator;
-      for (char c : item) {
-        if (c == separator) text += '\\';
-        text += c;
-      }
+      text += with_replaced(item, separator, "\\" + separator);
     }
     return text;
   }

@@ -37,13 +37,6 @@ std::byte* rows_of(Header& header, int slot) {
          (leases_size(header.leases_per_child) + kWaitsSize) * static_cast<std::size_t>(slot);
 }
 
-// FNV-1a; never 0.
-std::uint64_t hash_of(std::string_view text) {
-  std::uint64_t hash = 14695981039346656037ULL;
-  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 1099511628211ULL;
-  return hash != 0 ? hash : 1;
-}
-
 std::uint64_t packed(PoolKey key) {
   return (std::uint64_t{1} << 63U) | std::uint64_t{key.database} << 32U |
          std::uint64_t{key.user} << 16U | key.node;
@@ -295,7 +288,7 @@ template <int N>
 std::optional<std::uint16_t> Books::name(NameTable<N>& table, std::string_view text) {
   Name wanted;
   wanted.assign(text);
-  const std::uint64_t hash = hash_of(wanted.view());
+  const std::uint64_t hash = std::hash<std::string_view>()(wanted.view()) | 1U; // 0 is free
   const std::uint32_t used = std::min<std::uint32_t>(table.used.load(kRelaxed), N);
   std::uint32_t free = used;
   for (std::uint32_t i = 0; i < used; ++i) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/text.h"
 #include "common/base/wrap_text.h"
 #include "common/config/indexed.h"
 #include "common/config/loader.h"
@@ -41,18 +42,9 @@ std::vector<std::string_view> groups() {
   return names;
 }
 
-std::string escaped(std::string_view text, char special, char escape) {
-  std::string out;
-  for (char c : text) {
-    if (c == special) out += escape;
-    out += c;
-  }
-  return out;
-}
-
 // VALUE in single quotes, as the lexer takes it apart again.
 std::string quote(std::string_view value) {
-  return fmt::format("'{}'", escaped(value, '\'', '\''));
+  return fmt::format("'{}'", with_replaced(std::string(value), "'", "''"));
 }
 
 std::string default_in_file(const Parameter& parameter) {
@@ -209,7 +201,7 @@ namespace {
 
 // A cell of a table: no bar may stand in it.
 std::string cell(std::string_view text) {
-  return escaped(text, '|', '\\');
+  return with_replaced(std::string(text), "|", "\\|");
 }
 
 constexpr std::string_view kTableHead =
@@ -326,18 +318,8 @@ namespace {
 
 // TEXT for a manual page: backslashes and hyphens as themselves, no line that looks like a request.
 std::string roff(std::string_view text) {
-  std::string out;
-  if (text.starts_with('.') || text.starts_with('\'')) out += "\\&";
-  for (char c : text) {
-    if (c == '\\') {
-      out += "\\e";
-    } else if (c == '-') {
-      out += "\\-";
-    } else {
-      out += c;
-    }
-  }
-  return out;
+  const std::string out = with_replaced(with_replaced(std::string(text), "\\", "\\e"), "-", "\\-");
+  return text.starts_with('.') || text.starts_with('\'') ? "\\&" + out : out;
 }
 
 constexpr std::string_view kManualHead = R"(.TH PGWEIR.CONF 5 "" "pgweir" "pgweir"
