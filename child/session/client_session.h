@@ -52,13 +52,13 @@ public:
   bool is_console() const { return login_.console() != nullptr; }
 
   // For shared memory and the console.
-  const SessionReport& report() const { return parts_.statistics.describe(); }
+  const SessionReport& report() const { return parts_.statistics.report; }
   void publish() const { report().publish(slot_); }
   void publish_phase() const { report().publish_phase(slot_); }
   admin::SocketFacts facts() const;
   bool waits() const { return core_.waits(); }
   std::span<const std::unique_ptr<Backend>> held() const { return core_.connections.all(); }
-  const NodeChanges& node_changes() const { return parts_.recovery.node_changes(); }
+  const NodeChanges& node_changes() const { return parts_.recovery.nodes; }
   bool between_transactions() const { return core_.between_transactions(); }
 
   // Suspension and migration. After leave() the session must be destroyed.
@@ -73,7 +73,9 @@ public:
   bool idle_for(Monotonic now, Milliseconds limit) const { return core_.idle_for(now, limit); }
   bool keeps_its_set() const { return !client_.shares_connections() && !core_.connections.empty(); }
   void note_too_large() { too_large_at_ = active_at(); } // holds until the next activity
-  bool is_too_large() const { return too_large_at_ == active_at() || parts_.tracking.listens(); }
+  bool is_too_large() const {
+    return too_large_at_ == active_at() || parts_.tracking.listen.active();
+  }
   bool may_move() const { return client_.shares_connections() && tls() == nullptr; }
   void should_move(int child) { requests_.should_move(child); } // -1: it stays
   int move_to() const { return requests_.move_to(); }

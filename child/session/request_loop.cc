@@ -22,7 +22,7 @@ bool RequestLoop::advance() {
 
 void RequestLoop::after_input() {
   if (core.cancel.take_postponed()) cancel_batch();
-  if (!tracking.listens()) return;
+  if (!tracking.listen.active()) return;
   enforce_limits();
   if (tracking.deliver_notifications()) release();
 }
@@ -50,7 +50,7 @@ Step RequestLoop::serve(Batch& batch) {
 // Code that the session ran counts as lost state unless it is examined before its connection
 // closes.
 Step RequestLoop::examine_moved_primary() {
-  if (!recovery.node_changes().has_moved_primary()) return Step::Next;
+  if (!recovery.nodes.has_moved_primary()) return Step::Next;
   tracking.verify();
   if (Step step = tracking.await_lookups(); step != Step::Next) return step;
   release();
@@ -140,7 +140,7 @@ Step RequestLoop::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
 
 std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
   if (closing()) return bytes.size();
-  if (client_.nodes().primary < 0 && recovery.node_changes().was_fenced_meanwhile(backend)) {
+  if (client_.nodes().primary < 0 && recovery.nodes.was_fenced_meanwhile(backend)) {
     lose(backend,
          make_error(sqlstate::kConnectionFailure,
                     fmt::format("node {} is no longer the primary", backend.node())),
@@ -173,7 +173,7 @@ std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
 std::size_t RequestLoop::hold_reply(Backend& backend, Bytes bytes) {
   if (bytes.size() > Runtime::kReadSize / 2) backend.pause_reading();
   reads.on_reply_held(backend, bytes);
-  routing.on_reply_held();
+  routing.early.on_reply_held();
   return 0;
 }
 
@@ -220,8 +220,10 @@ std::size_t RequestLoop::relay_replies(Backend& backend, Bytes bytes) {
     case Event::RestoreStartup:
       start(relay.restore_startup(backend, [this, &backend] { on_ready(backend); }));
       return taken;
-    case Event::Lost: lose(backend, relay.take_error(), relay.loss_cause()); return bytes.size();
-    case Event::Disconnect: fail(relay.take_error()); break;
+    case Event::Lost:
+      lose(backend, relay.replies.take_error(), relay.replies.loss_cause());
+      return bytes.size();
+    case Event::Disconnect: fail(relay.replies.take_error()); break;
     }
   }
   return bytes.size();
@@ -257,7 +259,7 @@ void RequestLoop::on_read_done(Monotonic sent_at) {
 // Returns the connections to the pool if the session is between transactions and not pinned.
 void RequestLoop::release() {
   const bool shares = client_.shares_connections();
-  if (tracking.awaits_lookups() && !closing() && (shares || client_.servers->knows_roles()))
+  if (tracking.effects.awaits_catalog() && !closing() && (shares || client_.servers->knows_roles()))
     client_.services.waiters.wait(*this);
   // A transaction may have left its standby or its anchor open until now.
   if (core.exchange.at_sync_point() && core.phase == ClientState::Idle) roll_back_abandoned();
@@ -278,7 +280,8 @@ void RequestLoop::release() {
 }
 
 void RequestLoop::resume() {
-  if (core.reader.has_input() || !stream_.reading() || tracking.listens()) scheduler_.run_soon();
+  if (core.reader.has_input() || !stream_.reading() || tracking.listen.active())
+    scheduler_.run_soon();
 }
 
 void RequestLoop::set_phase(ClientState phase) {
@@ -292,7 +295,7 @@ void RequestLoop::set_phase(ClientState phase) {
   WEIR_CHECK(old != Closing);
   core.waits() ? client_.traffic.waits(client_.now())
                : client_.traffic.waits_no_more(client_.now());
-  const SessionReport& report = statistics.describe();
+  const SessionReport& report = statistics.report;
   old == Startup || closing() ? report.publish(slot_) : report.publish_phase(slot_);
 }
 

@@ -78,7 +78,7 @@ private:
   void on_read_done(Monotonic sent_at) override;
   void on_channel_offered() override;
   void on_shared_lost(const Backend& backend, Monotonic sent_at) override {
-    recovery.on_shared_lost(backend, sent_at);
+    recovery.crashes.on_shared_lost(backend, sent_at);
   }
 
   // Waiting, setup queries and failures.
@@ -102,7 +102,7 @@ private:
   void finish_aside(bool failed);
   void resolve_commit();
   void answer_commit(std::string_view status);
-  bool resolves_commit() const { return recovery.lost_commit().pending(); }
+  bool resolves_commit() const { return recovery.commit.pending(); }
   bool follow_route();
   void enforce_limits();
   void fail(Error error) { connection_.fail(std::move(error)); }

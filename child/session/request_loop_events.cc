@@ -82,11 +82,11 @@ void RequestLoop::resume_parked() {
   if (core.phase == ClientState::AwaitCommit) return resolve_commit();
   if (core.phase > ClientState::AwaitBackend) {
     serve_again();
-  } else if (core.phase == ClientState::Idle && tracking.awaits_lookups()) {
+  } else if (core.phase == ClientState::Idle && tracking.effects.awaits_catalog()) {
     tracking.verify();
     enforce_limits();
     release();
-  } else if (core.phase == ClientState::Idle && tracking.has_timed_pin()) {
+  } else if (core.phase == ClientState::Idle && tracking.effects.has_timed_pin()) {
     release();
   }
   if (core.phase <= ClientState::InExchange && core.reader.has_open_batch()) {
@@ -94,9 +94,10 @@ void RequestLoop::resume_parked() {
     if (core.reader.has_open_batch() && !blocked()) return;
   }
   // In session pooling no other client depends on a lookup.
-  const bool looks_up = tracking.awaits_lookups() && (client_.shares_connections() ||
-                                                      !core.idle_for(client_.now(), kLookupTime));
-  if (core.phase <= ClientState::AwaitBackend && !looks_up && !tracking.has_timed_pin())
+  const bool looks_up =
+      tracking.effects.awaits_catalog() &&
+      (client_.shares_connections() || !core.idle_for(client_.now(), kLookupTime));
+  if (core.phase <= ClientState::AwaitBackend && !looks_up && !tracking.effects.has_timed_pin())
     client_.services.waiters.remove(*this);
 }
 
@@ -153,8 +154,8 @@ void RequestLoop::start(SetupQueryPtr query) {
 }
 
 void RequestLoop::roll_back_abandoned() {
-  setup.end_unused_anchor();
-  while (auto rollback = setup.roll_back_abandoned()) start(std::move(rollback));
+  setup.connection.end_unused_anchor();
+  while (auto rollback = setup.connection.roll_back_abandoned()) start(std::move(rollback));
 }
 
 void RequestLoop::on_setup_done(SetupQuery& query, InternalResult& result) {
@@ -187,7 +188,7 @@ void RequestLoop::follow(SetupOutcome outcome, Backend& backend, InternalResult&
     return release();
   case SetupOutcome::Moved:
     roll_back_abandoned();
-    if (auto query = setup.keep_tied_standby()) start(std::move(query));
+    if (auto query = setup.connection.keep_tied_standby()) start(std::move(query));
     break;
   case SetupOutcome::SkipNode: return recovery.on_setup_failed(backend, true);
   case SetupOutcome::Reconnect: return recovery.on_setup_failed(backend, false);
@@ -240,14 +241,14 @@ void RequestLoop::finish_aside(bool failed) {
 void RequestLoop::resolve_commit() {
   const auto answer = [this](std::string_view status) { answer_commit(status); };
   if (closing()) return;
-  const AskOutcome next = recovery.lost_commit().next_step();
+  const AskOutcome next = recovery.commit.next_step();
   if (next == AskOutcome::GiveUp) return answer({});
   take(Step::park(ClientState::AwaitCommit));
   const int primary = client_.nodes().primary;
   if (next == AskOutcome::Primary &&
       (core.connections.at(primary) != nullptr || request_connection(primary) == Step::Next) &&
       !core.connections.is_busy(*core.connections.at(primary)))
-    start(recovery.lost_commit().query(*core.connections.at(primary), answer));
+    start(recovery.commit.query(*core.connections.at(primary), answer));
 }
 
 void RequestLoop::answer_commit(std::string_view status) {
@@ -276,7 +277,7 @@ void RequestLoop::config_changed() {
   if (client_.login == nullptr || closing()) return;
   if (!client_.route().server) return kill("database removed");
   on_config_changed();
-  if (tracking.listens()) resume(); // its channels may be on another server now
+  if (tracking.listen.active()) resume(); // its channels may be on another server now
   if (core.between_transactions()) follow_route();
 }
 
@@ -288,7 +289,7 @@ void RequestLoop::cancel_batch() {
   }
   if (!core.waits() && core.phase != ClientState::Sharing) {
     const bool was_early = core.attempt.is_early();
-    routing.on_cancel();
+    routing.early.on_cancel();
     recovery.cancel_running([this] {
       release();
       resume();

@@ -108,7 +108,7 @@ bool SessionLogin::begin_session(LoginResult& login, std::string& out) {
   parts.core.on_login(login, out);
   if (client_.modes().pgbouncer.reports_pooler_parameters)
     encode_pgbouncer_parameters(out, client_.config(), client_.pool_mode);
-  parts.tracking.on_login();
+  parts.tracking.effects.on_settings_changed();
   if (client_.shares_connections()) parts.reads.judge_session();
   services.host.on_idle();
   return true;
@@ -121,7 +121,7 @@ std::optional<Error> SessionLogin::beyond_limits(const config::EffectiveClient& 
       allowed.max_user_client_connections == config::kNoLimit)
     return std::nullopt;
   const ClientIdentity& identity = client_.identity;
-  requests_.parts().statistics.describe().publish(slot_);
+  requests_.parts().statistics.report.publish(slot_);
   const SharedRows::Clients clients =
       client_.services.rows.count_clients(identity.database, identity.user);
   const bool of_database = clients.of_database > allowed.max_db_client_connections;

@@ -20,36 +20,37 @@ void SessionParts::follow_defaults() {
   };
   const bool follows = core.parsing.predates_defaults() && is_between_transactions;
   if (follows && core.connections.find(has_old_defaults) == nullptr) {
-    tracking.on_login();
+    tracking.effects.on_settings_changed();
     core.timers.schedule();
   }
 }
 
 void SessionParts::on_config_changed() {
   core.restrict_messages();
-  prepared.on_config_changed();
-  routing.on_config_changed();
+  prepared.statements.match_patterns_again();
+  routing.balancer.on_config_changed();
 }
 
 void SessionParts::on_end() {
   tracking.on_end();
   recovery.on_end();
   setup.on_lost();
-  routing.on_end();
+  routing.limits.release();
 }
 
 std::optional<Error> SessionParts::fatal_error(std::size_t console) const {
   if (auto error = tracking.fatal_error()) return error;
-  const auto error = client_.check_memory(relay.session_memory() + local.memory() + console);
+  const auto error =
+      client_.check_memory(relay.replies.session_memory() + local.commands.memory() + console);
   return error != nullptr ? std::optional(*error) : std::nullopt;
 }
 
 StateSize SessionParts::state_size(std::size_t console) const {
   const std::array<StateSize, 4> parts{{
-      {prepared.memory(), "prepared statements and portals"},
+      {prepared.statements.memory(), "prepared statements and portals"},
       {core.state.memory(), "settings and savepoints"},
-      {tracking.memory(), "LISTEN channels"},
-      {local.memory() + console, "results of SHOW"},
+      {tracking.listen.memory(), "LISTEN channels"},
+      {local.commands.memory() + console, "results of SHOW"},
   }};
   StateSize size;
   for (const StateSize& part : parts) size.bytes += part.bytes;
@@ -61,11 +62,11 @@ StateSize SessionParts::state_size(std::size_t console) const {
 bool SessionParts::save(SessionSnapshot& snapshot) const {
   // Encoding copies everything, and the result would be too large to keep or send.
   constexpr std::size_t kMaxMemory = 8U << 20U;
-  if (relay.session_memory() > kMaxMemory || !core.save(snapshot)) return false;
+  if (relay.replies.session_memory() > kMaxMemory || !core.save(snapshot)) return false;
   client_.save(snapshot);
   tracking.save(snapshot);
   routing.save(snapshot);
-  prepared.save(snapshot);
+  prepared.statements.save(snapshot);
   return true;
 }
 
@@ -76,7 +77,7 @@ void SessionParts::restore(SessionSnapshot& snapshot, Monotonic active_at) {
   core.restore(snapshot);
   tracking.restore(snapshot);
   routing.restore(snapshot, active_at);
-  prepared.restore(snapshot);
+  prepared.statements.restore(snapshot);
   core.timers.on_activity(active_at);
   core.timers.schedule();
 }

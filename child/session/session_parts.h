@@ -49,7 +49,7 @@ public:
       client_.traffic.asks(client_.now(), !core.transaction.idle(), core.attempt.resent());
     routing.on_sent(backend, client_.now());
     if (core.attempt.is_early()) {
-      routing.before_early_send(backend);
+      routing.early.before_send(backend);
       // The definitions of code were verified only at the position that pgweir knows.
       const auto runs_code = [](auto& text) { return text.effects.code_use != lb::CodeUse::None; };
       if (!(reads.active() ? reads.runs_code() : plan.any_text(runs_code)))
@@ -78,8 +78,8 @@ public:
     if (outcome == Outcome::Lost) on_lost();
     if (core.exchange.at_sync_point() && synced &&
         (core.transaction.idle() || outcome == Outcome::Lost)) {
-      prepared.on_transaction_end();
-      local.on_transaction_end();
+      prepared.statements.on_transaction_end();
+      local.commands.on_transaction_end();
     }
   }
   // The current batch will not run again.
@@ -98,7 +98,8 @@ public:
   StateSize state_size(std::size_t console) const;
 
   bool can_save() const {
-    return core.can_save() && local.can_save() && tracking.can_save() && prepared.can_save();
+    return core.can_save() && local.commands.idle() && tracking.can_save() &&
+           prepared.statements.can_save();
   }
   // False if the state does not fit into a snapshot.
   bool save(SessionSnapshot& snapshot) const;

@@ -10,9 +10,8 @@ class AdmissionPart {
 public:
   AdmissionPart(SessionCore& core, PreparedPart& prepared, RoutingPart& routing, SetupPart& setup,
                 StatisticsPart& statistics)
-      : core_(core), client_(core.client), prepared_(prepared.components()),
-        routing_(routing.components()), setup_(setup.components()),
-        meter_(statistics.components().meter) {}
+      : core_(core), client_(core.client), prepared_(prepared), routing_(routing), setup_(setup),
+        meter_(statistics.meter) {}
 
   // After Next, the attempt has its node. `is_plain`: ReadPath has routed the batch.
   Step admit(const Batch& batch, const RoutePlan& plan, bool is_plain);
@@ -38,9 +37,9 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  const PreparedComponents& prepared_;
-  RoutingComponents& routing_;
-  SetupComponents& setup_;
+  const PreparedPart& prepared_;
+  RoutingPart& routing_;
+  SetupPart& setup_;
   const StatementMeter& meter_;
   Monotonic next_look_{}; // for sessions that wait for this one's advisory locks
 };

@@ -9,28 +9,15 @@
 
 namespace weir::child {
 
-struct LocalComponents {
-  LocalComponents(SessionCore& core, TrackingComponents& tracking, ClientStatements& prepared,
-                  RoutingComponents& routing, const CacheAccess& cache, SessionSettings& overrides)
-      : commands(core, routing.causal, routing.balancer, routing.router, cache, prepared,
-                 overrides),
-        transaction(core, routing.router, tracking.sync, tracking.effects, prepared),
-        statements(core, tracking.effects, prepared) {}
-
-  LocalExecutor commands;
-  LocalTransaction transaction;
-  LocalStatements statements;
-};
-
-class LocalPart : LocalComponents {
+class LocalPart {
 public:
   LocalPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing,
             const ReadPath& reads, SessionSettings& overrides, InputScheduler& scheduler)
-      : LocalComponents(core, tracking.components(), prepared.components().statements,
-                        routing.components(), reads.cache(), overrides),
-        core_(core), client_(core.client), prepared_(prepared.components()),
-        routing_(routing.components()), scheduler_(scheduler) {}
-  LocalComponents& components() { return *this; }
+      : commands(core, routing.causal, routing.balancer, routing.router, reads.cache(),
+                 prepared.statements, overrides),
+        transaction(core, routing.router, tracking.sync, tracking.effects, prepared.statements),
+        statements(core, tracking.effects, prepared.statements), core_(core), client_(core.client),
+        prepared_(prepared), routing_(routing), scheduler_(scheduler) {}
 
   bool is_own_command(Batch& batch) {
     resolve(batch);
@@ -41,10 +28,10 @@ public:
   // After an answer, call until it is null: closes a deallocated statement on a connection.
   SetupQueryPtr next_close() { return core_.closing() ? nullptr : statements.next_close(); }
   void on_ready(Backend& backend) { statements.on_ready(backend, core_.exchange.failed()); }
-  void on_transaction_end() { commands.on_transaction_end(); }
 
-  std::size_t memory() const { return commands.memory(); }
-  bool can_save() const { return commands.idle(); }
+  LocalExecutor commands;
+  LocalTransaction transaction;
+  LocalStatements statements;
 
 private:
   void resolve(Batch& batch) { prepared_.statements.resolve(batch, commands.in_progress()); }
@@ -53,8 +40,8 @@ private:
 
   SessionCore& core_;
   const ClientContext& client_;
-  PreparedComponents& prepared_;
-  RoutingComponents& routing_;
+  PreparedPart& prepared_;
+  RoutingPart& routing_;
   InputScheduler& scheduler_;
 };
 

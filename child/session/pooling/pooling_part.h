@@ -12,9 +12,8 @@ class PoolingPart {
 public:
   PoolingPart(SessionCore& core, ClientContext& client, TrackingPart& tracking,
               RoutingPart& routing, SetupPart& setup, StatisticsPart& statistics)
-      : core_(core), client_(client), tracking_(tracking.components()),
-        routing_(routing.components()), setup_(setup.components()),
-        recorder_(statistics.components().recorder) {}
+      : core_(core), client_(client), tracking_(tracking), routing_(routing), setup_(setup),
+        recorder_(statistics.recorder) {}
 
   // At the login. Returns why the client cannot have its route.
   std::optional<Error> choose_route(int fd);
@@ -74,9 +73,9 @@ private:
 
   SessionCore& core_;
   ClientContext& client_;
-  TrackingComponents& tracking_;
-  RoutingComponents& routing_;
-  SetupComponents& setup_;
+  TrackingPart& tracking_;
+  RoutingPart& routing_;
+  SetupPart& setup_;
   StatementRecorder& recorder_;
   bool has_mixed_defaults_ = false;
 };

@@ -17,9 +17,15 @@ class ReadPath {
 public:
   ReadPath(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing,
            SetupPart& setup, StatisticsPart& statistics, RelayPart& relay, ReadHost& host)
-      : ReadPath(core, tracking.components(), prepared.components().statements, routing,
-                 setup.components().connection, statistics.components(), relay.components(), host) {
-  }
+      : core_(core), setup_(setup.connection), relay_(relay),
+        verdict_(core, tracking, prepared.statements, routing),
+        cache_(core, verdict_, tracking.sync),
+        plain_(core, routing.causal, tracking.effects, tracking.writes, prepared.statements,
+               tracking.sync, statistics.meter),
+        shared_(core, setup_, routing, tracking.sync, statistics.recorder, statistics.meter, plain_,
+                host),
+        cached_(core, verdict_, cache_, routing.causal, prepared.statements, statistics.recorder,
+                host) {}
 
   const CacheAccess& cache() const { return cache_; }
   // Between transactions. The verdict on plain reads holds until another kind of batch, or
@@ -91,22 +97,9 @@ public:
   }
 
 private:
-  ReadPath(SessionCore& core, TrackingComponents& tracking, ClientStatements& statements,
-           RoutingPart& routing, ConnectionSetup& setup, StatisticsComponents& statistics,
-           RelayComponents& relay, ReadHost& host)
-      : core_(core), setup_(setup), relay_(relay),
-        verdict_(core, tracking, statements, routing.components()),
-        cache_(core, verdict_, tracking.sync),
-        plain_(core, routing.components().causal, tracking.effects, tracking.writes, statements,
-               tracking.sync, statistics.meter),
-        shared_(core, setup, routing, tracking.sync, statistics.recorder, statistics.meter, plain_,
-                host),
-        cached_(core, verdict_, cache_, routing.components().causal, statements,
-                statistics.recorder, host) {}
-
   SessionCore& core_;
   ConnectionSetup& setup_;
-  RelayComponents& relay_;
+  RelayPart& relay_;
   ReadVerdict verdict_;
   CacheAccess cache_;
   PlainReader plain_;

@@ -10,8 +10,8 @@ enum class Reader : std::uint8_t { Plain, Cached };
 
 class ReadVerdict {
 public:
-  ReadVerdict(const SessionCore& core, const TrackingComponents& tracking,
-              const ClientStatements& statements, const RoutingComponents& routing)
+  ReadVerdict(const SessionCore& core, const TrackingPart& tracking,
+              const ClientStatements& statements, const RoutingPart& routing)
       : core_(core), tracking_(tracking), statements_(statements), routing_(routing) {}
 
   // Why not, as a clause; empty if it may. Plain is judged only between transactions.
@@ -33,9 +33,9 @@ private:
   bool needs_server_activity() const;
 
   const SessionCore& core_;
-  const TrackingComponents& tracking_;
+  const TrackingPart& tracking_;
   const ClientStatements& statements_;
-  const RoutingComponents& routing_;
+  const RoutingPart& routing_;
 };
 
 // How a reader reports to its session.

@@ -51,7 +51,7 @@ bool SharedReader::fits(const Backend& backend) const {
   if (!has_settings || !read.can_run_on(backend)) return false;
   if (core_.connections.has_foreign_setting(backend)) return false;
   if (read.calls_user_functions() && client_.is_writable(backend)) return false;
-  if (!routing_.components().causal.admits(backend) || backend.predates_outside_ddl()) return false;
+  if (!routing_.causal.admits(backend) || backend.predates_outside_ddl()) return false;
   return !setup_.may_check_definitions(backend, read.facts());
 }
 
@@ -125,7 +125,7 @@ void SharedReader::on_reply(Backend& backend, Bytes reply, const Timing& timing)
   plain_.record(backend);
   meter_.on_pipelined(std::max(sent_at_, timing.started_at));
   plain_.forward(backend, reply, *tag);
-  routing_.components().load.on_answered();
+  routing_.load.on_answered();
   host_.on_read_done(sent_at_);
 }
 

@@ -8,27 +8,15 @@
 
 namespace weir::child {
 
-struct RecoveryComponents {
-  RecoveryComponents(SessionCore& core, TrackingComponents& tracking)
-      : commit(core), restart(core), crashes(core),
-        failures(core, tracking.effects, commit, crashes),
-        nodes(core, tracking.effects, tracking.writes) {}
-
-  CommitResolver commit;
-  RestartRule restart;
-  CrashGuard crashes;
-  Recovery failures;
-  NodeChanges nodes;
-};
-
-class RecoveryPart : RecoveryComponents {
+class RecoveryPart {
 public:
   RecoveryPart(SessionCore& core, TrackingPart& tracking, RoutingPart& routing,
                StatisticsPart& statistics, PoolingPart& pooling)
-      : RecoveryComponents(core, tracking.components()), core_(core), client_(core.client),
-        tracking_(tracking.components()), balancer_(routing.components().balancer),
-        meter_(statistics.components().meter), pooling_(pooling) {}
-  RecoveryComponents& components() { return *this; }
+      : commit(core), restart(core), crashes(core),
+        failures(core, tracking.effects, commit, crashes),
+        nodes(core, tracking.effects, tracking.writes), core_(core), client_(core.client),
+        tracking_(tracking), balancer_(routing.balancer), meter_(statistics.meter),
+        pooling_(pooling) {}
 
   Step on_batch() {
     restart.on_batch();
@@ -40,9 +28,6 @@ public:
   void next_batch() {
     failures.forget_termination();
     crashes.next_batch();
-  }
-  void on_shared_lost(const Backend& backend, Monotonic sent_at) {
-    crashes.on_shared_lost(backend, sent_at);
   }
 
   // Closes the connection. `cause` applies if it is still open.
@@ -58,10 +43,8 @@ public:
   SetupQueryPtr finish_aside(bool failed, const std::function<void(Outcome)>& finish);
 
   // See CommitResolver.
-  const CommitResolver& lost_commit() const { return commit; }
   [[nodiscard]] std::optional<Error> answer_commit(std::string_view status);
 
-  const NodeChanges& node_changes() const { return nodes; }
   // True if the batch has left the queue of a drained node.
   bool on_nodes_changed(bool grown);
   // Gives up the connections that the nodes' new states forbid. False if it must be called again.
@@ -82,13 +65,19 @@ public:
   // Gives up all connections.
   void on_end();
 
+  CommitResolver commit;
+  RestartRule restart;
+  CrashGuard crashes;
+  Recovery failures;
+  NodeChanges nodes;
+
 private:
   Step await_termination_cause();
   bool leave_blocked_standby();
 
   SessionCore& core_;
   const ClientContext& client_;
-  TrackingComponents& tracking_;
+  TrackingPart& tracking_;
   ReadBalancer& balancer_;
   StatementMeter& meter_;
   PoolingPart& pooling_;

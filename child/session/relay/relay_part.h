@@ -7,30 +7,19 @@
 
 namespace weir::child {
 
-struct RelayComponents {
-  RelayComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared,
-                  RecoveryComponents& recovery, StatementMeter& meter)
-      : sender(core, tracking.effects, tracking.writes, prepared.statements, prepared.mapper,
-               tracking.sync, recovery.commit, meter, prepared.types),
-        replies(core, prepared.mapper, recovery.failures, tracking.listen, tracking.effects,
-                tracking.writes, prepared.statements, recovery.commit, meter, prepared.types) {}
-
-  BatchSender sender;
-  ReplyRelay replies;
-};
-
-class RelayPart : RelayComponents {
+class RelayPart {
 public:
   RelayPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing,
             SetupPart& setup, StatisticsPart& statistics, PoolingPart& pooling,
             RecoveryPart& recovery)
-      : RelayComponents(core, tracking.components(), prepared.components(), recovery.components(),
-                        statistics.components().meter),
-        core_(core), client_(core.client), tracking_(tracking.components()),
-        prepared_(prepared.components()), routing_(routing.components()),
-        setup_(setup.components()), meter_(statistics.components().meter), pooling_(pooling),
-        recovery_(recovery.components()) {}
-  RelayComponents& components() { return *this; }
+      : sender(core, tracking.effects, tracking.writes, prepared.statements, prepared.mapper,
+               tracking.sync, recovery.commit, statistics.meter, prepared.types),
+        replies(core, prepared.mapper, recovery.failures, tracking.listen, tracking.effects,
+                tracking.writes, prepared.statements, recovery.commit, statistics.meter,
+                prepared.types),
+        core_(core), client_(core.client), tracking_(tracking), prepared_(prepared),
+        routing_(routing), setup_(setup), meter_(statistics.meter), pooling_(pooling),
+        recovery_(recovery) {}
 
   // The client has sent more. True if the batch that was kept for a retry must be given up now.
   bool on_input();
@@ -54,15 +43,12 @@ public:
   // True if the batch need not be kept any longer.
   bool on_prelude_done();
 
-  // See ReplyRelay for these four.
+  // See ReplyRelay.
   auto feed(Backend& backend, Bytes bytes) {
     if (&backend != core_.connections.active()) return replies.feed_idle(backend, bytes);
     routing_.balancer.on_reply(backend.node());
     return replies.feed(backend, bytes);
   }
-  Error take_error() { return replies.take_error(); }
-  CloseCause loss_cause() const { return replies.loss_cause(); }
-  std::size_t session_memory() const { return replies.session_memory(); }
   // Sets the client's startup values again, writes ReadyForQuery and calls `done`.
   SetupQueryPtr restore_startup(Backend& backend, std::function<void()> done);
   // At ReadyForQuery. Relayed or Retry.
@@ -70,18 +56,21 @@ public:
   // After all that one read of the socket has brought.
   void on_fed(Backend& backend, const BackendUser& user);
 
+  BatchSender sender;
+  ReplyRelay replies;
+
 private:
   Step await_sync();
 
   SessionCore& core_;
   const ClientContext& client_;
-  TrackingComponents& tracking_;
-  PreparedComponents& prepared_;
-  RoutingComponents& routing_;
-  const SetupComponents& setup_;
+  TrackingPart& tracking_;
+  PreparedPart& prepared_;
+  RoutingPart& routing_;
+  const SetupPart& setup_;
   StatementMeter& meter_;
   PoolingPart& pooling_;
-  RecoveryComponents& recovery_;
+  RecoveryPart& recovery_;
 };
 
 } // namespace weir::child

@@ -11,35 +11,18 @@
 
 namespace weir::child {
 
-struct RoutingComponents {
-  RoutingComponents(SessionCore& core, const TrackingComponents& tracking,
-                    const ClientStatements& statements, WaitingRead& session)
-      : causal(core, tracking.writes), balancer(core, causal), load(core.client, core.attempt),
-        replay_wait(core, causal, load, session), early(core, causal, load, session),
-        replay_check(core.client, causal, core.attempt, balancer.placer(), replay_wait),
-        split(core, tracking.writes), router(core, tracking.listen, tracking.effects,
-                                             tracking.writes, causal, statements, balancer, split),
-        standby(core, tracking, balancer), limits(core) {}
-
-  CausalReads causal;
-  ReadBalancer balancer;
-  LoadMeter load;
-  ReplayWait replay_wait;
-  EarlyRead early;
-  ReplayCheck replay_check;
-  SplitRules split;
-  Router router;
-  StandbyRoute standby;
-  LimitGuard limits;
-};
-
-class RoutingPart : RoutingComponents {
+class RoutingPart {
 public:
   RoutingPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared,
               WaitingRead& session)
-      : RoutingComponents(core, tracking.components(), prepared.components().statements, session),
-        core_(core), client_(core.client), tracking_(tracking) {}
-  RoutingComponents& components() { return *this; }
+      : causal(core, tracking.writes), balancer(core, causal), load(core.client, core.attempt),
+        replay_wait(core, causal, load, session), early(core, causal, load, session),
+        replay_check(core.client, causal, core.attempt, balancer.placer(), replay_wait),
+        split(core, tracking.writes),
+        router(core, tracking.listen, tracking.effects, tracking.writes, causal,
+               prepared.statements, balancer, split),
+        standby(core, tracking, balancer), limits(core), core_(core), client_(core.client),
+        tracking_(tracking) {}
 
   // A batch is about to be routed.
   void on_batch() {
@@ -58,19 +41,25 @@ public:
                                         core_.attempt.arrived_at_us());
     if (core_.attempt.reads_tables()) causal.on_read_sent(backend);
   }
-  // See EarlyRead for these.
-  void before_early_send(const Backend& backend) { early.before_send(backend); }
+  // See EarlyRead.
   bool holds_reply(const Backend& backend) {
     return core_.attempt.is_early() && early.holds_reply(backend);
   }
-  void on_reply_held() { early.on_reply_held(); }
-  void on_cancel() { early.on_cancel(); }
   void on_answered(Outcome outcome);
-  void on_config_changed() { balancer.on_config_changed(); }
-  void on_end() { limits.release(); }
 
   void save(SessionSnapshot& snapshot) const;
   void restore(const SessionSnapshot& snapshot, Monotonic active_at);
+
+  CausalReads causal;
+  ReadBalancer balancer;
+  LoadMeter load;
+  ReplayWait replay_wait;
+  EarlyRead early;
+  ReplayCheck replay_check;
+  SplitRules split;
+  Router router;
+  StandbyRoute standby;
+  LimitGuard limits;
 
 private:
   Step follow_ties(Router::TieVerdict& verdict);

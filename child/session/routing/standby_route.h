@@ -9,7 +9,7 @@ namespace weir::child {
 
 class StandbyRoute {
 public:
-  StandbyRoute(const SessionCore& core, const TrackingComponents& tracking, ReadBalancer& balancer)
+  StandbyRoute(const SessionCore& core, const TrackingPart& tracking, ReadBalancer& balancer)
       : core_(core), client_(core.client), tracking_(tracking), balancer_(balancer) {}
 
   // Why a new client cannot have this route.
@@ -29,7 +29,7 @@ private:
 
   const SessionCore& core_;
   const ClientContext& client_;
-  const TrackingComponents& tracking_;
+  const TrackingPart& tracking_;
   ReadBalancer& balancer_;
 };
 

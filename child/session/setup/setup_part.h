@@ -8,24 +8,13 @@
 
 namespace weir::child {
 
-struct SetupComponents {
-  SetupComponents(SessionCore& core, TrackingComponents& tracking, PreparedComponents& prepared)
-      : visibility(core), connection(core, tracking.effects, tracking.listen, tracking.sync,
-                                     prepared.setup, visibility),
-        probe(core, tracking.effects, prepared.statements) {}
-
-  VisibilityWait visibility;
-  ConnectionSetup connection;
-  StateProbe probe;
-  std::unique_ptr<ClientSignal> signal; // of the current batch
-};
-
-class SetupPart : SetupComponents {
+class SetupPart {
 public:
   SetupPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared, RoutingPart& routing)
-      : SetupComponents(core, tracking.components(), prepared.components()), core_(core),
-        client_(core.client), tracking_(tracking.components()), routing_(routing.components()) {}
-  SetupComponents& components() { return *this; }
+      : visibility(core), connection(core, tracking.effects, tracking.listen, tracking.sync,
+                                     prepared.setup, visibility),
+        probe(core, tracking.effects, prepared.statements), core_(core), client_(core.client),
+        tracking_(tracking), routing_(routing) {}
 
   // Reads the parameters that code has set locally on a standby, and records the server's values
   // like SET LOCAL (rule 52). The transaction can then move to the primary.
@@ -41,10 +30,6 @@ public:
   void add_position_query(Backend& backend, const Batch& batch);
   // Forwards the notifications that came with the result.
   void on_result(const Backend& backend, const InternalResult& result);
-  // See ConnectionSetup.
-  void end_unused_anchor() { connection.end_unused_anchor(); }
-  SetupQueryPtr roll_back_abandoned() const { return connection.roll_back_abandoned(); }
-  SetupQueryPtr keep_tied_standby() const { return connection.keep_tied_standby(); }
   // Next if the connections can be released, a Query that must run first, or Wait.
   Step before_release(Waiter& session);
   void on_lost() { signal.reset(); }
@@ -53,14 +38,19 @@ public:
     connection.next_batch();
   }
 
+  VisibilityWait visibility;
+  ConnectionSetup connection;
+  StateProbe probe;
+  std::unique_ptr<ClientSignal> signal; // of the current batch
+
 private:
   Step deliver_signal(Backend& backend);
   Step await_visibility(Backend& primary);
 
   SessionCore& core_;
   const ClientContext& client_;
-  TrackingComponents& tracking_;
-  RoutingComponents& routing_;
+  TrackingPart& tracking_;
+  RoutingPart& routing_;
 };
 
 } // namespace weir::child

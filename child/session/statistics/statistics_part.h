@@ -7,20 +7,11 @@
 
 namespace weir::child {
 
-struct StatisticsComponents {
-  StatisticsComponents(const SessionCore& core, const SideEffectTracker& effects)
-      : recorder(core.client, core.parsing), meter(core, recorder), report(core, effects, meter) {}
-
-  StatementRecorder recorder;
-  StatementMeter meter;
-  SessionReport report;
-};
-
-class StatisticsPart : StatisticsComponents {
+class StatisticsPart {
 public:
   StatisticsPart(const SessionCore& core, TrackingPart& tracking)
-      : StatisticsComponents(core, tracking.components().effects), core_(core) {}
-  StatisticsComponents& components() { return *this; }
+      : recorder(core.client, core.parsing), meter(core, recorder),
+        report(core, tracking.effects, meter), core_(core) {}
 
   void on_answered(Outcome outcome) {
     outcome == Outcome::Retry ? meter.on_retry() : meter.on_answered();
@@ -30,7 +21,10 @@ public:
     meter.on_lost();
     if (core_.waits() && core_.reader.has_batch()) meter.on_refused(core_.reader.batch());
   }
-  const SessionReport& describe() const { return report; }
+
+  StatementRecorder recorder;
+  StatementMeter meter;
+  SessionReport report;
 
 private:
   const SessionCore& core_;

@@ -6,39 +6,24 @@
 
 namespace weir::child {
 
-struct TrackingComponents {
-  TrackingComponents(SessionCore& core, std::function<void()> on_notification)
-      : listen(core, std::move(on_notification)), effects(core, listen), writes(core, effects),
-        sync(core, effects) {}
-
-  ListenState listen;
-  SideEffectTracker effects;
-  WriteTracker writes;
-  StateSync sync;
-};
-
-class TrackingPart : TrackingComponents {
+class TrackingPart {
 public:
   TrackingPart(SessionCore& core, std::function<void()> on_notification)
-      : TrackingComponents(core, std::move(on_notification)), core_(core) {}
-  TrackingComponents& components() { return *this; }
+      : listen(core, std::move(on_notification)), effects(core, listen), writes(core, effects),
+        sync(core, effects), core_(core) {}
 
-  void on_login() { effects.on_settings_changed(); }
   // Applies the catalog lookups that have finished. False if there is a fatal_error() now.
   bool verify();
   // Waits a short time for the lookups of the statements that have finished.
   Step await_lookups() const;
-  bool awaits_lookups() const { return effects.awaits_catalog(); }
   // Whether the session's state lets the planned batch go on.
   Step check(const Batch& batch, const RoutePlan& plan);
   // The exchange, and any transaction, has ended with an unknown outcome.
   void on_lost();
   void on_end();
 
-  bool listens() const { return listen.active(); }
   // Writes the notifications that are due. True if the connections can be released now.
   bool deliver_notifications();
-  bool has_timed_pin() const { return effects.has_timed_pin(); }
   // State with which a job, such as a migration, spans several transactions.
   bool has_job_state() const {
     return effects.pins().has(Pin::Locks, Pin::Temporary, Pin::HoldCursor);
@@ -46,12 +31,16 @@ public:
   // Why the session cannot continue.
   std::optional<Error> fatal_error() const;
 
-  std::size_t memory() const { return listen.memory(); }
   bool can_save() const {
     return !listen.active() && effects.idle() && !effects.used_sql_prepare() && writes.idle();
   }
   void save(SessionSnapshot& snapshot) const;
   void restore(const SessionSnapshot& snapshot);
+
+  ListenState listen;
+  SideEffectTracker effects;
+  WriteTracker writes;
+  StateSync sync;
 
 private:
   SessionCore& core_;

@@ -109,8 +109,7 @@ struct ComponentFixture : SessionFixture, StreamHandler, WaitingRead, ReadHost {
   RelayPart& relay_part = parts.relay;
   ReadPath& read_path = parts.reads;
   LocalPart& local_part = parts.local;
-  ReadVerdict read_verdict{core, tracking.components(), prepared_part.components().statements,
-                           routing.components()};
+  ReadVerdict read_verdict{core, tracking, prepared_part.statements, routing};
 
   BatchReader& reader = core.reader;
   ClientWriter& output = core.output;
@@ -125,25 +124,25 @@ struct ComponentFixture : SessionFixture, StreamHandler, WaitingRead, ReadHost {
   SessionTimers& timers = core.timers;
   SetupRunner& runner = core.runner;
   QueryCancel& cancel = core.cancel;
-  ListenState& listen = tracking.components().listen;
-  SideEffectTracker& effects = tracking.components().effects;
-  WriteTracker& writes = tracking.components().writes;
-  StateSync& sync = tracking.components().sync;
-  CausalReads& causal = routing.components().causal;
-  ClientStatements& statements = prepared_part.components().statements;
-  ReadBalancer& balancer = routing.components().balancer;
-  Router& router = routing.components().router;
-  StatementSetup& preparer = prepared_part.components().setup;
-  ConnectionSetup& setup = setup_part.components().connection;
-  LocalExecutor& commands = local_part.components().commands;
-  LocalTransaction& local_transaction = local_part.components().transaction;
-  StatementMapper& mapper = prepared_part.components().mapper;
-  CommitResolver& commit = recovery_part.components().commit;
-  BatchSender& sender = relay_part.components().sender;
-  Recovery& recovery = recovery_part.components().failures;
-  ReplyRelay& relay = relay_part.components().replies;
-  StatementMeter& meter = statistics.components().meter;
-  StateProbe& probe = setup_part.components().probe;
+  ListenState& listen = tracking.listen;
+  SideEffectTracker& effects = tracking.effects;
+  WriteTracker& writes = tracking.writes;
+  StateSync& sync = tracking.sync;
+  CausalReads& causal = routing.causal;
+  ClientStatements& statements = prepared_part.statements;
+  ReadBalancer& balancer = routing.balancer;
+  Router& router = routing.router;
+  StatementSetup& preparer = prepared_part.setup;
+  ConnectionSetup& setup = setup_part.connection;
+  LocalExecutor& commands = local_part.commands;
+  LocalTransaction& local_transaction = local_part.transaction;
+  StatementMapper& mapper = prepared_part.mapper;
+  CommitResolver& commit = recovery_part.commit;
+  BatchSender& sender = relay_part.sender;
+  Recovery& recovery = recovery_part.failures;
+  ReplyRelay& relay = relay_part.replies;
+  StatementMeter& meter = statistics.meter;
+  StateProbe& probe = setup_part.probe;
 
   Backend& primary = connections.add(std::make_unique<Backend>(client.services, 0, BackendKey{}));
   Backend& standby = connections.add(std::make_unique<Backend>(client.services, 1, BackendKey{}));

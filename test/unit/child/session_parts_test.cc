@@ -118,20 +118,20 @@ TEST_F(SessionParts, RecoveryLimitsTheRetriesOfASetupQuery) {
 }
 
 TEST_F(SessionParts, PreparedStatementsGoIntoTheSnapshot) {
-  const std::size_t empty = prepared_part.memory();
+  const std::size_t empty = statements.memory();
   statements.on_local(read(msg::parse("a", "SELECT 1") + msg::sync()).items[0]);
-  EXPECT_GT(prepared_part.memory(), empty);
+  EXPECT_GT(statements.memory(), empty);
   SessionSnapshot snapshot;
-  prepared_part.save(snapshot);
+  statements.save(snapshot);
   EXPECT_EQ(snapshot.statements.size(), 1U);
 }
 
 TEST_F(SessionParts, StatisticsNameTheConnectionInUse) {
   send(primary, msg::query("DELETE FROM t"));
-  EXPECT_EQ(statistics.describe().linked(), &primary);
-  EXPECT_FALSE(statistics.describe().answered());
+  EXPECT_EQ(statistics.report.linked(), &primary);
+  EXPECT_FALSE(statistics.report.answered());
   reply(msg::done("DELETE 0"));
-  EXPECT_TRUE(statistics.describe().answered());
+  EXPECT_TRUE(statistics.report.answered());
 }
 
 } // namespace

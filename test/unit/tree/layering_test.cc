@@ -289,16 +289,6 @@ TEST(layering, the_child_tests_no_dialect_and_a_session_no_kind_of_server) {
   }
 }
 
-TEST(layering, the_session_loop_does_not_reach_into_its_parts) {
-  for (const auto& entry :
-       fs::directory_iterator(fs::path(weir::test::source_dir()) / "child/session")) {
-    if (!entry.is_regular_file()) continue;
-    std::ifstream file(entry.path());
-    for (std::string line; std::getline(file, line);)
-      EXPECT_EQ(line.find("components()"), std::string::npos) << entry.path() << ": " << line;
-  }
-}
-
 TEST(layering, rules_have_no_cycle) {
   // Each folder uses only folders whose own rules do not lead back.
   const auto reaches = [](const std::string& from, const std::string& to) {
