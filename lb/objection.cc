@@ -64,6 +64,12 @@ std::optional<Reason> objection_of_kind(StatementKind kind) {
   return Reason::Unparsable;
 }
 
+std::optional<Reason> objection_of_hint(const parser::Hint& hint) {
+  if (hint.kind == parser::Hint::Kind::NoLoadBalance) return Reason::HintNoLoadBalance;
+  if (hint.kind == parser::Hint::Kind::Primary) return Reason::HintPrimary;
+  return std::nullopt;
+}
+
 std::optional<Reason> objection_of_text(const SessionRouting& session) {
   if (session.replication) return Reason::ReplicationConnection;
   if (session.unsafe_encoding) return Reason::UnsafeEncoding;

@@ -14,6 +14,9 @@ namespace weir::lb {
 // By the kind of statement alone.
 std::optional<Reason> objection_of_kind(parser::StatementKind kind);
 
+// By a routing hint alone.
+std::optional<Reason> objection_of_hint(const parser::Hint& hint);
+
 // What keeps every text of the session on the primary, read or not: it cannot even be classified.
 std::optional<Reason> objection_of_text(const SessionRouting& session);
 
