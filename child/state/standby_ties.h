@@ -1,7 +1,8 @@
 // What a READ ONLY transaction has on its standby and could not get back on another node: cursors
 // and portals, the value of now(), and a REPEATABLE READ snapshot. Does no I/O.
 //
-// A batch's new ties count only after confirm(), because the batch may still be retried elsewhere.
+// A batch's new ties count only after Transaction::confirm_ties(), because the batch may still be
+// retried elsewhere.
 #pragma once
 
 #include <algorithm>
@@ -42,6 +43,11 @@ public:
     for (Set* set : {&held_, &sent_}) set->cursors.clear();
   }
   void outdate() { outdated_ = true; }
+  void drop_unconfirmed() { sent_.clear(); }
+
+private:
+  friend class Transaction; // these three change where it is open
+
   void confirm() {
     if (!sent_.any()) return;
     if (!any()) node_ = sent_to_;
@@ -50,20 +56,17 @@ public:
     held_.snapshot |= sent_.snapshot;
     sent_.clear();
   }
-  void drop_unconfirmed() { sent_.clear(); }
   // The standby's transaction is gone. The ties stay known, so that their use can be refused.
   void lose() {
     sent_.clear();
     node_ = -1;
   }
-  // The transaction has ended.
   void clear() {
     held_.clear();
     outdated_ = false;
     lose();
   }
 
-private:
   static constexpr std::size_t kMaxCursors = 1000;
   static constexpr std::size_t kMaxNameBytes = 63; // PostgreSQL ignores the rest
 

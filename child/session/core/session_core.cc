@@ -10,16 +10,15 @@ Error canceled_by_user() {
 
 const Backend* SessionCore::awaited_anchor() const {
   constexpr Milliseconds kGraceWithoutTimeout{1000};
-  const SplitState& split = transaction.split();
-  if (split.anchor() != SplitState::Anchor::Open || client.nodes().abandons_anchors) return nullptr;
+  if (!transaction.anchored() || client.nodes().abandons_anchors) return nullptr;
   const bool is_given_up = client.config().transaction_outage_timeout == 0 &&
-                           client.now() - split.anchored_at() >= kGraceWithoutTimeout;
+                           client.now() - transaction.split().anchored_at() >= kGraceWithoutTimeout;
   return is_given_up ? nullptr : anchor();
 }
 
 bool SessionCore::read_without_anchor() {
   if (!attempt.awaits_anchor() || anchor() != nullptr || transaction.on_primary()) return false;
-  transaction.split().set_anchor(SplitState::Anchor::Missing);
+  transaction.go_without_anchor(SplitState::Anchoring::Missing);
   attempt.on_anchor_missing();
   return true;
 }

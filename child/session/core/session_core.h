@@ -36,16 +36,12 @@ struct SessionCore {
   }
   // A statement, a transaction or a setup query needs the connection.
   bool is_in_use(const Backend& backend) const {
-    const bool has_transaction = backend.node() == transaction.node() ||
-                                 backend.node() == transaction.ties().node() ||
-                                 transaction.split().is_anchor(backend.serial);
-    return has_transaction || connections.is_busy(backend) ||
+    return transaction.is_open_on(backend.node(), backend.serial) || connections.is_busy(backend) ||
            (&backend == connections.active() && !exchange.at_sync_point());
   }
   // See SplitState. Null if there is none, or it has been lost.
   Backend* anchor() const {
-    return connections.find(
-        [this](Backend& one) { return transaction.split().is_anchor(one.serial); });
+    return connections.find([this](Backend& one) { return transaction.is_anchor(one.serial); });
   }
   // The anchor, unless a drain or switchover has stopped waiting for it. The transaction may then
   // continue there only like a new one.

@@ -260,7 +260,7 @@ Recovery::Verdict Recovery::restart(const Backend& backend, const Error& error) 
   crashes_.on_lost(backend);
   if (core_.transaction.idle()) core_.transaction.on_local_ready('I', true); // undoes its own BEGIN
   core_.transaction.detach();
-  core_.transaction.split().clear();
+  core_.transaction.start_over();
   core_.attempt.restart();
   if (client_.standby_only) core_.attempt.exclude(backend.node());
   return {Action::Retry};

@@ -93,7 +93,8 @@ void BatchSender::update_ties(Backend& backend, const Batch& batch, const RouteP
   StandbyTies& ties = core_.transaction.ties();
   record_ties(batch, plan, core_.attempt.target(), backend.node(), !client_.is_writable(backend),
               ties);
-  if (core_.exchange.retention() != Retention::ForRetry || core_.attempt.tied()) ties.confirm();
+  if (core_.exchange.retention() != Retention::ForRetry || core_.attempt.tied())
+    core_.transaction.confirm_ties();
   // Only the primary is probed, so a standby that ran code with unknown effects is not reused.
   const auto has_unknown_effects = [](const Resolution& text) {
     return text.effects.opaque_state || !text.effects.unverified.empty();

@@ -33,7 +33,7 @@ Step RoutingPart::end_in_conflict(Error error) {
 Step RoutingPart::follow_ties(Router::TieVerdict& verdict) {
   constexpr Milliseconds kLeastPatience{1000};
   constexpr Milliseconds kPatienceWithLag{10'000}; // the statement has no other node
-  if (verdict.unties && core_.exchange.idle()) core_.transaction.ties().clear();
+  if (verdict.unties && core_.exchange.idle()) core_.transaction.untie();
   const bool fails_by_lag =
       verdict.error && verdict.error->sqlstate == sqlstate::kSerializationFailure;
   const Milliseconds patience = std::max(fails_by_lag ? kPatienceWithLag : kLeastPatience,

@@ -8,7 +8,7 @@
 namespace weir::child {
 namespace {
 
-using Anchor = SplitState::Anchor;
+using Anchoring = SplitState::Anchoring;
 using parser::StatementKind;
 
 bool may_write(const Batch& batch, const RoutePlan& plan) {
@@ -72,7 +72,7 @@ bool SplitRules::applies(const Batch& batch, const lb::Target& target) const {
 
 bool SplitRules::expects_primary() const {
   const shmem::NodeView& nodes = client_.nodes();
-  if (split_.anchor() == Anchor::Missing) return false;
+  if (split_.anchoring() == Anchoring::Missing) return false;
   if (nodes.held) return true;
   const bool all_are_standbys =
       nodes.primary >= 0 && nodes.at(nodes.primary).role == shmem::NodeRole::Standby;
@@ -103,7 +103,7 @@ bool SplitRules::needs_anchor(const Batch& batch) const {
   if (!applies(batch, core_.attempt.target()) || core_.transaction.status() == 'E') return false;
   if (split_.has_read()) return false; // it is too late
   if (core_.transaction.on_primary())
-    return core_.attempt.target().aside && split_.anchor() != Anchor::Complete;
+    return core_.attempt.target().aside && split_.anchoring() != Anchoring::Complete;
   // The anchor can wait for the first read, and then takes its locks in the same request.
   const auto may_read = [this](const parser::Statement& one) {
     // Before its lookup, set_config() counts as a read.
@@ -141,7 +141,7 @@ std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RouteP
   if (core_.transaction.on_standby() && is_on() && !target.read_only &&
       reads_in_next_transaction(batch))
     return lb::Reason::TransactionControl;
-  const bool needs_other_level = split_.anchor() == Anchor::Refused && applies(batch, target);
+  const bool needs_other_level = split_.anchoring() == Anchoring::Refused && applies(batch, target);
   if (needs_other_level) return lb::Reason::BeginReadWrite;
   const bool lock_has_failed = core_.attempt.overriding_reason() == lb::Reason::TableLocks;
   // Otherwise the batch waits for its anchor like any other, and may go on without one.
@@ -166,8 +166,8 @@ std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& p
   if (has_failed) return std::nullopt;
   const bool runs_nothing = batch.extended() && !batch.has_execute();
   if (runs_nothing) return std::nullopt;
-  const bool lacks_anchor = split_.anchor() == Anchor::Missing ||
-                            (split_.anchor() == Anchor::Open && core_.anchor() == nullptr);
+  const bool lacks_anchor = split_.anchoring() == Anchoring::Missing ||
+                            (core_.transaction.anchored() && core_.anchor() == nullptr);
   // What follows the end of the transaction is no part of it.
   if (!lacks_anchor || has_read_only_mode() || begins_with_end(batch)) return std::nullopt;
   if (!may_write(batch, plan) && !uses_transaction_time(batch, plan)) return std::nullopt;
@@ -186,7 +186,7 @@ void SplitRules::on_sent(const Backend& backend, const Batch& batch, const Route
   if (is_in_transaction(batch)) split_.set_defaults(backend.defaults);
   if (!client_.is_writable(backend)) {
     if (core_.attempt.reads_tables() && applies(batch, core_.attempt.target()))
-      split_.add_read(backend.node());
+      core_.transaction.on_standby_read(backend.node());
     return;
   }
   if (!is_in_transaction(batch)) return;

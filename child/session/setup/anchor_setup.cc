@@ -7,6 +7,7 @@
 namespace weir::child {
 namespace {
 
+using Anchoring = SplitState::Anchoring;
 using IdleTimeout = SplitState::IdleTimeout;
 
 constexpr std::string_view kLiftAnchorTimeout =
@@ -56,7 +57,7 @@ SetupQueryPtr AnchorSetup::open(Backend& primary, const Batch& batch, const Rout
                                       : begin(primary, batch, std::move(locks));
   }
   const bool needs_defaults =
-      split_.reads_aside() && !split_.has_read() && split_.anchor() != SplitState::Anchor::Complete;
+      split_.reads_aside() && !split_.has_read() && split_.anchoring() != Anchoring::Complete;
   if (!needs_defaults) return add_locks(primary, locks_for(plan));
   if (auto query = adjust_idle_timeout(primary, batch)) return query;
   return begin(primary, batch, locks_for(plan));
@@ -149,12 +150,12 @@ void AnchorSetup::on_opened(Backend& primary, const InternalResult& result, bool
   split_.set_idle_timeout(has_lifted ? IdleTimeout::Lifted : unlifted);
   if (adopt_idle_default(core_.state, limit, client_.login->timeouts)) core_.timers.schedule();
   if (!is_one_of(shown_value(result, 1), "", "read committed", "read uncommitted")) {
-    split_.set_anchor(SplitState::Anchor::Refused);
+    core_.transaction.go_without_anchor(Anchoring::Refused);
     if (!core_.transaction.on_primary()) split_.set_idle_timeout(IdleTimeout::Unseen);
   } else if (core_.transaction.on_primary()) {
-    split_.set_anchor(SplitState::Anchor::Complete);
+    core_.transaction.go_without_anchor(Anchoring::Complete);
   } else {
-    split_.open_anchor(primary.serial, client_.now());
+    core_.transaction.open_anchor(primary.serial, client_.now());
   }
 }
 
@@ -169,12 +170,12 @@ std::vector<std::string> AnchorSetup::continuation() const {
 }
 
 void AnchorSetup::on_continued() {
-  split_.set_anchor(SplitState::Anchor::Complete);
+  core_.transaction.continue_in_anchor();
   if (split_.idle_timeout() == IdleTimeout::Lifted) split_.set_idle_timeout(IdleTimeout::Running);
 }
 
 void AnchorSetup::end_unused() {
-  const std::uint64_t serial = split_.take_unused_anchor();
+  const std::uint64_t serial = core_.transaction.take_unused_anchor();
   if (serial == 0) return;
   Backend* anchor = core_.connections.find([serial](Backend& one) { return one.serial == serial; });
   if (anchor == nullptr || anchor->status == 'I' || core_.is_in_use(*anchor)) return;

@@ -54,7 +54,7 @@ SetupQueryPtr ConnectionSetup::next_round_trip(Backend& backend, const Batch& ba
   // This comes first, because the other steps would take a snapshot in the anchor or abort it.
   if (&backend == core_.anchor()) {
     if (!core_.transaction.idle()) return move_transaction(backend, batch);
-    core_.transaction.split().clear(); // the batch has its own BEGIN
+    core_.transaction.start_over(); // the batch has its own BEGIN
   }
   if (auto query = anchor_.adjust_idle_timeout(backend, batch)) return query;
   // A transaction that has its snapshot cannot move, so a check could change nothing.
@@ -271,9 +271,8 @@ SetupQueryPtr ConnectionSetup::update_tied_standby(Backend& standby) {
 
 Backend* ConnectionSetup::abandoned() const {
   return core_.connections.find([this](Backend& one) {
-    return one.status != 'I' && one.node() != core_.transaction.node() &&
-           one.node() != core_.transaction.ties().node() &&
-           !core_.transaction.split().is_anchor(one.serial) && !core_.connections.is_busy(one);
+    return one.status != 'I' && !core_.transaction.is_open_on(one.node(), one.serial) &&
+           !core_.connections.is_busy(one);
   });
 }
 
