@@ -22,7 +22,7 @@ SetupQueryPtr StateProbe::before_release(Waiter& session) {
       (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0))
     effects_.stop_awaiting_read();
   if (effects_.has_uncertain_pin() &&
-      (leases.is_wanted(primary) || effects_.should_return_to_standbys())) {
+      (leases.is_wanted(primary) || effects_.probes().hold().should_return_to_standbys())) {
     effects_.give_way();
     return next_query();
   }
@@ -32,15 +32,14 @@ SetupQueryPtr StateProbe::before_release(Waiter& session) {
 }
 
 SetupQueryPtr StateProbe::next_query() {
-  using Kind = SideEffectTracker::Probe::Kind;
   const SideEffectTracker::Probe probe = effects_.next_probe();
-  if (probe.kind != Kind::Catalog) lookup_.reset();
-  if (probe.kind == Kind::None) return nullptr;
+  if (probe.kind != ProbeKind::Catalog) lookup_.reset();
+  if (probe.kind == ProbeKind::None) return nullptr;
   Backend& backend = *core_.connections.primary();
-  if (probe.kind == Kind::Catalog) return look_up(backend, probe.names);
+  if (probe.kind == ProbeKind::Catalog) return look_up(backend, probe.names);
   std::vector<std::string> settings = core_.state.known_parameters();
-  std::ranges::move(effects_.parameters(), std::back_inserter(settings));
-  if (probe.kind == Kind::Everything) {
+  std::ranges::move(effects_.probes().parameters(), std::back_inserter(settings));
+  if (probe.kind == ProbeKind::Everything) {
     const auto& known = client_.services.unknown_code.setting_names(client_.catalog());
     const bool is_current =
         known.epoch == client_.catalog_epoch() && client_.now() < known.expires_at;
@@ -52,10 +51,10 @@ SetupQueryPtr StateProbe::next_query() {
   settings.erase(std::unique(settings.begin(), settings.end()), settings.end());
   const std::string& user = client_.identity.key.user;
   std::string messages;
-  if (probe.kind >= Kind::PinsAndSettings || timeout_ != Limit::AsItIs) {
+  if (probe.kind >= ProbeKind::PinsAndSettings || timeout_ != Limit::AsItIs) {
     messages = ask_findings(settings, user, timeout_);
   } else {
-    messages = probe.kind == Kind::Pins ? ask_pins(user) : ask_temp_objects();
+    messages = probe.kind == ProbeKind::Pins ? ask_pins(user) : ask_temp_objects();
   }
   return setup_messages(backend, std::move(messages), [this, &backend](InternalResult& result) {
     const bool repeat = timeout_ == Limit::AsItIs && result.error &&
@@ -138,7 +137,7 @@ void StateProbe::on_state(Backend& backend, const InternalResult& result) {
     return !core_.state.has_set(name) && !core_.state.literal(name);
   };
   if (effects_.pins().has(Pin::Code) && std::ranges::any_of(findings->privileged, set_by_code))
-    return effects_.on_privileged_setting();
+    return effects_.probes().on_privileged_setting();
   backend.applied =
       core_.state.adopt(findings->parameters, core_.parameters.value("client_encoding"));
   // Code has set these, although the analysis may not have known their names.

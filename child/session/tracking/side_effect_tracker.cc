@@ -24,7 +24,7 @@ bool is_preparable(const parser::Statement& statement) {
 
 Pin SideEffectTracker::pin(bool unrepeatable_statements) const {
   // Code is examined only when its lookups have answered.
-  const bool is_unexamined = has_lookups() && hold_.state() == Hold::None;
+  const bool is_unexamined = has_lookups() && probes_.hold().state() == Hold::None;
   // Of a statement that the parser has rejected, even the temporary objects are only a suspicion.
   const bool suspects_temp =
       pins_.lasting() == Pin::Temporary && pins_.has(Pin::Code) && !pins_.knows_temp_names();
@@ -86,11 +86,12 @@ void SideEffectTracker::add_code(const CodeEffects& code) {
   // No lookup finds the triggers of a temporary table, and any later write may fire them.
   if (may_attach_to_temp(code)) {
     code_.add(Effect::ChangesSession, Effect::UnknownParameters);
-    request_probe();
+    probes_.request();
     if (Backend* primary = core_.connections.primary()) primary->taint(CloseCause::UnknownState);
   }
   if (code.has(Effect::RunsDdl)) changes_.add_suspect_code();
-  if (hold_.state() == Hold::Justified && code.has(Effect::ChangesSession)) request_probe();
+  if (probes_.hold().state() == Hold::Justified && code.has(Effect::ChangesSession))
+    probes_.request();
 }
 
 void SideEffectTracker::on_sent(Backend& backend, const Batch& batch, const RoutePlan& plan,
@@ -120,13 +121,13 @@ void SideEffectTracker::add_batch(const Batch& batch, const RoutePlan& plan) {
   if (batch.calls_unknown()) add_code(CodeEffects::unknown_sql());
   for (const RoutePlan::Entry& entry : plan.entries) {
     add(entry.text->effects);
-    hold_.note_cause(*entry.text);
+    probes_.hold().note_cause(*entry.text);
     if (entry.executed == nullptr) continue;
     add(entry.executed->effects, false);
     if (!std::ranges::all_of(entry.executed->facts->facts.statements, is_preparable))
       add_code(CodeEffects::unknown_sql());
   }
-  if (has_lookups() || is_uncertain(code_)) hold_.on_batch(batch, plan);
+  if (has_lookups() || is_uncertain(code_)) probes_.hold().on_batch(batch, plan);
   lookup_in_transaction_ |= names_.has_running() && !core_.transaction.idle();
   if (names_.has_running()) verify_names();
 }
@@ -137,13 +138,6 @@ void SideEffectTracker::add_standby_batch(const RoutePlan& plan) {
     add_modes(entry.text->effects);
     if (entry.executed != nullptr) add_modes(entry.executed->effects);
   }
-}
-
-std::vector<std::string> SideEffectTracker::parameters() const {
-  std::vector<std::string> names = code_.parameters();
-  names.insert(names.end(), temp_parameters_.begin(), temp_parameters_.end());
-  hold_.append_mentioned_settings(names);
-  return names;
 }
 
 void SideEffectTracker::add_modes(const lb::Effects& effects) {
@@ -171,14 +165,14 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
     pins_.lose_temp_names();
   }
   if (effects.opaque_state || may_attach_to_temp(effects.code)) add_code(effects.code);
-  if (effects.defines_objects) hold_.on_ddl();
+  if (effects.defines_objects) probes_.hold().on_ddl();
   if (effects.session_locks && !effects.only_unlocks)
-    add_lock_pin(pins_, core_, probe_ != ProbeNeed::None);
+    add_lock_pin(pins_, core_, probes_.is_requested());
   // The shared facts do not describe temporary tables.
   if (effects.changes_catalog && !effects.catalog_by_tag &&
       !(effects.only_named_relations && pins_.are_temp_tables(*effects.changed_objects)))
     changes_.add(effects.changed_objects);
-  if (effects.may_have_temp || effects.session_locks || effects.changes_catalog) request_probe();
+  if (effects.may_have_temp || effects.session_locks || effects.changes_catalog) probes_.request();
   if (!names_.add_running(effects.unverified)) on_too_many_names();
   if (!with_names) return;
   for (const lb::NamedEffect& effect : effects.named) add_named(effect);
@@ -186,7 +180,7 @@ void SideEffectTracker::add(const lb::Effects& effects, bool with_names) {
 
 void SideEffectTracker::add_named(const lb::NamedEffect& effect) {
   using enum lb::NamedChange;
-  request_probe();
+  probes_.request();
   sql_prepared_ |= effect.change == Prepare;
   if (effect.change == OpenCursor) pins_.add(Pin::Cursor);
   if (effect.change == OpenHoldCursor) pins_.add(Pin::Cursor, Pin::HoldCursor);
@@ -212,7 +206,7 @@ void SideEffectTracker::on_scanned(const FactsPtr& facts, const Resolution* exec
 void SideEffectTracker::verify_names() {
   names_.remove_if(
       [this](const lb::Unverified& use, bool finished) { return is_verified(use, finished); });
-  hold_.drop_harmless_calls();
+  probes_.hold().drop_harmless_calls();
   if (!awaits_catalog()) loss_.dismiss();
   if (!has_lookups()) sequences_.on_lookups_done(core_.connections.primary());
 }
@@ -245,7 +239,7 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
     verdict.code.remove(Effect::RunsDdl);
   }
   add_code(verdict.code);
-  hold_.note_cause(use, verdict.code);
+  probes_.hold().note_cause(use, verdict.code);
   if (verdict.code.has(Effect::ChangesSession)) loss_.confirm();
   // It stays even if the current exchange turns out to have run nothing.
   for (Checkpoint* saved : {finished ? &before_ : &before_scan_, &before_scan_}) {
@@ -262,14 +256,14 @@ void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Com
   if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;
   pins_.add(Pin::Prepared);
   sql_prepared_ = true;
-  request_probe();
+  probes_.request();
 }
 
 // The effects of later statements are already recorded, so only the last one can remove a pin.
 void SideEffectTracker::on_completed(Backend& backend, const Exchange::Completion& done) {
   using enum StatementKind;
   const parser::Statement& statement = *done.statement;
-  if (statement.kind != Commit) on_statement_end(makes_lasting_temp(statement));
+  if (statement.kind != Commit) probes_.on_statement_end(makes_lasting_temp(statement));
   if (statement.kind == Discard) on_discard(backend, done);
   if (statement.kind == Commit) on_commit();
   saved_.on_completed(statement);
@@ -315,7 +309,7 @@ void SideEffectTracker::on_discard(Backend& backend, const Exchange::Completion&
 void SideEffectTracker::on_execution_error() {
   if (!pins_.added_since(before_.pins, Pin::Code) || !code_.has(Effect::ChangesSession)) return;
   pins_.add(Pin::Prepared);
-  request_probe();
+  probes_.request();
 }
 
 void SideEffectTracker::publish() {
@@ -326,7 +320,7 @@ void SideEffectTracker::on_ready(Backend& backend, bool settings_changed) {
   const bool last = core_.exchange.replies().exchanges() == 0;
   const bool nothing_ran =
       core_.exchange.idle() && core_.exchange.failed() && !core_.exchange.completed_any();
-  if (core_.exchange.failed()) on_statement_end(false);
+  if (core_.exchange.failed()) probes_.on_statement_end(false);
   if (nothing_ran) {
     roll_back(before_);
     names_.drop_running();
@@ -404,9 +398,8 @@ void SideEffectTracker::forget_code() {
     if (names_.has_unknown_function()) changes_.recheck_catalog(); // its lookup will not be awaited
     code_ = {};
   }
-  probe_ = ProbeNeed::None;
   names_.reset_lookups();
-  hold_.clear();
+  probes_.clear();
   pins_.set_code_reason(Pin::Code);
 }
 
@@ -423,7 +416,7 @@ std::vector<lb::Missing> SideEffectTracker::own_lookups(bool has_connection) {
   UnverifiedNames::Unanswered unanswered = names_.take_unanswered();
   for (const auto& [use, code] : unanswered.given_up) {
     add_code(code);
-    hold_.note_cause(use, code);
+    probes_.hold().note_cause(use, code);
   }
   if (!unanswered.given_up.empty()) {
     sequences_.set_confirmed(true);
@@ -432,8 +425,6 @@ std::vector<lb::Missing> SideEffectTracker::own_lookups(bool has_connection) {
   return std::move(unanswered.to_look_up);
 }
 
-// In session pooling the connection stays in any case. But without pins, reads may use standbys and
-// the session survives the loss of its connection.
 SideEffectTracker::Probe SideEffectTracker::next_probe() {
   const Backend* primary = core_.connections.primary();
   const bool usable = primary != nullptr && primary->alive() && primary->status == 'I' &&
@@ -441,48 +432,15 @@ SideEffectTracker::Probe SideEffectTracker::next_probe() {
   if (awaits_catalog()) {
     // All sessions share the result, and a standby's catalog may be outdated.
     if (auto names = own_lookups(usable && client_.is_writable(*primary)); !names.empty())
-      return {Probe::Kind::Catalog, std::move(names)};
+      return {ProbeKind::Catalog, std::move(names)};
   }
   if (has_lookups()) return {};
   sequences_.between_transactions(primary);
-  if (pins_.temp_ends_with_transaction()) pins_.remove(Pin::Temporary);
-  const bool other_pins = pins_.has(Pin::HoldCursor, Pin::Listen, Pin::Locks, Pin::Prepared);
-  const bool pinned = other_pins || pins_.has(Pin::Temporary);
-  if (!pins_.has(Pin::Code) && !(probe_ != ProbeNeed::None && pinned)) {
-    forget_code();
-    return {};
-  }
-  if (!usable) return {};
-  if (pins_.has(Pin::Code)) return probe_code(pinned);
-  if (other_pins || sql_prepared_) return {Probe::Kind::Pins};
-  if (probe_ != ProbeNeed::MadeTemp) return {Probe::Kind::TempObjects};
+  const bool ran_code = pins_.has(Pin::Code);
+  if (ran_code && usable) taint();
+  if (const auto kind = probes_.next(usable, sql_prepared_)) return {*kind};
   forget_code();
-  return {};
-}
-
-SideEffectTracker::Probe SideEffectTracker::probe_code(bool pinned) {
-  taint();
-  if (!hold_.update(probe_ != ProbeNeed::None))
-    code_.remove(Effect::UnknownParameters, Effect::OutlivesReset);
-  if (is_uncertain(code_) && is_one_of(hold_.state(), Hold::Uncertain, Hold::Hidden)) {
-    const bool names = !code_.has(Effect::SetsHiddenState) && code_.has(Effect::UnknownParameters);
-    pins_.set_code_reason(names ? Pin::UnclearNames : Pin::Unseen);
-  }
-  if (hold_.state() == Hold::GivingWay) return {Probe::Kind::Everything};
-  if (hold_.state() != Hold::None) return {};
-  if (code_.has(Effect::ChangesSession)) {
-    request_probe();
-    // After a migration's unknown code, the connection is about to be closed.
-    return {core_.connections.primary()->tainted() ? Probe::Kind::Everything
-                                                   : Probe::Kind::PinsAndSettings};
-  }
-  pins_.remove(Pin::Code);
-  if (pinned && (probe_ != ProbeNeed::None || code_.has(Effect::MayUnpin))) {
-    request_probe();
-    return {Probe::Kind::Pins};
-  }
-  forget_code();
-  update_isolation();
+  if (ran_code) update_isolation();
   return {};
 }
 
@@ -490,26 +448,15 @@ bool SideEffectTracker::has_uncertain_pin() const {
   if (!client_.shares_connections() || core_.connections.empty() || has_lookups() ||
       sequences_.awaits_read())
     return false;
-  return hold_.state() == Hold::Uncertain || pin(false) == Pin::Sequences;
+  return probes_.hold().state() == Hold::Uncertain || pin(false) == Pin::Sequences;
 }
 
 void SideEffectTracker::on_findings(const Findings& findings) {
-  probe_ = ProbeNeed::None;
-  if (pins_.has(Pin::Code) || !findings.temp_objects) pins_.lose_temp_names();
-  pins_.remove(Pin::Code, Pin::Prepared);
-  pins_.set(Pin::Temporary, findings.temp_objects);
-  if (findings.temp_objects) pins_.add_lasting_temp();
-  pins_.set(Pin::Listen, findings.listens);
-  pins_.set(Pin::Cursor, findings.hold_cursors);
-  pins_.set(Pin::HoldCursor, findings.hold_cursors);
-  pins_.set(Pin::Locks, findings.session_locks);
   if (findings.session_locks != core_.locked_since.has_value())
     core_.locked_since = findings.session_locks ? std::optional(client_.now()) : std::nullopt;
   sql_prepared_ |= !findings.prepared.empty(); // later probes must ask for them too
-  for (const std::string& name : code_.parameters()) parser::add_once(temp_parameters_, name);
-  if (!findings.temp_objects) temp_parameters_.clear();
-  if (!hold_.ends_with_findings(!pins_.empty())) return pins_.add(Pin::Code);
-  if (hold_.state() == Hold::GivingWay) on_pin_given_up(findings.parameters);
+  if (!probes_.on_findings(findings)) return;
+  if (probes_.hold().state() == Hold::GivingWay) on_pin_given_up(findings.parameters);
   forget_code();
   on_settings_changed();
 }
@@ -543,19 +490,9 @@ void SideEffectTracker::restore(const SessionSnapshot& snapshot) {
   core_.connections.custom_settings().has_converted = snapshot.has_converted;
 }
 
-void SideEffectTracker::on_privileged_setting() {
-  probe_ = ProbeNeed::None;
-  hold_.justify();
-}
-
-// The pins that the statements themselves show stay.
 void SideEffectTracker::on_probe_failed() {
-  probe_ = ProbeNeed::None;
-  if (!pins_.has(Pin::Code)) return;
-  code_.add(Effect::NeedsReset);
-  if (!hold_.ends_without_findings()) return;
+  if (!probes_.on_failure()) return;
   on_pin_given_up({});
-  pins_.remove(Pin::Code, Pin::Prepared);
   forget_code();
   on_settings_changed();
 }

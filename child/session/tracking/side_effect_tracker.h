@@ -6,14 +6,13 @@
 #include "child/routing/route_plan.h"
 #include "child/session/core/session_core.h"
 #include "child/session/tracking/catalog_changes.h"
-#include "child/session/tracking/code_hold.h"
 #include "child/session/tracking/listen_state.h"
+#include "child/session/tracking/probe_scheduler.h"
 #include "child/session/tracking/saved_settings.h"
 #include "child/session/tracking/sequence_tracker.h"
 #include "child/session/tracking/state_loss.h"
 #include "child/session/tracking/unverified_names.h"
 #include "child/state/isolation_defaults.h"
-#include "child/state/session_findings.h"
 
 namespace weir::child {
 
@@ -21,15 +20,8 @@ class SideEffectTracker {
 public:
   // What to query on the primary connection before it is released.
   struct Probe {
-    enum class Kind : std::uint8_t {
-      None,
-      Catalog, // no service connection will look up `names`
-      TempObjects,
-      Pins,
-      PinsAndSettings,
-      Everything, // also the custom parameters that the database's code names
-    } kind = Kind::None;
-    std::vector<lb::Missing> names{};
+    ProbeKind kind = ProbeKind::None;
+    std::vector<lb::Missing> names{}; // for ProbeKind::Catalog
   };
 
   SideEffectTracker(SessionCore& core, const ListenState& listen)
@@ -51,7 +43,7 @@ public:
   bool has_unusual_isolation() const { return isolation_.unusual; }
   bool used_sql_prepare() const { return sql_prepared_; }
   bool uses_shared_listen() const { return listen_.active(); }
-  bool needs_probe() const { return probe_ != ProbeNeed::None || pins_.has(Pin::Code); }
+  bool needs_probe() const { return probes_.is_requested() || pins_.has(Pin::Code); }
   // A lookup has shown that a lost connection may have had session state.
   bool lost_state() const { return loss_.is_lost(); }
   // A lookup has shown that an earlier statement may have written.
@@ -98,23 +90,19 @@ public:
 
   // Between transactions. Removes the pins that need no probe.
   Probe next_probe();
-  // The custom parameters that code may have set since the last probe.
-  std::vector<std::string> parameters() const;
-  // The names of a Probe::Kind::Catalog cannot be looked up.
+  ProbeScheduler& probes() { return probes_; }
+  // The names of a ProbeKind::Catalog cannot be looked up.
   void on_lookup_failed() { names_.on_lookup_failed(); }
   void on_lookup_done() { names_.on_lookup_done(); } // unless the next probe finds the facts
   void on_findings(const Findings& findings);
   void on_probe_failed();
-  // The probe has found a setting that the session could not replay with its own privileges.
-  void on_privileged_setting();
 
   // Between transactions: the pin is only a precaution, and ends when other clients need the
   // connection (rule 36).
   bool has_uncertain_pin() const;
-  bool should_return_to_standbys() const { return hold_.should_return_to_standbys(); }
   // Ends that pin. A probe may follow, which records the visible state.
   void give_way() {
-    hold_.give_way();
+    probes_.hold().give_way();
     sequences_.give_way();
   }
   // The session was expected to call lastval(), and has not.
@@ -130,11 +118,6 @@ public:
 
 private:
   using Hold = CodeHold::State;
-  enum class ProbeNeed : std::uint8_t {
-    None,
-    Pins,     // a pin may have been added or removed since the last probe
-    MadeTemp, // the same, but the last change made a temporary relation, which must exist
-  };
   struct Checkpoint {
     parser::CodeEffects::Bits code = 0;
     PinSet::Checkpoint pins;
@@ -159,12 +142,7 @@ private:
   std::vector<lb::Missing> own_lookups(bool has_connection);
   void on_commit();
   void update_isolation();
-  Probe probe_code(bool pinned);
   void taint();
-  void request_probe() { probe_ = std::max(probe_, ProbeNeed::Pins); }
-  void on_statement_end(bool made_temp) {
-    if (probe_ != ProbeNeed::None) probe_ = made_temp ? ProbeNeed::MadeTemp : ProbeNeed::Pins;
-  }
 
   SessionCore& core_;
   const ClientContext& client_;
@@ -173,16 +151,14 @@ private:
   SequenceTracker sequences_{client_, core_.transaction};
   parser::CodeEffects code_;     // behind Pin::Code
   bool path_may_change_ = false; // by a statement of an unfinished exchange
-  CodeHold hold_{client_, core_.parsing, code_};
+  ProbeScheduler probes_{core_, pins_, code_};
   CatalogChanges changes_{client_};
   UnverifiedNames names_{client_, core_.parsing};
   Checkpoint before_;      // the exchanges in progress
   Checkpoint before_scan_; // the oversize message
   IsolationDefaults isolation_;
-  ProbeNeed probe_ = ProbeNeed::None;
   StateLoss loss_;
   SavedSettings saved_;
-  std::vector<std::string> temp_parameters_; // that a temporary view or default may set
   bool sql_prepared_ = false;
   bool ran_excused_code_ = false;
   bool found_write_ = false;
