@@ -1,5 +1,5 @@
-// Kind of statement by the name of its node in the grammar. A statement that the table lacks is
-// Unknown, and runs on the primary. A test finds those that a new grammar adds.
+// Kind of statement by the name of its node in the grammar. A statement that the table lacks is Ddl
+// if it is an ALTER, CREATE or DROP. Any other is Unknown, and a test finds it in a new grammar.
 #pragma once
 
 #include <string_view>

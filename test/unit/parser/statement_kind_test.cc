@@ -42,6 +42,12 @@ TEST(StatementKinds, TheTableNamesNothingElse) {
   EXPECT_EQ(statement_kind("SelectStmt"), StatementKind::Select);
 }
 
+TEST(StatementKinds, AlterCreateAndDropAreDdlUnlessTheTableHasThem) {
+  for (const char* node : {"AlterTableStmt", "CreatedbStmt", "DropStmt"})
+    EXPECT_EQ(statement_kind(node), StatementKind::Ddl) << node;
+  EXPECT_EQ(statement_kind("AlterSystemStmt"), StatementKind::OtherWrite);
+}
+
 // What the walker relies on: there is nothing in a tree but messages, strings and plain numbers,
 // and WITH is a field.
 TEST(Tree, HoldsNoKindOfFieldThatTheWalkDoesNotKnow) {
