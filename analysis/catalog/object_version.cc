@@ -4,14 +4,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cstring>
 #include <map>
-#include <system_error>
 #include <utility>
 
 #include "analysis/catalog/catalog_sql.h"
 #include "common/base/ascii.h"
 #include "common/base/number.h"
+#include "common/base/record.h"
 #include "common/base/sql_literal.h"
 #include "common/base/text.h"
 
@@ -125,17 +124,13 @@ std::string branch_query(ObjectKind kind, bool by_name, const VersionBranch& bra
                              : fmt::format("'{{{}}}'::oid[]", fmt::join(branch.keys, ",")));
 }
 
-// Precedes the name of each encoded entry.
-struct VersionHeader {
-  std::int64_t version;
-  std::uint32_t oid;
-  std::uint32_t objects;
-  std::uint32_t name_bytes;
-  std::uint16_t kind;
-  std::uint16_t affects_reads;
-};
+using VersionRecord = std::tuple<std::vector<ObjectVersion>>;
 
 } // namespace
+
+BOOST_DESCRIBE_STRUCT(ObjectId, (), (kind, oid))
+BOOST_DESCRIBE_STRUCT(CatalogRequest, (), (id, name))
+BOOST_DESCRIBE_STRUCT(ObjectVersion, (), (request, version, objects, affects_reads))
 
 std::string row_version(ObjectKind kind) {
   return fmt::format("hashtext(concat_ws(':', x.oid, {}))", source_of(kind).columns);
@@ -193,35 +188,14 @@ std::optional<std::vector<std::int64_t>> parse_versions(std::span<const CatalogR
 
 std::string encode_versions(std::span<const ObjectVersion> versions) {
   std::string bytes;
-  for (const ObjectVersion& one : versions) {
-    const VersionHeader header{one.version,
-                               one.request.id.oid,
-                               one.objects,
-                               static_cast<std::uint32_t>(one.request.name.size()),
-                               static_cast<std::uint16_t>(one.request.id.kind),
-                               static_cast<std::uint16_t>(one.affects_reads)};
-    bytes.resize(bytes.size() + sizeof header);
-    std::memcpy(&bytes[bytes.size() - sizeof header], &header, sizeof header);
-    bytes += one.request.name;
-  }
+  if (!versions.empty())
+    record::encode(bytes, VersionRecord(std::vector(versions.begin(), versions.end())));
   return bytes;
 }
 
 std::vector<ObjectVersion> decode_versions(std::string_view bytes) {
-  std::vector<ObjectVersion> versions;
-  while (bytes.size() >= sizeof(VersionHeader)) {
-    VersionHeader header{};
-    std::memcpy(&header, bytes.data(), sizeof header);
-    bytes.remove_prefix(sizeof header);
-    if (header.name_bytes > bytes.size()) break;
-    versions.push_back({{{static_cast<ObjectKind>(header.kind), header.oid},
-                         std::string(bytes.substr(0, header.name_bytes))},
-                        header.version,
-                        header.objects,
-                        header.affects_reads != 0});
-    bytes.remove_prefix(header.name_bytes);
-  }
-  return versions;
+  if (bytes.empty()) return {}; // common, and record::decode() would throw internally
+  return std::get<0>(record::decode<VersionRecord>(as_bytes(bytes)).value_or(VersionRecord()));
 }
 
 } // namespace weir::lb

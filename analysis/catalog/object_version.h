@@ -42,7 +42,7 @@ std::optional<std::vector<std::int64_t>> parse_versions(std::span<const CatalogR
 
 // The form in which a fact stores its versions.
 std::string encode_versions(std::span<const ObjectVersion> versions);
-// Stops at the first entry that is not complete.
+// Empty if the bytes are malformed.
 std::vector<ObjectVersion> decode_versions(std::string_view bytes);
 
 } // namespace weir::lb

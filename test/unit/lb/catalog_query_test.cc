@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "analysis/catalog/catalog_graph.h"
+#include "analysis/catalog/object_version.h"
 #include "lb/policy.h"
 #include "test/support/paths.h"
 
@@ -213,6 +214,15 @@ TEST(CatalogServer, FindsWhatTheTableSays) {
     }
     EXPECT_EQ(reached, kReach.size());
   }
+}
+
+TEST(ObjectVersions, SurviveTheirEncoding) {
+  const std::vector<ObjectVersion> versions = {
+      {}, {{{ObjectKind::Function, UINT32_MAX}, "f"}, -5'000'000'000, 7, true}};
+  const std::string bytes = encode_versions(versions);
+  EXPECT_EQ(decode_versions(bytes), versions);
+  EXPECT_TRUE(decode_versions(bytes.substr(0, bytes.size() - 1)).empty());
+  EXPECT_TRUE(decode_versions(encode_versions({})).empty());
 }
 
 } // namespace
