@@ -1,11 +1,12 @@
 #include "parser/own_command.h"
 
-#include <charconv>
 #include <string>
 
 #include "common/base/ascii.h"
+#include "common/base/text.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
+#include "parser/pg_tree.h"
 
 namespace weir::parser {
 namespace {
@@ -40,67 +41,16 @@ private:
   Token token_;
 };
 
-// The byte that up to MOST digits of BASE at TEXT stand for; they are taken off.
-std::optional<char> byte_of(std::string_view& text, int base, std::size_t most) {
-  unsigned value = 0;
-  const char* const end = text.data() + std::min(most, text.size());
-  const char* const stop = std::from_chars(text.data(), end, value, base).ptr;
-  text.remove_prefix(static_cast<std::size_t>(stop - text.data()));
-  value &= 0xff;
-  if (value == 0) return std::nullopt;
-  return static_cast<char>(value);
-}
-
-// What stands behind a backslash in E'…', which is taken off TEXT.
-std::optional<char> escaped(std::string_view& text) {
-  if (text.empty()) return std::nullopt;
-  const char c = text.front();
-  if (c >= '0' && c <= '7') return byte_of(text, 8, 3);
-  text.remove_prefix(1);
-  switch (c) {
-  case 'n': return '\n';
-  case 't': return '\t';
-  case 'r': return '\r';
-  case 'b': return '\b';
-  case 'f': return '\f';
-  case 'x': return byte_of(text, 16, 2);
-  case 'u':
-  case 'U': return std::nullopt;
-  default: return c;
-  }
-}
-
-// The text between the quotes of a complete literal.
-std::optional<std::string> unquote(std::string_view text, bool escapes) {
-  std::string out;
-  while (!text.empty()) {
-    const char c = text.front();
-    text.remove_prefix(1);
-    if (c == '\'') {
-      if (text.empty() || text.front() != '\'') return std::nullopt;
-      text.remove_prefix(1);
-      out += '\'';
-    } else if (c == '\\' && escapes) {
-      const auto byte = escaped(text);
-      if (!byte) return std::nullopt;
-      out += *byte;
-    } else {
-      out += c;
-    }
-  }
-  return out;
-}
-
+// The value of a token of kind String. Nothing for a bit string, N'...' or an invalid escape.
 std::optional<std::string> value_of(std::string_view literal) {
-  if (literal.size() >= 4 && literal.front() == '$') {
-    const std::size_t tag = literal.find('$', 1);
-    if (tag == std::string_view::npos || literal.size() < 2 * (tag + 1)) return std::nullopt;
-    return std::string(literal.substr(tag + 1, literal.size() - 2 * (tag + 1)));
-  }
-  const bool escapes = !literal.empty() && (literal.front() == 'E' || literal.front() == 'e');
-  if (escapes) literal.remove_prefix(1);
-  if (literal.size() < 2 || literal.front() != '\'' || literal.back() != '\'') return std::nullopt;
-  return unquote(literal.substr(1, literal.size() - 2), escapes);
+  if (literal.starts_with('\'')) return take_quoted(literal, '\'');
+  const PgTree tree("SELECT " + std::string(literal));
+  if (tree.get() == nullptr) return std::nullopt;
+  const auto* select = as<PgQuery__SelectStmt>(tree.get()->stmts[0]->stmt);
+  const auto* constant = as<PgQuery__AConst>(as<PgQuery__ResTarget>(select->target_list[0])->val);
+  if (constant == nullptr || constant->val_case != PG_QUERY__A__CONST__VAL_SVAL)
+    return std::nullopt;
+  return std::string(text_of(constant->sval->sval));
 }
 
 Statement own(std::string identifier, std::string argument) {

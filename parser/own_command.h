@@ -18,12 +18,10 @@ inline bool waits_for_lsn(const Statement& statement) {
 
 // TEXT as a statement of kind PoolShow, if that is all it holds beside blanks, comments and
 // semicolons at its end:
-//   SHOW ROUTE 'text'   identifier "route", argument the text. The literal may be '…' with doubled
-//   quotes, E'…' with
-//                       backslashes (not \u) or $tag$…$tag$.
+//   SHOW ROUTE 'text'   identifier "route", argument the value of any string constant
 //   PGPOOL VERB ...     identifier "pgpool", argument "VERB ...", comments and runs of blanks made
-//   one blank SHOW POOL_…         as classify() finds it, for sessions in which a text may not be
-//   parsed
+//                       one blank
+//   SHOW POOL_…         as classify() finds it, for sessions in which a text may not be parsed
 //   WAIT FOR LSN 'lsn' [WITH (...)] in the mode standby_replay: identifier kWaitForLsn, or
 //                       kWaitForLsnNoThrow; argument the position, which is not checked
 // Nothing for all else, and for what the server's scanner might read otherwise if its settings were
