@@ -23,29 +23,14 @@ constexpr std::array<std::string_view, 7> kSessionLock = {
     "pg_try_advisory_lock_shared",
 };
 
-// Slots and backups belong to the session that made them; *_to_xml, ts_stat and ts_rewrite run
-// texts or read relations given at run time. kOutlivesReset and reads_value_of_any_type() have the
-// other opaque functions.
-constexpr std::array<std::string_view, 21> kOpaque = {
-    "cursor_to_xml",
-    "cursor_to_xmlschema",
-    "database_to_xml",
-    "database_to_xml_and_xmlschema",
-    "database_to_xmlschema",
+// Slots and backups belong to the session that made them; ts_stat and ts_rewrite run texts given at
+// run time. builtin_function() names the other opaque functions.
+constexpr std::array<std::string_view, 7> kOpaque = {
     "pg_backup_stop",
     "pg_replication_origin_session_reset",
     "pg_replication_origin_xact_reset",
     "pg_replication_origin_xact_setup",
     "pg_stop_backup",
-    "query_to_xml",
-    "query_to_xml_and_xmlschema",
-    "query_to_xmlschema",
-    "schema_to_xml",
-    "schema_to_xml_and_xmlschema",
-    "schema_to_xmlschema",
-    "table_to_xml",
-    "table_to_xml_and_xmlschema",
-    "table_to_xmlschema",
     "ts_rewrite",
     "ts_stat",
 };
@@ -202,7 +187,8 @@ static_assert(strictly_sorted(kPlainRelations));
 
 BuiltinFunction builtin_function(std::string_view name) {
   if (contains(kHarmless, name)) return BuiltinFunction::Harmless;
-  if (contains(kOpaque, name) || contains(kOutlivesReset, name) || reads_value_of_any_type(name))
+  if (contains(kOpaque, name) || contains(kOutlivesReset, name) || reads_value_of_any_type(name) ||
+      parser::maps_rows_to_xml(name))
     return BuiltinFunction::OpaqueEffect;
   if (contains(kSessionLock, name)) return BuiltinFunction::SessionLock;
   return BuiltinFunction::NeedsPrimary;

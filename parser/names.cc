@@ -4,7 +4,7 @@
 #include <array>
 #include <cstring>
 
-#include "common/base/ascii.h"
+#include "common/base/text.h"
 
 namespace weir::parser {
 namespace {
@@ -50,35 +50,29 @@ bool is_now_like(std::string_view function) {
   return in(kNames, function);
 }
 
+bool maps_rows_to_xml(std::string_view function) {
+  static constexpr std::array<std::string_view, 5> kSources = {"cursor", "database", "query",
+                                                               "schema", "table"};
+  static constexpr std::array<std::string_view, 3> kResults = {"to_xml", "to_xmlschema",
+                                                               "to_xml_and_xmlschema"};
+  return in(kSources, take_until(function, '_')) && in(kResults, function);
+}
+
 bool literal_matters(std::string_view function) {
-  static constexpr std::array<std::string_view, 27> kNames = {"set_config",
+  static constexpr std::array<std::string_view, 13> kNames = {"set_config",
                                                               "current_setting",
                                                               "setseed",
                                                               "nextval",
                                                               "currval",
                                                               "setval",
                                                               "lastval",
-                                                              "query_to_xml",
-                                                              "query_to_xmlschema",
-                                                              "query_to_xml_and_xmlschema",
-                                                              "cursor_to_xml",
-                                                              "cursor_to_xmlschema",
-                                                              "table_to_xml",
-                                                              "table_to_xmlschema",
-                                                              "table_to_xml_and_xmlschema",
-                                                              "schema_to_xml",
-                                                              "schema_to_xmlschema",
-                                                              "schema_to_xml_and_xmlschema",
-                                                              "database_to_xml",
-                                                              "database_to_xmlschema",
-                                                              "database_to_xml_and_xmlschema",
                                                               "ts_stat",
                                                               "ts_rewrite",
                                                               "crosstab",
                                                               "connectby",
                                                               "pg_notify",
                                                               "pg_get_serial_sequence"};
-  return in(kNames, function) || function.starts_with("dblink") ||
+  return in(kNames, function) || maps_rows_to_xml(function) || function.starts_with("dblink") ||
          function.starts_with("pg_advisory") || function.starts_with("pg_try_advisory") ||
          function.starts_with("to_reg");
 }

@@ -10,6 +10,9 @@ namespace weir::parser {
 // now() and its kin, transaction ids, pids: their answer ties a transaction to its node. By name
 // alone: a function of that name in another schema is treated alike.
 bool is_now_like(std::string_view function);
+// table_to_xml(), query_to_xmlschema() and the related functions.
+bool maps_rows_to_xml(std::string_view function);
+
 // What a literal argument says changes what the call does or where it may run.
 bool literal_matters(std::string_view function);
 
