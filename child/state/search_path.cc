@@ -1,6 +1,6 @@
 #include "child/state/search_path.h"
 
-#include "common/base/ascii.h"
+#include "common/base/text.h"
 #include "common/base/utf8.h"
 
 #include <algorithm>
@@ -13,36 +13,22 @@ bool separates_schemas(char c) {
   return c == ',' || is_space(c);
 }
 
-// The server cuts a name after 63 bytes, between two characters.
-void truncate_schema(std::string& name) {
-  name.resize(utf8_prefix(name, 63).size());
-}
-
 } // namespace
 
 std::vector<std::string> split_path(std::string_view text, const std::string& user) {
   std::vector<std::string> schemas;
-  std::size_t i = 0;
-  while (i < text.size()) {
-    while (i < text.size() && separates_schemas(text[i])) ++i;
-    if (i == text.size()) break;
-    std::string name;
-    if (text[i] == '"') {
-      for (++i; i < text.size(); ++i) {
-        if (text[i] == '"' && i + 1 < text.size() && text[i + 1] == '"') {
-          name += text[i++];
-        } else if (text[i] == '"') {
-          break;
-        } else {
-          name += text[i];
-        }
-      }
-      ++i;
-    } else {
-      while (i < text.size() && !separates_schemas(text[i])) name += lower(text[i++]);
+  while (!text.empty()) {
+    if (separates_schemas(text.front())) {
+      text.remove_prefix(1);
+      continue;
     }
-    truncate_schema(name);
-    schemas.push_back(name == "$user" ? user : name);
+    std::optional<std::string> name = take_quoted(text, '"');
+    if (!name) {
+      name = lower({text.begin(), std::ranges::find_if(text, separates_schemas)});
+      text.remove_prefix(name->size());
+    }
+    // The server cuts a name after 63 bytes, between two characters.
+    schemas.emplace_back(*name == "$user" ? user : utf8_prefix(*name, 63));
   }
   return schemas;
 }
