@@ -32,18 +32,6 @@ void add_isolation(const Statement& statement, const SetChange& change, Effects&
   }
 }
 
-void add_discard(const Statement& statement, Effects& out) {
-  constexpr std::array kParts{"temp", "temporary", "sequences", "plans"};
-  if (statement.all || statement.identifier == "all") {
-    out.named.push_back({NamedChange::DiscardAll, {}});
-  } else if (std::ranges::count(kParts, statement.identifier) > 0) {
-    out.named.push_back({NamedChange::Cleanup, {}});
-  } else {
-    out.opaque_state = true;
-    out.code.add(parser::CodeEffects::probed());
-  }
-}
-
 void add_named(const Statement& statement, Effects& out) {
   using enum NamedChange;
   const auto add = [&](NamedChange one) { out.named.push_back({one, statement.identifier}); };
@@ -57,7 +45,8 @@ void add_named(const Statement& statement, Effects& out) {
   case StatementKind::Deallocate: return add_or_all(Deallocate, DeallocateAll);
   case StatementKind::Listen: return add(Listen);
   case StatementKind::Unlisten: return add_or_all(Unlisten, UnlistenAll);
-  case StatementKind::Discard: return add_discard(statement, out);
+  case StatementKind::Discard:
+    return out.named.push_back({statement.all ? DiscardAll : Cleanup, {}});
   default: break;
   }
 }

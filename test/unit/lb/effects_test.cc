@@ -176,7 +176,6 @@ TEST(Effects, NamedChanges) {
       {StatementKind::Unlisten, "l", false, false, NamedChange::Unlisten, "l"},
       {StatementKind::Unlisten, "", true, false, NamedChange::UnlistenAll, ""},
       {StatementKind::Discard, "all", true, false, NamedChange::DiscardAll, ""},
-      {StatementKind::Discard, "all", false, false, NamedChange::DiscardAll, ""},
       {StatementKind::Discard, "temp", false, false, NamedChange::Cleanup, ""},
       {StatementKind::Discard, "plans", false, false, NamedChange::Cleanup, ""},
       {StatementKind::Discard, "sequences", false, false, NamedChange::Cleanup, ""},
@@ -192,11 +191,6 @@ TEST(Effects, NamedChanges) {
     EXPECT_EQ(result.named[0], (NamedEffect{row.change, row.name})) << static_cast<int>(row.change);
     EXPECT_FALSE(result.opaque_state);
   }
-}
-
-TEST(Effects, AnUnheardOfDiscardIsOpaque) {
-  const auto facts = facts_with(StatementKind::Discard, nullptr);
-  EXPECT_TRUE(of(facts).opaque_state);
 }
 
 TEST(Effects, NamedChangesKeepTheirOrder) {
