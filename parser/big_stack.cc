@@ -43,7 +43,7 @@ void* entry(void* work) {
 
 } // namespace
 
-bool run_on_stack(std::size_t size, const std::function<void()>& work) {
+bool run_on_big_stack(const std::function<void()>& work, std::size_t size) {
   const Stack stack(size);
   pthread_attr_t attributes{};
   if (!stack.valid() || pthread_attr_init(&attributes) != 0) return false;
@@ -61,10 +61,6 @@ bool run_on_stack(std::size_t size, const std::function<void()>& work) {
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (started) pthread_join(thread, nullptr);
   return started;
-}
-
-bool run_on_big_stack(const std::function<void()>& work) {
-  return run_on_stack(kBigStack, work);
 }
 
 } // namespace weir::parser

@@ -14,8 +14,7 @@ inline constexpr std::size_t kBigStack = std::size_t{256} << 20U;
 
 // Runs WORK in a thread of its own with signals blocked, and waits for it. False if no stack or
 // thread could be had; then nothing was run. WORK must not throw.
-bool run_on_big_stack(const std::function<void()>& work);
-// As above, with a stack of SIZE bytes, guard included (at least 1 MB).
-bool run_on_stack(std::size_t size, const std::function<void()>& work);
+// SIZE includes the guard, and is at least 1 MB.
+bool run_on_big_stack(const std::function<void()>& work, std::size_t size = kBigStack);
 
 } // namespace weir::parser

@@ -104,8 +104,6 @@ public:
   lb::Verified verify(const lb::Unverified& use, ContextId context);
   // False if the catalog is known to have no permanent relation with that name in any schema.
   bool may_have_relation(std::string_view name, ContextId context);
-  // Empty if it is unknown.
-  std::span<const std::string> search_path(ContextId id) const { return contexts_[id].search_path; }
   // Something passed that may have changed the catalogue.
   void catalog_changed();
   void forget();

@@ -153,7 +153,7 @@ TEST(Deep, EveryShapeAtEverySize) {
 
 // Texts that are parsed on the caller's stack need no more of it than classify.h says.
 TEST(Deep, SmallTextsNeedASmallStack) {
-  ASSERT_TRUE(run_on_stack(std::size_t{4} << 20U, [] {
+  const auto classify_all = [] {
     for (const Shape& shape : shapes()) {
       for (const std::size_t size : {std::size_t{1000}, std::size_t{1500}, kSmallText}) {
         const std::string text = text_of_size(shape, size);
@@ -161,7 +161,8 @@ TEST(Deep, SmallTextsNeedASmallStack) {
         EXPECT_FALSE(classify(text).statements.empty()) << shape.name << " " << size;
       }
     }
-  }));
+  };
+  ASSERT_TRUE(run_on_big_stack(classify_all, std::size_t{4} << 20U));
 }
 
 // The estimate may be wrong for a shape that nobody thought of: the large stack holds the deepest
@@ -308,7 +309,7 @@ TEST(BigStack, ItsThreadTakesNoSignals) {
 
 TEST(BigStack, SaysSoIfThereIsNone) {
   bool ran = false;
-  EXPECT_FALSE(run_on_stack(std::size_t{1} << 60U, [&] { ran = true; }));
+  EXPECT_FALSE(run_on_big_stack([&] { ran = true; }, std::size_t{1} << 60U));
   EXPECT_FALSE(ran);
 }
 
