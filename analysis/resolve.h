@@ -38,7 +38,7 @@ enum class Verdict : std::uint8_t { Plain, Doubt, Unknown };
 struct Missing {
   shmem::FactKind kind = shmem::FactKind::Relation;
   std::string name;
-  bool operator==(const Missing&) const = default;
+  auto operator<=>(const Missing&) const = default;
 };
 
 // How a text uses a name; the last two have no name. DDL would fire the EventTriggers.

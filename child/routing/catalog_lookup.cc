@@ -44,10 +44,6 @@ bool is_left_to_sessions(const BackendServices& services, const std::string& dat
   return services.credentials.service_user().empty() || is_on_host(database);
 }
 
-std::string id_of(const lb::Missing& name) {
-  return std::to_string(static_cast<int>(name.kind)) + ":" + name.name;
-}
-
 // A comparison on the nodes must not clear a suspicion about another server.
 std::atomic<std::int64_t>& suspicion_of(const Runtime& runtime, std::string_view catalog,
                                         bool on_hosts = false) {
@@ -85,9 +81,8 @@ void CatalogLookup::want(const std::string& database, std::span<const lb::Missin
   if (state.wanted.empty()) state.waits_since = services_.runtime.loop().now();
   for (const lb::Missing& name : names) {
     if (state.wanted.size() >= kMaxWanted) break;
-    const std::string id = id_of(name);
-    if (state.rejected.contains(id) || !state.known.insert(id).second) continue;
-    (state.expensive.contains(id) ? state.postponed : state.wanted).push_back(name);
+    if (state.rejected.contains(name) || !state.known.insert(name).second) continue;
+    (state.expensive.contains(name) ? state.postponed : state.wanted).push_back(name);
     state.last_name = services_.runtime.loop().now();
   }
   if (is_awaited(services_)) run(state); // otherwise sweep() asks
@@ -97,7 +92,7 @@ bool CatalogLookup::will_answer(const std::string& database,
                                 std::span<const lb::Missing> names) const {
   if (!has_service_login(database) || is_expensive(database, names)) return false;
   const auto it = databases_.find(database);
-  const auto rejected = [&](const auto& name) { return it->second.rejected.contains(id_of(name)); };
+  const auto rejected = [&](const auto& name) { return it->second.rejected.contains(name); };
   return it == databases_.end() || std::ranges::none_of(names, rejected);
 }
 
@@ -114,19 +109,18 @@ bool CatalogLookup::is_expensive(const std::string& database,
                                  std::span<const lb::Missing> names) const {
   const auto it = databases_.find(database);
   return it != databases_.end() && std::ranges::any_of(names, [&](const lb::Missing& name) {
-           return it->second.expensive.contains(id_of(name));
+           return it->second.expensive.contains(name);
          });
 }
 
 bool CatalogLookup::ask_again(const std::string& database, const lb::Missing& name) {
   if (!has_service_login(database)) return false;
   Database& state = entry(database);
-  const std::string id = id_of(name);
-  if (state.known.contains(id)) return true;
-  if (state.doubted.erase(id) > 0 || state.wanted.size() >= kMaxWanted ||
+  if (state.known.contains(name)) return true;
+  if (state.doubted.erase(name) > 0 || state.wanted.size() >= kMaxWanted ||
       state.doubted.size() >= kMaxWanted)
     return false;
-  state.doubted.insert(id);
+  state.doubted.insert(name);
   want(database, {&name, 1});
   return true;
 }
@@ -209,12 +203,12 @@ void CatalogLookup::take_facts(Database& database) {
   publish(database.name, database.epoch, facts);
   for (const lb::CatalogFact& fact : facts) {
     if (fact.steps < kExpensiveSteps) {
-      database.expensive.erase(id_of(fact.name));
+      database.expensive.erase(fact.name);
     } else if (database.expensive.size() < kMaxWanted) {
-      database.expensive.insert(id_of(fact.name));
+      database.expensive.insert(fact.name);
     }
-    database.known.erase(id_of(fact.name));
-    if (!fact.schemas.empty()) database.doubted.erase(id_of(fact.name));
+    database.known.erase(fact.name);
+    if (!fact.schemas.empty()) database.doubted.erase(fact.name);
   }
   if (database.graph->names().empty()) database.graph.reset();
 }
@@ -228,7 +222,7 @@ void CatalogLookup::publish(const std::string& database, std::uint64_t epoch,
 
 void CatalogLookup::drop_graph(Database& database) {
   if (database.graph == nullptr) return;
-  for (const lb::Missing& name : database.graph->names()) database.known.erase(id_of(name));
+  for (const lb::Missing& name : database.graph->names()) database.known.erase(name);
   database.graph.reset();
 }
 
@@ -251,8 +245,8 @@ bool CatalogLookup::ask_quickly(Database& database) {
     publish(database.name, epoch, outcome.facts);
     for (const lb::Missing& name : outcome.answered) {
       if (std::erase(database.wanted, name) == 0) continue;
-      database.known.erase(id_of(name));
-      database.doubted.erase(id_of(name));
+      database.known.erase(name);
+      database.doubted.erase(name);
     }
   };
   send(database, lookup(database, std::move(*query)), done);
@@ -316,7 +310,7 @@ bool CatalogLookup::is_known(const Database& database, const lb::Missing& name) 
   catalog.set_now(fact_time(services_.runtime.loop().now()));
   catalog.set_max_age(static_cast<std::uint32_t>(services_.runtime.config().relcache_expire));
   return catalog.find(database.name, name.kind, name.name).known != shmem::Known::Unknown &&
-         !database.doubted.contains(id_of(name));
+         !database.doubted.contains(name);
 }
 
 // Children often miss the same names at the same time, and then queue for the same few slots.
@@ -382,9 +376,9 @@ void CatalogLookup::answered(Database& database, const Result<QueryRows>& rows) 
                 rows ? "the result is too large or invalid" : rows.error().one_line());
       // A timeout may have come from a lock or a busy moment, which soon ends.
       database.timeout_pause = std::clamp(2 * database.timeout_pause, kLookupRetry, kRejectedFor);
-      database.rejected[id_of(names.front())] =
+      database.rejected[names.front()] =
           now + (database.failing ? database.timeout_pause : kRejectedFor);
-      database.known.erase(id_of(names.front()));
+      database.known.erase(names.front());
     }
     return;
   }

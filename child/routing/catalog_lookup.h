@@ -60,10 +60,10 @@ private:
     std::string name;
     std::vector<lb::Missing> wanted;
     std::unique_ptr<lb::CatalogGraph> graph;   // the names that are being looked up
-    std::set<std::string> known;               // wanted or in the graph
-    std::set<std::string> doubted;             // asked for anew
-    std::map<std::string, Monotonic> rejected; // by the server: not asked for until then
-    std::set<std::string> expensive;           // see is_expensive()
+    std::set<lb::Missing> known;               // wanted or in the graph
+    std::set<lb::Missing> doubted;             // asked for anew
+    std::map<lb::Missing, Monotonic> rejected; // by the server: not asked for until then
+    std::set<lb::Missing> expensive;           // see is_expensive()
     std::vector<lb::Missing> postponed;        // expensive names that are wanted
     Monotonic::duration spent{};               // on the graph, and not yet added to rest_until
     Monotonic rest_until{};                    // no expensive lookup starts before
