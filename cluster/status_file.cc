@@ -1,23 +1,15 @@
 #include "cluster/status_file.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
-#include <filesystem>
-#include <fstream>
-#include <iterator>
 
+#include "common/base/files.h"
 #include "common/base/log.h"
 #include "common/base/number.h"
 #include "common/base/text.h"
 #include "common/base/text_lines.h"
-#include "common/base/unique_fd.h"
 
 namespace weir::cluster {
 namespace {
@@ -86,16 +78,6 @@ std::vector<int> nodes_behind(std::string_view name, std::string_view text,
       nodes.push_back(static_cast<int>(id));
   }
   return nodes;
-}
-
-bool write_whole(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t written = ::write(fd, text.data(), text.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) return false;
-    text.remove_prefix(static_cast<std::size_t>(written));
-  }
-  return ::fsync(fd) == 0;
 }
 
 } // namespace
@@ -259,23 +241,8 @@ bool may_describe(std::string_view text, const std::vector<config::BackendConfig
   return false;
 }
 
-bool replace_file(const std::string& path, std::string_view text) {
-  const std::string draft = path + ".new";
-  const UniqueFd fd(
-      ::open(draft.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644));
-  if (fd.get() < 0 || !write_whole(fd.get(), text) || std::rename(draft.c_str(), path.c_str()) != 0)
-    return false;
-  // Without this a power cut can bring the old file back.
-  const UniqueFd folder(::open(std::filesystem::path(path).parent_path().c_str(),
-                               O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  ::fsync(folder.get());
-  return true;
-}
-
 std::string StatusFile::read() {
-  std::ifstream file(path_, std::ios::binary);
-  last_.assign(std::istreambuf_iterator<char>(file), {});
-  if (last_.size() > kMostBytes) last_.resize(kMostBytes);
+  last_ = read_text(path_).substr(0, kMostBytes);
   return last_;
 }
 
@@ -284,7 +251,8 @@ bool StatusFile::write(const std::string& text) {
   constexpr std::string_view kWorthAFile[] = {"down\n",   kOutdated,  kPrimary,
                                               kPauseLine, kDrainLine, kSynchronousLine};
   if (text == last_ || (last_.empty() && std::ranges::none_of(kWorthAFile, has))) return true;
-  if (replace_file(path_, text)) {
+  const std::error_code error = replace_file(path_, text);
+  if (!error) {
     last_ = text;
     failed_ = false;
     return true;
@@ -292,7 +260,7 @@ bool StatusFile::write(const std::string& text) {
   if (!failed_)
     log::warning("could not write the status file \"{}\": {}; detached "
                  "nodes will not stay detached after a restart",
-                 path_, std::strerror(errno));
+                 path_, error.message());
   failed_ = true;
   return false;
 }

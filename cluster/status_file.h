@@ -63,9 +63,6 @@ std::string own_list_in(std::string_view text);
 // The file names none of its servers, or one of BACKENDS.
 bool may_describe(std::string_view text, const std::vector<config::BackendConfig>& backends);
 
-// Replaces the file atomically and durably. After a failure, errno has the cause.
-bool replace_file(const std::string& path, std::string_view text);
-
 class StatusFile {
 public:
   explicit StatusFile(std::string path) : path_(std::move(path)) {}

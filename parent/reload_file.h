@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <system_error>
 
 #include "common/config/config.h"
 
@@ -18,7 +19,7 @@ struct ReloadState {
 };
 
 std::string reload_file_path(const config::Config& config);
-bool write_reload_file(const std::string& path, const ReloadState& state);
+std::error_code write_reload_file(const std::string& path, const ReloadState& state);
 std::optional<ReloadState> read_reload_file(const std::string& path);
 
 } // namespace weir::parent

@@ -297,8 +297,9 @@ void Reloader::report() const {
   // With a pgbouncer.ini, the console reports the outcome.
   if (context_.config->pid_file_name.empty()) return;
   const std::string path = reload_file_path(*context_.config);
-  if (!write_reload_file(path, state_))
-    log::warning("could not write \"{}\": \"pgweir reload\" cannot report its outcome", path);
+  if (const std::error_code error = write_reload_file(path, state_))
+    log::warning("could not write \"{}\": {}; \"pgweir reload\" cannot report its outcome", path,
+                 error.message());
 }
 
 } // namespace weir::parent

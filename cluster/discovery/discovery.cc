@@ -3,11 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 
 #include "cluster/status_file.h"
+#include "common/base/files.h"
 #include "common/base/log.h"
 #include "common/config/loader.h"
 #include "common/config/tenants.h"
@@ -95,10 +94,11 @@ void Discovery::store(const std::string& path) {
     std::filesystem::remove(path, error);
   } else {
     std::filesystem::create_directories(std::filesystem::path(path).parent_path(), error);
-    if (!replace_file(path, config::discovered_text(owner_.discovered())))
+    error = replace_file(path, config::discovered_text(owner_.discovered()));
+    if (error)
       return warn_once(fmt::format(
           "could not write \"{}\", so the discovered nodes will be lost at a restart: {}", path,
-          std::strerror(errno)));
+          error.message()));
   }
   stored_ = owner_.discovered();
 }

@@ -4,11 +4,10 @@
 
 #include <cstdio>
 #include <cstdlib>
-#include <fstream>
 #include <optional>
-#include <sstream>
 #include <string>
 
+#include "common/base/files.h"
 #include "common/base/text_lines.h"
 #include "common/base/user_name.h"
 #include "pcp/client/client.h"
@@ -34,11 +33,8 @@ std::optional<std::string> stored_password(const pcp::ClientOptions& options) {
         path.c_str());
     return std::nullopt;
   }
-  std::ifstream file(path);
-  std::ostringstream text;
-  text << file.rdbuf();
   const bool local = options.host.empty() || options.host[0] == '/';
-  return pcp::password_in(text.str(), local ? "localhost" : options.host, options.port,
+  return pcp::password_in(read_text(path), local ? "localhost" : options.host, options.port,
                           options.user);
 }
 

@@ -246,9 +246,10 @@ TEST_F(SynchronousTest, a_missing_privilege_is_named_and_writes_go_on) {
 
 TEST_F(SynchronousTest, the_list_stays_while_the_set_cannot_be_stored) {
   start_mode("on");
-  const std::string obstacle = weir_->folder() + "/pgpool_status.new";
+  const std::string obstacle = weir_->folder() + "/pgpool_status";
   expect_soon("the file is blocked", [&] {
     std::error_code busy;
+    std::filesystem::remove(obstacle, busy);
     return std::filesystem::create_directory(obstacle, busy);
   });
   cluster_.kill_hard(1);

@@ -1,22 +1,17 @@
 #include "tools/deploy/file_changes.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 
-#include "common/base/unique_fd.h"
+#include "common/base/files.h"
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 
 namespace weir::deploy {
 namespace {
-
-[[noreturn]] void throw_errno(const char* what, const fs::path& path, int number) {
-  throw fs::filesystem_error(what, path, std::error_code(number, std::generic_category()));
-}
 
 fs::path unused_backup_name(const fs::path& file) {
   fs::path name = file.string() + ".old";
@@ -33,8 +28,9 @@ fs::perms private_permissions(const fs::path& file) {
 }
 
 std::string read_existing(const fs::path& file) {
-  if (::eaccess(file.c_str(), R_OK) != 0) throw_errno("could not read the file", file, errno);
-  return rejoin::read_text(file);
+  if (::eaccess(file.c_str(), R_OK) != 0)
+    throw fs::filesystem_error("could not read the file", file, {errno, std::generic_category()});
+  return read_text(file);
 }
 
 FileChange::FileChange(fs::path path, std::string text, fs::perms permissions)
@@ -58,23 +54,14 @@ void FileChange::apply() const {
   if (kind_ == Kind::Keep) return;
   const fs::path target = fs::weakly_canonical(path_); // a link stays a link
   fs::create_directories(target.parent_path());
-  struct stat old {};
-  const bool exists = ::stat(target.c_str(), &old) == 0;
   const auto wanted = static_cast<mode_t>(permissions_);
-  const mode_t mode = exists ? old.st_mode & (S_IRWXU | S_IRWXG | (wanted & S_IRWXO)) : wanted;
-  std::string temporary = target.string() + ".XXXXXX";
-  const UniqueFd file(::mkostemp(temporary.data(), O_CLOEXEC));
-  if (!file.valid()) throw_errno("could not create the file", target, errno);
-  errno = ENOSPC; // for a short write
-  const bool is_written = ::write(file.get(), text_.data(), text_.size()) == std::ssize(text_);
-  const bool has_owner = !exists || ::fchown(file.get(), old.st_uid, old.st_gid) == 0;
-  if (!is_written || !has_owner || ::fchmod(file.get(), mode) != 0 || ::fsync(file.get()) != 0) {
-    const int cause = errno;
-    ::unlink(temporary.c_str());
-    throw_errno("could not write the file", target, cause);
+  NewFile file{wanted};
+  if (struct stat old{}; ::stat(target.c_str(), &old) == 0) {
+    file = {old.st_mode & (S_IRWXU | S_IRWXG | (wanted & S_IRWXO)), old.st_uid, old.st_gid};
+    fs::create_hard_link(target, unused_backup_name(target));
   }
-  if (exists) fs::create_hard_link(target, unused_backup_name(target));
-  rejoin::rename_durably(temporary, target);
+  if (const std::error_code error = replace_file(target, text_, file))
+    throw fs::filesystem_error("could not write the file", target, error);
 }
 
 Status as_real_user(const std::function<void()>& action) {

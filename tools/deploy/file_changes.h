@@ -48,7 +48,7 @@ Status review(const std::vector<FileChange>& changes, bool overwrite);
 // effective one.
 Status as_real_user(const std::function<void()>& action);
 
-// Unlike rejoin::read_text(), it throws if the file cannot be read.
+// Unlike read_text(), it throws if the file cannot be read.
 std::string read_existing(const fs::path& file);
 
 } // namespace weir::deploy

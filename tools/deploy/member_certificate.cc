@@ -23,7 +23,7 @@ X509Ptr first_certificate(const std::string& pem) {
 
 X509Ptr certificate_for_clients(const config::Config& config) {
   if (config.ssl_cert.empty()) return nullptr;
-  return first_certificate(rejoin::read_text(config.resolve_path(config.ssl_cert)));
+  return first_certificate(read_text(config.resolve_path(config.ssl_cert)));
 }
 
 std::vector<std::string> alternative_names(const X509* certificate) {
@@ -60,7 +60,7 @@ std::vector<FileChange> reissue_certificate(const config::Config& config,
                                             const std::string& old_host,
                                             const std::string& new_host) {
   const X509Ptr present = certificate_for_clients(config);
-  const std::string seed = rejoin::read_text(config.resolve_path(tools::kClientCaSeedFile));
+  const std::string seed = read_text(config.resolve_path(tools::kClientCaSeedFile));
   if (!present || seed.empty()) return {};
   const auto authority = etcd::Authority::derive(seed.substr(0, seed.find_first_of("\r\n")));
   const auto sample = authority ? authority->sign({}) : fail(authority.error());

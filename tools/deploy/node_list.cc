@@ -146,7 +146,7 @@ Status write_nodes(const fs::path& file, const std::string& text, const Address&
 } // namespace
 
 std::string stored_status(const config::Config& config) {
-  return rejoin::read_text(
+  return read_text(
       cli::default_state_directory(config).value_or(config.resolve_path(config.work_dir)) /
       "pgpool_status");
 }

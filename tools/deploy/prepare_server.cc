@@ -209,7 +209,7 @@ Status prepare_server(const Options& options, const Bundle& bundle) {
   if (std::ranges::any_of(changes, needs_tls_directory)) WEIR_TRY(create_tls_directory());
   for (const FileChange& change : changes) change.apply();
   if (!settings.empty())
-    rejoin::write_text(auto_conf, rejoin::with_settings(rejoin::read_text(auto_conf), settings));
+    rejoin::write_text(auto_conf, rejoin::with_settings(read_text(auto_conf), settings));
   WEIR_TRY(activate(*server, options, settings.contains("wal_log_hints")));
   // After the restart, because the other servers may not admit its login yet.
   WEIR_TRY(install_units(*drop_in, *timer));

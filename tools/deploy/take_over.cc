@@ -40,7 +40,7 @@ Status add_drop_in(const std::string& unit, const fs::path& file) {
     return rejoin::refusal(
         fmt::format("pgweir would read {} instead of pgpool.conf", own_file.string()),
         "Rename that file, or add -f to the unit's ExecStart.");
-  planned->drop_in += release_settings(rejoin::read_text(planned->original));
+  planned->drop_in += release_settings(read_text(planned->original));
   if (fs::create_directory(file.parent_path()))
     fs::permissions(file.parent_path(), fs::perms{0755});
   FileChange(file, planned->drop_in, fs::perms{0644}).apply();

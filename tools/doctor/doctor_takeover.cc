@@ -23,7 +23,6 @@ namespace weir::tools {
 namespace {
 
 namespace fs = std::filesystem;
-using rejoin::read_text;
 
 std::vector<std::string> arguments_of(const fs::path& process) {
   const std::string line = read_text(process / "cmdline");

@@ -11,6 +11,7 @@
 #include <map>
 #include <set>
 
+#include "common/base/files.h"
 #include "common/base/sql_literal.h"
 #include "common/base/text_lines.h"
 #include "common/base/unique_fd.h"
@@ -77,34 +78,16 @@ std::string with_credentials(std::string_view text, const std::vector<Credential
   return out;
 }
 
-Status write_contents(int fd, std::string_view text, const struct stat* old) {
-  if (old != nullptr &&
-      (::fchown(fd, old->st_uid, old->st_gid) != 0 || ::fchmod(fd, old->st_mode & ALLPERMS) != 0))
-    return system_failure("keep the owner and mode");
-  while (!text.empty()) {
-    const ssize_t size = ::write(fd, text.data(), text.size());
-    if (size < 0) return system_failure("write");
-    text.remove_prefix(static_cast<std::size_t>(size));
-  }
-  return ::fsync(fd) == 0 ? Status() : system_failure("write");
-}
-
-Status replace_file(const std::string& path, std::string_view text, const struct stat* old) {
-  std::string temporary = path + ".XXXXXX";
-  const UniqueFd file(::mkstemp(temporary.data()));
-  if (!file.valid()) return system_failure("create a file in its directory");
-  Status status = write_contents(file.get(), text, old);
-  if (status && ::rename(temporary.c_str(), path.c_str()) != 0)
-    status = system_failure("replace the file");
-  if (!status) ::unlink(temporary.c_str());
-  return status;
+Status write_passwords(const std::string& path, std::string_view text, const NewFile& file) {
+  const std::error_code error = replace_file(path, text, file);
+  return error ? invalid_setting("could not replace the file: " + error.message()) : Status();
 }
 
 Status update_locked(const std::string& path, const std::vector<Credential>& credentials) {
   struct stat old {};
   if (::lstat(path.c_str(), &old) != 0) {
     if (errno != ENOENT) return system_failure("access the file");
-    return replace_file(path, with_credentials("", credentials), nullptr);
+    return write_passwords(path, with_credentials("", credentials), {.mode = 0600});
   }
   if (!S_ISREG(old.st_mode)) return invalid_setting("not a regular file");
   const auto text = config::read_file(path);
@@ -116,7 +99,8 @@ Status update_locked(const std::string& path, const std::vector<Credential>& cre
     if (without_trailing_blanks(line).find('\r') != std::string_view::npos)
       return invalid_setting("a line contains a carriage return; end lines with LF or CRLF");
   }
-  return replace_file(path, with_credentials(*text, credentials), &old);
+  return write_passwords(path, with_credentials(*text, credentials),
+                         {old.st_mode & ALLPERMS, old.st_uid, old.st_gid});
 }
 
 } // namespace
@@ -130,8 +114,7 @@ Status update_password_file(const std::string& path, const std::vector<Credentia
   const UniqueFd directory(::open(target.parent_path().c_str(), O_RDONLY | O_DIRECTORY));
   if (!directory.valid() || ::flock(directory.get(), LOCK_EX) != 0)
     return system_failure("lock its directory");
-  WEIR_TRY(update_locked(target, credentials));
-  return ::fsync(directory.get()) == 0 ? Status() : system_failure("sync its directory");
+  return update_locked(target, credentials);
 }
 
 } // namespace weir::tools

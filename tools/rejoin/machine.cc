@@ -11,8 +11,6 @@
 #include <chrono>
 #include <csignal>
 #include <cstring>
-#include <fstream>
-#include <sstream>
 
 #include "common/base/text_lines.h"
 #include "common/base/unique_fd.h"
@@ -25,9 +23,8 @@ void require(bool ok, const char* what, const fs::path& path) {
   if (!ok) throw fs::filesystem_error(what, path, std::error_code(errno, std::generic_category()));
 }
 
-void sync_directory(const fs::path& directory) {
-  const UniqueFd fd(::open(directory.c_str(), O_RDONLY | O_CLOEXEC));
-  if (fd.valid()) ::fsync(fd.get());
+void require(std::error_code error, const char* what, const fs::path& path) {
+  if (error) throw fs::filesystem_error(what, path, error);
 }
 
 struct Pipe {
@@ -196,30 +193,18 @@ std::function<bool(std::string_view)> show_output() {
   };
 }
 
-std::string read_text(const fs::path& file) {
-  std::ostringstream text;
-  text << std::ifstream(file).rdbuf();
-  return text.str();
-}
-
 void write_text(const fs::path& file, std::string_view text, Readers readers) {
-  const fs::path temporary = file.string() + ".tmp";
-  const UniqueFd fd(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  require(fd.valid(), "could not create the file", temporary);
-  errno = ENOSPC;
-  require(::write(fd.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
-              ::fsync(fd.get()) == 0,
-          "could not write the file", temporary);
   // A data directory may allow its group to read, for backups.
-  const fs::perms group = fs::status(file.parent_path()).permissions() & fs::perms::group_read;
-  if (readers == Readers::AsDirectory) fs::permissions(temporary, group, fs::perm_options::add);
-  rename_durably(temporary, file);
+  const auto directory = static_cast<mode_t>(fs::status(file.parent_path()).permissions());
+  const mode_t group = readers == Readers::AsDirectory ? directory & S_IRGRP : 0;
+  require(replace_file(file, text, {.mode = 0600 | group}), "could not write the file", file);
 }
 
 void rename_durably(const fs::path& from, const fs::path& to) {
   fs::rename(from, to);
-  sync_directory(to.parent_path());
-  if (from.parent_path() != to.parent_path()) sync_directory(from.parent_path());
+  require(sync_directory(to.parent_path()), "could not sync the directory of", to);
+  if (from.parent_path() != to.parent_path())
+    require(sync_directory(from.parent_path()), "could not sync the directory of", from);
 }
 
 void set_symlink(const fs::path& link, const fs::path& target) {

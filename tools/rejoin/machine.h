@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/files.h"
 #include "tools/rejoin/disk_space.h"
 #include "tools/rejoin/formats.h"
 
@@ -43,8 +44,6 @@ Finished run_program(const Program& program);
 // An on_line that prints the output, and at most one progress line in two seconds.
 std::function<bool(std::string_view)> show_output();
 
-// Empty if the file cannot be read.
-std::string read_text(const fs::path& file);
 enum class Readers { AsDirectory, Owner };
 // Atomic and durable.
 void write_text(const fs::path& file, std::string_view text,

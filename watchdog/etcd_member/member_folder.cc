@@ -1,6 +1,5 @@
 #include "watchdog/etcd_member/member_folder.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,44 +7,29 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <string_view>
 
+#include "common/base/files.h"
 #include "common/base/sqlstate.h"
-#include "common/base/unique_fd.h"
 
 namespace weir::watchdog {
 namespace {
 
 namespace fs = std::filesystem;
 
-Status cannot_write(const std::string& path) {
-  const int error = errno;
-  return fail(make_error(sqlstate::kInternalError, fmt::format("cannot write {}", path),
-                         std::strerror(error)));
+Status written(const std::string& path, std::error_code error) {
+  if (!error) return {};
+  return fail(
+      make_error(sqlstate::kInternalError, fmt::format("cannot write {}", path), error.message()));
 }
 
-// Replaces the file atomically by one with mode 0600.
-Status replace_file(const std::string& path, std::string_view text,
-                    const MemberFolder::Sync& sync = {}) {
-  const std::string fresh = path + ".new";
-  ::unlink(fresh.c_str());
-  const UniqueFd file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file.valid()) return cannot_write(path);
-  while (!text.empty()) {
-    const ssize_t written = ::write(file.get(), text.data(), text.size());
-    if (written <= 0) return cannot_write(path);
-    text.remove_prefix(static_cast<std::size_t>(written));
-  }
-  if (sync && sync(file.get()) != 0) return cannot_write(path);
-  return ::rename(fresh.c_str(), path.c_str()) == 0 ? Status() : cannot_write(path);
+Status write_private(const std::string& path, std::string_view text, bool durable) {
+  return written(path, replace_file(path, text, {.mode = 0600, .durable = durable}));
 }
 
 std::string first_line_of(const std::string& path) {
-  std::ifstream file(path);
-  std::string line;
-  std::getline(file, line);
-  return line;
+  const std::string text = read_text(path);
+  return text.substr(0, text.find('\n'));
 }
 
 } // namespace
@@ -93,19 +77,19 @@ std::string MemberFolder::url() const {
 Status MemberFolder::write_identity(const std::string& name, const std::string& url) const {
   WEIR_TRY(prepare());
   if (this->name() == name && this->url() == url) return {};
-  WEIR_TRY(replace_file(path_ + "/name", name + "\n", sync_));
-  WEIR_TRY(replace_file(path_ + "/url", url + "\n", sync_));
-  WEIR_TRY(sync_directory(path_));
-  return sync_directory(path_ + "/.."); // the folder itself can be new
+  WEIR_TRY(write_private(path_ + "/name", name + "\n", true));
+  WEIR_TRY(write_private(path_ + "/url", url + "\n", true));
+  return written(path_, sync_directory(path_ + "/..")); // the folder itself can be new
 }
 
 Status MemberFolder::write_certificates(const Credentials& credentials) const {
   WEIR_TRY(prepare());
   const std::string folder = tls_path();
-  if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) return cannot_write(folder);
-  WEIR_TRY(replace_file(folder + "/authority.pem", credentials.authority));
-  WEIR_TRY(replace_file(folder + "/machine.pem", credentials.certificate));
-  return replace_file(folder + "/machine.key", credentials.key);
+  if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST)
+    return written(folder, {errno, std::generic_category()});
+  WEIR_TRY(write_private(folder + "/authority.pem", credentials.authority, false));
+  WEIR_TRY(write_private(folder + "/machine.pem", credentials.certificate, false));
+  return write_private(folder + "/machine.key", credentials.key, false);
 }
 
 Status MemberFolder::move_data_aside() const {
@@ -114,16 +98,9 @@ Status MemberFolder::move_data_aside() const {
   if (!fs::exists(data_path(), error)) return {};
   fs::remove_all(path_ + "/data.old", error);
   fs::rename(data_path(), path_ + "/data.old", error);
-  if (!error) return sync_directory(path_);
+  if (!error) return written(path_, sync_directory(path_));
   return fail(make_error(sqlstate::kInternalError, "could not move the etcd data to data.old",
                          error.message()));
-}
-
-Status MemberFolder::sync_directory(const std::string& path) const {
-  const UniqueFd directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory.valid() && sync_(directory.get()) == 0) return {};
-  // The parent may be unreadable, and some file systems cannot sync a directory.
-  return errno == EACCES || errno == EINVAL ? Status() : cannot_write(path);
 }
 
 } // namespace weir::watchdog

@@ -9,9 +9,6 @@
 // The folder can be removed at any time, so every function that writes creates it again.
 #pragma once
 
-#include <unistd.h>
-
-#include <functional>
 #include <string>
 #include <utility>
 
@@ -23,11 +20,7 @@ namespace weir::watchdog {
 
 class MemberFolder {
 public:
-  // Has the contract of fsync(2).
-  using Sync = std::function<int(int fd)>;
-
-  explicit MemberFolder(std::string path, Sync sync = ::fsync)
-      : path_(std::move(path)), sync_(std::move(sync)) {}
+  explicit MemberFolder(std::string path) : path_(std::move(path)) {}
 
   // Creates the folder with mode 0700. Fails if it is a symbolic link or belongs to another user.
   Status prepare() const;
@@ -51,10 +44,7 @@ public:
   Status move_data_aside() const;
 
 private:
-  Status sync_directory(const std::string& path) const;
-
   std::string path_;
-  Sync sync_;
 };
 
 } // namespace weir::watchdog

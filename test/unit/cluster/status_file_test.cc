@@ -103,7 +103,6 @@ TEST(StatusFile, IsWrittenWhenThereIsSomethingToRemember) {
   EXPECT_EQ(folder.read("pgpool_status"), status_text(view("ud")));
   file.write(status_text(view("uu")));
   EXPECT_EQ(folder.read("pgpool_status"), status_text(view("uu"))) << "it is forgotten again";
-  EXPECT_FALSE(folder.has("pgpool_status.new"));
   StatusFile next(folder.path("pgpool_status"));
   EXPECT_EQ(next.read(), status_text(view("uu")));
   StatusFile nowhere(folder.path("missing/pgpool_status"));

@@ -56,7 +56,6 @@ TEST(PidFile, WhatIsWrittenIsFound) {
   const Sleeper sleeper("pgweir: parent");
   ASSERT_TRUE(write_pid_file(scratch.path("pid"), sleeper.pid()));
   EXPECT_EQ(scratch.read("pid"), std::to_string(sleeper.pid()) + "\n");
-  EXPECT_FALSE(scratch.has("pid.new")) << "the scratch file is gone";
   EXPECT_EQ(running_pid(scratch.path("pid"), true), sleeper.pid());
   EXPECT_TRUE(scratch.has("pid")) << "a file that is right stays";
 }
@@ -64,7 +63,6 @@ TEST(PidFile, WhatIsWrittenIsFound) {
 TEST(PidFile, AnOldOneIsReplaced) {
   const ScratchDirectory scratch;
   scratch.write("pid", "a longer text than any pid has\nin several lines\n");
-  scratch.write("pid.new", "left by one that died here");
   ASSERT_TRUE(write_pid_file(scratch.path("pid"), 4711));
   EXPECT_EQ(scratch.read("pid"), "4711\n");
 }

@@ -41,33 +41,18 @@ TEST(MemberFolder, ALinkInItsPlaceIsNotFollowed) {
   EXPECT_FALSE(scratch.has("elsewhere/name") || scratch.has("elsewhere/tls"));
 }
 
-TEST(MemberFolder, SyncsFilesBeforeTheirRenameAndDirectoriesAfterIt) {
-  using Names = std::vector<std::string>;
+TEST(MemberFolder, WritesTheIdentityOnlyIfItDiffers) {
   const ScratchDirectory scratch;
-  Names synced;
-  const MemberFolder folder(scratch.path("work/etcd"), [&](int fd) {
-    synced.push_back(fs::read_symlink("/proc/self/fd/" + std::to_string(fd)).filename());
-    return 0;
-  });
+  const MemberFolder folder(scratch.path("work/etcd"));
   ASSERT_TRUE(folder.write_identity("0.0-aa", "https://a:9000"));
-  EXPECT_EQ(std::exchange(synced, {}), (Names{"name.new", "url.new", "etcd", "work"}));
+  fs::create_hard_link(scratch.path("work/etcd/name"), scratch.path("first"));
   ASSERT_TRUE(folder.write_identity("0.0-aa", "https://a:9000"));
-  EXPECT_EQ(synced, Names{}) << "nothing has changed";
+  EXPECT_TRUE(fs::equivalent(scratch.path("work/etcd/name"), scratch.path("first")));
+  ASSERT_TRUE(folder.write_identity("0.0-bb", "https://a:9000"));
+  EXPECT_EQ(folder.name(), "0.0-bb");
   fs::create_directory(folder.data_path());
   ASSERT_TRUE(folder.move_data_aside());
-  EXPECT_EQ(synced, Names{"etcd"});
   EXPECT_TRUE(scratch.has("work/etcd/data.old"));
-}
-
-TEST(MemberFolder, AFailedSyncKeepsTheOldIdentity) {
-  const ScratchDirectory scratch;
-  ASSERT_TRUE(MemberFolder(scratch.path("etcd")).write_identity("0.0-aa", "https://a:9000"));
-  const MemberFolder failing(scratch.path("etcd"), [](int /*fd*/) {
-    errno = EIO;
-    return -1;
-  });
-  EXPECT_FALSE(failing.write_identity("0.0-bb", "https://a:9000"));
-  EXPECT_EQ(failing.name(), "0.0-aa");
 }
 
 } // namespace
