@@ -8,6 +8,8 @@
 
 #include "child/read/query_cache.h"
 #include "child/session_table.h"
+#include "common/base/cgroup.h"
+#include "common/base/files.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 
@@ -28,17 +30,10 @@ std::uint64_t address_space_limit() {
 std::uint64_t machine_memory_limit() {
   std::uint64_t lowest =
       bytes_of_pages(static_cast<std::uint64_t>(std::max(::sysconf(_SC_PHYS_PAGES), 0L)));
-  std::ifstream groups("/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
-    const bool unified = line.starts_with("0::");
-    const std::size_t slash = line.find('/');
-    if (slash == std::string::npos || (!unified && line.find(":memory:") == std::string::npos))
-      continue;
-    for (std::string path = line.substr(slash);; path.erase(path.rfind('/'))) {
-      std::ifstream file(unified ? "/sys/fs/cgroup" + path + "/memory.max"
-                                 : "/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes");
-      if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
-      if (path.empty()) break;
+  for (const std::string& group : cgroup_directories(read_text("/proc/self/cgroup"), "memory")) {
+    for (const char* file : {"/memory.max", "/memory.limit_in_bytes"}) {
+      if (std::uint64_t limit = 0; std::ifstream(group + file) >> limit)
+        lowest = std::min(lowest, limit);
     }
   }
   return lowest;
