@@ -27,8 +27,7 @@ void HbaHosts::config_changed() {
   refresh();
 }
 
-void HbaHosts::on_answer(const std::string& host,
-                         const Result<std::vector<auth::IpNetwork>>& answer) {
+void HbaHosts::on_answer(const std::string& host, const Result<std::vector<IpNetwork>>& answer) {
   Lookup& lookup = lookups_[host];
   lookup.due = runtime_.loop().now() + std::chrono::seconds(runtime_.config().dns_max_ttl);
   const bool was_failing = std::exchange(lookup.failing, !answer);

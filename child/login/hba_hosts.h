@@ -29,7 +29,7 @@ private:
     bool failing = false; // the last one failed, and that was logged
   };
 
-  void on_answer(const std::string& host, const Result<std::vector<auth::IpNetwork>>& answer);
+  void on_answer(const std::string& host, const Result<std::vector<IpNetwork>>& answer);
 
   Runtime& runtime_;
   ThreadPool threads_;

@@ -27,7 +27,7 @@ bool awaits_name_server(const HbaEntry& entry, const HostNetworks& hosts) {
   return entry.unresolved && entry.rule.method == HbaMethod::Reject && !hosts.contains(entry.host);
 }
 
-bool matches_address(const HbaEntry& entry, const std::optional<IpAddress>& address,
+bool matches_address(const HbaEntry& entry, const std::optional<InetAddress>& address,
                      const HostNetworks& hosts) {
   if (!address) return false;
   const auto newer = hosts.find(entry.host);
@@ -37,7 +37,7 @@ bool matches_address(const HbaEntry& entry, const std::optional<IpAddress>& addr
 }
 
 bool matches_connection(const HbaEntry& entry, const HbaClient& client,
-                        const std::optional<IpAddress>& address, const HostNetworks& hosts) {
+                        const std::optional<InetAddress>& address, const HostNetworks& hosts) {
   switch (entry.type) {
   case HbaEntry::Type::Local: return client.address.empty();
   case HbaEntry::Type::Host: return matches_address(entry, address, hosts);
@@ -56,7 +56,7 @@ Match match_of(bool matches, bool has_unknown) {
 }
 
 Match match_entry(const HbaEntry& entry, const HbaClient& client,
-                  const std::optional<IpAddress>& address, const HostNetworks& hosts) {
+                  const std::optional<InetAddress>& address, const HostNetworks& hosts) {
   if (!matches_connection(entry, client, address, hosts)) return Match::No;
   const bool address_known = !entry.address_unknown && !awaits_name_server(entry, hosts);
   return std::min({address_known ? Match::Yes : Match::Maybe,

@@ -278,7 +278,7 @@ private:
     if (!(written + ".0.0.0").starts_with(address))
       remarks_.push_back("as in PostgreSQL, the address " + written + " means " + address);
     for (std::size_t i = 0; i < network->address.size(); ++i)
-      network->address[i] &= network->mask[i];
+      network->address.bytes[i] &= network->mask.bytes[i];
     entry_.networks.push_back(*network);
     // IpNetwork takes ::ffff:10.0.0.1 for 10.0.0.1, but PostgreSQL and PgBouncer do not.
     if (ipv6 && parse_cidr("0.0.0.0/0")->contains(network->address))

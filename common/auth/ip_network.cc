@@ -1,111 +1,75 @@
 #include "common/auth/ip_network.h"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
 #include <netdb.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <memory>
-#include <system_error>
 
 #include "common/base/address.h"
 #include "common/base/number.h"
 #include "common/base/sqlstate.h"
+#include "common/base/text.h"
 
 namespace weir::auth {
 namespace {
 
-constexpr unsigned kAddressBits = 128;
-constexpr unsigned kIpv4Bits = 32;
-constexpr std::size_t kIpv4Offset = 12;
-constexpr IpAddress kIpv4Mapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
+constexpr unsigned kAllBits = 128;
 
-bool is_ipv4(const IpAddress& address) {
-  return std::equal(address.begin(), address.begin() + kIpv4Offset, kIpv4Mapped.begin());
+std::optional<InetAddress> without_zone(std::string_view text) {
+  const bool is_ipv6 = text.find(':') != std::string_view::npos;
+  return InetAddress::parse(is_ipv6 ? text.substr(0, text.find('%')) : text);
 }
 
-bool is_ipv6_text(std::string_view text) {
-  return text.find(':') != std::string_view::npos;
+IpNetwork unmapped(IpNetwork network) {
+  constexpr std::array<unsigned char, 12> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
+  // With a shorter prefix, such as ::ffff:10.0.0.1/64, it is an IPv6 network.
+  const bool mask_keeps_mark = network.mask.bytes[10] == 0xff && network.mask.bytes[11] == 0xff;
+  const bool has_mark = std::equal(kMapped.begin(), kMapped.end(), network.address.bytes.begin());
+  if (!has_mark || !mask_keeps_mark) return network;
+  IpNetwork ipv4{{AF_INET}, {AF_INET}};
+  std::copy_n(&network.address.bytes[kMapped.size()], 4, ipv4.address.bytes.begin());
+  std::copy_n(&network.mask.bytes[kMapped.size()], 4, ipv4.mask.bytes.begin());
+  return ipv4;
 }
 
-IpAddress prefix_mask(unsigned bits) {
-  IpAddress mask{};
-  for (unsigned i = 0; i < bits; ++i) mask[i / 8] |= static_cast<std::uint8_t>(0x80U >> (i % 8));
-  return mask;
-}
-
-std::optional<IpAddress> ip_address_of(const sockaddr* socket) {
-  if (socket == nullptr) return std::nullopt;
-  IpAddress address = kIpv4Mapped;
-  if (socket->sa_family == AF_INET) {
-    std::memcpy(&address[kIpv4Offset], &reinterpret_cast<const sockaddr_in*>(socket)->sin_addr,
-                sizeof(in_addr));
-  } else if (socket->sa_family == AF_INET6) {
-    std::memcpy(address.data(), &reinterpret_cast<const sockaddr_in6*>(socket)->sin6_addr,
-                sizeof(in6_addr));
-  } else {
-    return std::nullopt;
-  }
-  return address;
+IpNetwork with_prefix(const InetAddress& address, unsigned bits) {
+  InetAddress mask{address.family};
+  for (unsigned i = 0; i < bits; ++i)
+    mask.bytes[i / 8] |= static_cast<unsigned char>(0x80U >> (i % 8));
+  return unmapped({address, mask});
 }
 
 Result<std::vector<IpNetwork>> interface_networks(bool whole_subnet) {
-  ifaddrs* first = nullptr;
-  if (::getifaddrs(&first) != 0)
-    return fail(make_error(sqlstate::kInternalError, std::generic_category().message(errno)));
-  const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(first, &::freeifaddrs);
+  const auto addresses = interface_addresses();
+  if (!addresses) return fail(addresses.error());
   std::vector<IpNetwork> networks;
-  for (const ifaddrs* each = first; each != nullptr; each = each->ifa_next) {
-    const auto address = ip_address_of(each->ifa_addr);
-    if (!address) continue;
-    const IpAddress mask = ip_address_of(each->ifa_netmask).value_or(IpAddress{});
+  for (const LocalAddress& own : *addresses) {
     // An interface without a netmask must not make samenet match every address.
-    const bool subnet = whole_subnet && mask != IpAddress{} && mask != kIpv4Mapped;
-    networks.push_back({*address, subnet ? mask : prefix_mask(kAddressBits)});
+    const bool subnet = whole_subnet && own.network.mask.bytes != InetAddress{}.bytes;
+    networks.push_back(subnet ? unmapped(own.network) : with_prefix(own.network.address, kAllBits));
   }
   return networks;
 }
 
 } // namespace
 
-std::optional<IpAddress> parse_ip_address(std::string_view text) {
-  const bool ipv6 = is_ipv6_text(text);
-  if (ipv6) text = text.substr(0, text.find('%'));
-  std::array<char, INET6_ADDRSTRLEN> terminated{};
-  if (text.size() >= terminated.size()) return std::nullopt;
-  text.copy(terminated.data(), text.size());
-  IpAddress address = kIpv4Mapped;
-  if (::inet_pton(ipv6 ? AF_INET6 : AF_INET, terminated.data(), &address[ipv6 ? 0 : kIpv4Offset]) !=
-      1)
-    return std::nullopt;
-  return address;
-}
-
-bool IpNetwork::contains(const IpAddress& other) const {
-  for (std::size_t i = 0; i < address.size(); ++i) {
-    if (((address[i] ^ other[i]) & mask[i]) != 0) return false;
-  }
-  return is_ipv4(address) == is_ipv4(other);
+std::optional<InetAddress> parse_ip_address(std::string_view text) {
+  const auto address = without_zone(text);
+  return address ? std::optional(with_prefix(*address, kAllBits).address) : std::nullopt;
 }
 
 std::optional<IpNetwork> parse_cidr(std::string_view text) {
-  const std::size_t slash = text.find('/');
-  const auto address = parse_ip_address(text.substr(0, slash));
-  if (!address || slash == std::string_view::npos) return std::nullopt;
-  const unsigned width = is_ipv6_text(text) ? kAddressBits : kIpv4Bits;
-  const auto bits = number_between(text.substr(slash + 1), 0U, width);
-  if (!bits) return std::nullopt;
-  return IpNetwork{*address, prefix_mask(kAddressBits - width + *bits)};
+  const auto address = without_zone(take_until(text, '/'));
+  if (!address) return std::nullopt;
+  const auto bits = number_between(text, 0U, address->family == AF_INET ? 32U : kAllBits);
+  return bits ? std::optional(with_prefix(*address, *bits)) : std::nullopt;
 }
 
 std::optional<IpNetwork> parse_masked_network(std::string_view address, std::string_view mask) {
-  const auto parsed_address = parse_ip_address(address);
-  const auto parsed_mask = parse_ip_address(mask);
-  if (!parsed_address || !parsed_mask || is_ipv6_text(address) != is_ipv6_text(mask))
+  const auto parsed_address = without_zone(address);
+  const auto parsed_mask = without_zone(mask);
+  if (!parsed_address || !parsed_mask || parsed_address->family != parsed_mask->family)
     return std::nullopt;
-  return IpNetwork{*parsed_address, *parsed_mask};
+  return unmapped({*parsed_address, *parsed_mask});
 }
 
 Result<std::vector<IpNetwork>> resolve_networks(const std::string& name) {
@@ -117,10 +81,8 @@ Result<std::vector<IpNetwork>> resolve_networks(const std::string& name) {
                            ::gai_strerror(code)));
   }
   std::vector<IpNetwork> networks;
-  for (const addrinfo* each = first.get(); each != nullptr; each = each->ai_next) {
-    if (const auto address = ip_address_of(each->ai_addr))
-      networks.push_back({*address, prefix_mask(kAddressBits)});
-  }
+  for (const addrinfo* each = first.get(); each != nullptr; each = each->ai_next)
+    networks.push_back(with_prefix(InetAddress::of(each->ai_addr), kAllBits));
   return networks;
 }
 

@@ -126,14 +126,14 @@ Result<std::vector<std::string>> Inputs::directory(const std::string& path) {
   return names;
 }
 
-Result<std::vector<auth::IpNetwork>> Inputs::networks(const std::string& name) {
+Result<std::vector<IpNetwork>> Inputs::networks(const std::string& name) {
   const auto bytes = fetch("networks " + name, [&]() -> Result<std::string> {
     const auto found = auth::resolve_networks(name);
     if (!found) return fail(found.error());
     return std::string(as_text(std::as_bytes(std::span(*found))));
   });
   if (!bytes) return fail(bytes.error());
-  std::vector<auth::IpNetwork> found(bytes->size() / sizeof(auth::IpNetwork));
+  std::vector<IpNetwork> found(bytes->size() / sizeof(IpNetwork));
   bytes->copy(reinterpret_cast<char*>(found.data()), std::span(found).size_bytes());
   return found;
 }

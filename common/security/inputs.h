@@ -43,7 +43,7 @@ public:
   bool has_unsafe_permissions(const std::string& path);
   // Sorted file names.
   Result<std::vector<std::string>> directory(const std::string& path);
-  Result<std::vector<auth::IpNetwork>> networks(const std::string& name);
+  Result<std::vector<IpNetwork>> networks(const std::string& name);
 
   void set_passphrase(std::string passphrase);
   std::optional<std::string> passphrase() const;

@@ -12,9 +12,8 @@
 namespace weir::security {
 namespace {
 
-std::optional<auth::IpNetwork> parse_proxy_network(std::string_view text) {
-  const std::optional<auth::IpAddress> address = auth::parse_ip_address(text);
-  if (!address) return auth::parse_cidr(text);
+std::optional<IpNetwork> parse_proxy_network(std::string_view text) {
+  if (!auth::parse_ip_address(text)) return auth::parse_cidr(text);
   return auth::parse_cidr(
       fmt::format("{}/{}", text, text.find(':') == std::string_view::npos ? 32 : 128));
 }
@@ -33,9 +32,9 @@ Status check_proxy_networks(const config::Config& config) {
 
 bool sends_proxy_header(const config::Config& config, std::string_view peer) {
   if (config.proxy_protocol_networks.empty()) return false;
-  const std::optional<auth::IpAddress> address = auth::parse_ip_address(peer);
+  const std::optional<InetAddress> address = auth::parse_ip_address(peer);
   const auto contains_peer = [&](const std::string& entry) {
-    const std::optional<auth::IpNetwork> network = parse_proxy_network(entry);
+    const std::optional<IpNetwork> network = parse_proxy_network(entry);
     return network && network->contains(*address);
   };
   return address && std::ranges::any_of(config.proxy_protocol_networks, contains_peer);

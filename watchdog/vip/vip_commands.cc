@@ -2,8 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
+#include <iterator>
 #include <optional>
+#include <sstream>
 #include <vector>
 
 #include "common/base/address.h"
@@ -20,35 +21,25 @@ constexpr std::string_view kLease = "valid_lft 2 preferred_lft 2";
 constexpr std::string_view kShellSyntax = "|&;<>()$`\\\"'*?[]#~%!{}\n";
 constexpr std::string_view kBlank = " \t";
 
-std::vector<std::string> words_of(std::string_view text) {
-  std::vector<std::string> words;
-  for (std::size_t begin = text.find_first_not_of(kBlank); begin != std::string_view::npos;
-       begin = text.find_first_not_of(kBlank, begin)) {
-    const std::size_t end = std::min(text.find_first_of(kBlank, begin), text.size());
-    words.emplace_back(text.substr(begin, end - begin));
-    begin = end;
-  }
-  return words;
-}
-
 bool is_program(const std::string& word, std::string_view name) {
   return word == name || word.ends_with(fmt::format("/{}", name));
 }
 
 // "[sudo] ip addr add ADDRESS[/N] dev DEVICE ...", with nothing in it that only a shell
 // understands.
-struct IpAddress {
+struct IpCommand {
   std::string program; // with sudo, if that was there
   std::string target;  // ADDRESS/N dev DEVICE
   std::string more;    // label and the like
 };
 
-std::optional<IpAddress> read_ip(const std::string& command, const std::string& address,
+std::optional<IpCommand> read_ip(const std::string& command, const std::string& address,
                                  bool adding) {
   if (command.find_first_of(kShellSyntax) != std::string::npos) return std::nullopt;
-  const std::vector<std::string> words = words_of(command);
+  std::istringstream text(command);
+  const std::vector<std::string> words(std::istream_iterator<std::string>(text), {});
   std::size_t at = 0;
-  IpAddress read;
+  IpCommand read;
   if (at < words.size() && is_program(words[at], "sudo")) read.program = words[at++] + " ";
   if (at + 5 >= words.size() || !is_program(words[at], "ip")) return std::nullopt;
   read.program += words[at++];
@@ -67,7 +58,7 @@ std::optional<IpAddress> read_ip(const std::string& command, const std::string& 
   return read;
 }
 
-VipCommands lease(const IpAddress& address, const std::string& folder) {
+VipCommands lease(const IpCommand& address, const std::string& folder) {
   VipCommands commands;
   commands.leased = true;
   commands.program = address.program.substr(address.program.rfind(' ') + 1);

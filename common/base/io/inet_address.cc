@@ -5,41 +5,29 @@
 #include <net/if.h>
 #include <unistd.h>
 
-#include <bit>
+#include <cerrno>
 #include <cstring>
 #include <fstream>
 #include <memory>
 
 namespace weir {
-namespace {
-
-using Address = decltype(InetAddress::bytes);
-
-std::optional<Address> bytes_of(const sockaddr* address, int family) {
-  if (address == nullptr || address->sa_family != family) return std::nullopt;
-  Address bytes{};
-  if (family == AF_INET)
-    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, 4);
-  if (family == AF_INET6)
-    std::memcpy(bytes.data(), &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, 16);
-  return bytes;
-}
-
-template <typename Look> void each_address(Look look) {
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return;
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
-  for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) look(*each);
-}
-
-} // namespace
 
 std::optional<InetAddress> InetAddress::parse(std::string_view text) {
-  for (const int family : {AF_INET, AF_INET6}) {
-    InetAddress address{family};
-    if (::inet_pton(family, std::string(text).c_str(), address.bytes.data()) == 1) return address;
-  }
-  return std::nullopt;
+  InetAddress address{text.find(':') == std::string_view::npos ? AF_INET : AF_INET6};
+  if (::inet_pton(address.family, std::string(text).c_str(), address.bytes.data()) != 1)
+    return std::nullopt;
+  return address;
+}
+
+InetAddress InetAddress::of(const sockaddr* address) {
+  InetAddress found{address != nullptr ? address->sa_family : 0};
+  if (found.family == AF_INET)
+    std::memcpy(found.bytes.data(), &reinterpret_cast<const sockaddr_in*>(address)->sin_addr, 4);
+  else if (found.family == AF_INET6)
+    std::memcpy(found.bytes.data(), &reinterpret_cast<const sockaddr_in6*>(address)->sin6_addr, 16);
+  else
+    return {};
+  return found;
 }
 
 std::size_t InetAddress::size() const {
@@ -52,32 +40,43 @@ std::string InetAddress::text() const {
   return out.data();
 }
 
+bool IpNetwork::contains(const InetAddress& other) const {
+  for (std::size_t i = 0; i < address.size(); ++i) {
+    if (((address.bytes[i] ^ other.bytes[i]) & mask.bytes[i]) != 0) return false;
+  }
+  return address.family == other.family;
+}
+
+Result<std::vector<LocalAddress>> interface_addresses() {
+  ifaddrs* list = nullptr;
+  if (::getifaddrs(&list) != 0)
+    return fail(make_error(sqlstate::kInternalError, std::strerror(errno)));
+  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
+  std::vector<LocalAddress> found;
+  for (const ifaddrs* each = list; each != nullptr; each = each->ifa_next) {
+    const IpNetwork network{InetAddress::of(each->ifa_addr), InetAddress::of(each->ifa_netmask)};
+    if (network.address.family != 0)
+      found.push_back({each->ifa_name, (each->ifa_flags & IFF_UP) != 0, network});
+  }
+  return found;
+}
+
 std::string interface_for(const std::string& address) {
   const InetAddress wanted = InetAddress::parse(address).value_or(InetAddress{});
-  std::string best;
-  int longest = -1;
-  each_address([&](const ifaddrs& each) {
-    const auto own = bytes_of(each.ifa_addr, wanted.family);
-    const auto mask = bytes_of(each.ifa_netmask, wanted.family);
-    if (!own || !mask || (each.ifa_flags & IFF_UP) == 0 || *own == wanted.bytes) return;
-    int length = 0;
-    for (std::size_t i = 0; i < wanted.size(); ++i) {
-      if (((*own)[i] & (*mask)[i]) != (wanted.bytes[i] & (*mask)[i])) return;
-      length += std::popcount((*mask)[i]);
-    }
-    if (length <= longest) return;
-    longest = length;
-    best = each.ifa_name;
-  });
-  return best;
+  LocalAddress best;
+  for (const LocalAddress& own : interface_addresses().value_or(std::vector<LocalAddress>{})) {
+    const bool reaches = own.is_up && own.network.contains(wanted) && own.network.address != wanted;
+    if (reaches && own.network.mask > best.network.mask) best = own; // a longer prefix is greater
+  }
+  return best.interface;
 }
 
 std::string interface_with(const std::string& address) {
-  const InetAddress wanted = InetAddress::parse(address).value_or(InetAddress{});
+  const auto wanted = InetAddress::parse(address);
   std::string found;
-  each_address([&](const ifaddrs& each) {
-    if (bytes_of(each.ifa_addr, wanted.family) == wanted.bytes) found = each.ifa_name;
-  });
+  for (const LocalAddress& own : interface_addresses().value_or(std::vector<LocalAddress>{})) {
+    if (own.network.address == wanted) found = own.interface;
+  }
   return found.substr(0, found.find(':')); // without a label
 }
 
