@@ -39,7 +39,7 @@ Status LibpqTls::add_file(const std::string& keyword, const std::vector<PemFile>
     if (source.path.empty()) continue;
     const auto blocks = pem_blocks(source, label);
     if (!blocks) return fail(blocks.error());
-    for (const PemBlock& block : *blocks) text += block.text;
+    for (const std::string& block : *blocks) text += block;
   }
   parameters_[keyword] = kNoFile;
   if (text.empty()) return {};

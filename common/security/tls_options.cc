@@ -13,11 +13,6 @@
 namespace weir::security {
 namespace {
 
-bool is_encrypted_key(const PemFile& key) {
-  const auto blocks = pem_blocks(key, kPemPrivateKey);
-  return blocks && blocks->front().encrypted;
-}
-
 // One bit for each TlsVersion. The configuration loader has checked WORD.
 unsigned version_bits(std::string_view word) {
   if (word == "all" || word == "legacy") return 0b1111U;

@@ -192,7 +192,7 @@ TEST_F(ClientTlsTest, a_failed_reload_changes_nothing) {
   files.write("proxy.crt", files.ca.issue_for_loopback().certificate);
   for (const Output& output : {reload(), pcp_reload()}) {
     EXPECT_EQ(output.code, 1);
-    EXPECT_NE(output.out.find("proxy.key:1: the private key does not match"), std::string::npos)
+    EXPECT_NE(output.out.find("proxy.key: the private key does not match"), std::string::npos)
         << output.out;
   }
   expect_logged("reload failed");
@@ -224,7 +224,7 @@ TEST_F(ClientTlsTest, a_broken_file_stops_the_start) {
   files.write("proxy.crt", "\n-----BEGIN CERTIFICATE-----\n");
   broken.launch();
   EXPECT_FALSE(broken.wait_ready());
-  EXPECT_TRUE(broken.logged("proxy.crt:2: "));
+  EXPECT_TRUE(broken.logged("proxy.crt: invalid PEM block"));
 }
 
 } // namespace

@@ -1,56 +1,47 @@
 #include "common/base/tls/pem.h"
 
 #include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 
-#include <algorithm>
-#include <utility>
-
-#include "common/base/sqlstate.h"
-#include "common/base/text.h"
 #include "common/base/text_lines.h"
+#include "common/base/tls/x509.h"
 
 namespace weir {
-namespace {
 
-std::string_view take_pem_line(std::string_view& rest) {
-  // A byte order mark can be on any line, because bundles are made by concatenating files.
-  const std::string_view line = without_trailing_blanks(without_bom(take_until(rest, '\n')));
-  return line.substr(std::min(line.find_first_not_of(" \t\r"), line.size()));
+Error pem_error(const PemFile& file, std::string_view cause) {
+  return make_error(sqlstate::kInvalidParameterValue, fmt::format("{}: {}", file.path, cause));
 }
 
-} // namespace
-
-Error pem_error(const PemFile& file, int line, std::string_view cause) {
-  return make_error(sqlstate::kInvalidParameterValue,
-                    fmt::format("{}:{}: {}", file.path, line, cause));
-}
-
-Result<std::vector<PemBlock>> pem_blocks(const PemFile& file, std::string_view label) {
-  const std::string suffix = fmt::format("{}-----", label);
-  std::vector<PemBlock> blocks;
-  PemBlock open;
-  bool wanted = false;
-  std::string_view rest = file.text;
-  for (int number = 1; !rest.empty(); ++number) {
-    const std::string_view line = take_pem_line(rest);
-    if (line.starts_with("-----BEGIN ")) {
-      if (open.line != 0) break;
-      open.line = number;
-      wanted = line.ends_with(suffix);
+Result<std::vector<std::string>> pem_blocks(const PemFile& file, std::string_view label) {
+  std::string text; // OpenSSL would silently skip an indented block
+  for (const std::string_view line : text_lines(file.text)) text.append(trim_spaces(line)) += '\n';
+  const OpensslPtr<BIO, BIO_free> in(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+  std::vector<std::string> blocks;
+  char* name = nullptr;
+  char* header = nullptr;
+  unsigned char* data = nullptr;
+  ERR_clear_error();
+  for (long size = 0; PEM_read_bio(in.get(), &name, &header, &data, &size) == 1;) {
+    if (std::string_view(name).ends_with(label)) {
+      const OpensslPtr<BIO, BIO_free> out(BIO_new(BIO_s_mem()));
+      PEM_write_bio(out.get(), name, header, data, size);
+      blocks.push_back(text_of_bio(out.get()));
     }
-    if (open.line != 0) open.text.append(line).push_back('\n');
-    if (!line.starts_with("-----END ")) continue;
-    if (open.line == 0) return fail(pem_error(file, number, "PEM block has no BEGIN line"));
-    if (wanted != line.ends_with(suffix)) break;
-    open.encrypted = open.text.starts_with("-----BEGIN ENCRYPTED") ||
-                     open.text.find(",ENCRYPTED\n") != std::string::npos;
-    if (wanted) blocks.push_back(std::move(open));
-    open = {};
+    for (void* part : std::initializer_list<void*>{name, header, data}) OPENSSL_free(part);
   }
-  if (open.line != 0) return fail(pem_error(file, open.line, "PEM block has no matching END line"));
+  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
+    return fail(pem_error(file, "invalid PEM block: " + take_openssl_error()));
+  ERR_clear_error();
   if (blocks.empty())
-    return fail(pem_error(file, 1, fmt::format("the file contains no {} in PEM format", label)));
+    return fail(pem_error(file, fmt::format("the file contains no {} in PEM format", label)));
   return blocks;
+}
+
+bool is_encrypted_key(const PemFile& key) {
+  const auto blocks = pem_blocks(key, kPemPrivateKey);
+  return blocks && (blocks->front().starts_with("-----BEGIN ENCRYPTED") ||
+                    blocks->front().find(",ENCRYPTED\n") != std::string::npos);
 }
 
 } // namespace weir

@@ -21,13 +21,12 @@ using OwnedContext = OpensslPtr<SSL_CTX, SSL_CTX_free>;
 constexpr std::array<unsigned char, 11> kAlpnList{10,  'p', 'o', 's', 't', 'g',
                                                   'r', 'e', 's', 'q', 'l'};
 
-OpensslPtr<BIO, BIO_free> pem_reader(const PemBlock& block) {
-  return OpensslPtr<BIO, BIO_free>(
-      BIO_new_mem_buf(block.text.data(), static_cast<int>(block.text.size())));
+OpensslPtr<BIO, BIO_free> pem_reader(const std::string& block) {
+  return OpensslPtr<BIO, BIO_free>(BIO_new_mem_buf(block.data(), static_cast<int>(block.size())));
 }
 
-Status bad_pem_block(const PemFile& file, const PemBlock& block, std::string_view what) {
-  return fail(pem_error(file, block.line, fmt::format("{}: {}", what, take_openssl_error())));
+Status bad_pem_block(const PemFile& file, std::string_view what) {
+  return fail(pem_error(file, fmt::format("{}: {}", what, take_openssl_error())));
 }
 
 tl::unexpected<Error> bad_tls_option(std::string_view what) {
@@ -41,7 +40,7 @@ int supply_passphrase(char* buffer, int size, int /*writing*/, void* passphrase)
       static_cast<std::string_view*>(passphrase)->copy(buffer, static_cast<std::size_t>(size)));
 }
 
-OwnedCertificate parse_certificate(const PemBlock& block) {
+OwnedCertificate parse_certificate(const std::string& block) {
   return OwnedCertificate(
       PEM_read_bio_X509_AUX(pem_reader(block).get(), nullptr, supply_passphrase, nullptr));
 }
@@ -81,17 +80,17 @@ Status set_tls_protocol(SSL_CTX* context, const TlsOptions& options) {
 Status use_certificate(SSL_CTX* context, const PemFile& file, std::vector<std::string>& warnings) {
   const auto blocks = pem_blocks(file, kPemCertificate);
   if (!blocks) return fail(blocks.error());
-  for (const PemBlock& block : *blocks) {
+  for (const std::string& block : *blocks) {
     const OwnedCertificate certificate = parse_certificate(block);
-    if (!certificate) return bad_pem_block(file, block, "invalid certificate");
+    if (!certificate) return bad_pem_block(file, "invalid certificate");
     const long used = &block == &blocks->front()
                           ? SSL_CTX_use_certificate(context, certificate.get())
                           : SSL_CTX_add1_chain_cert(context, certificate.get());
-    if (used != 1) return bad_pem_block(file, block, "cannot use the certificate");
+    if (used != 1) return bad_pem_block(file, "cannot use the certificate");
     if (X509_cmp_current_time(X509_get0_notAfter(certificate.get())) < 0)
-      warnings.push_back(pem_error(file, block.line, "the certificate has expired").message);
+      warnings.push_back(pem_error(file, "the certificate has expired").message);
     if (X509_cmp_current_time(X509_get0_notBefore(certificate.get())) > 0)
-      warnings.push_back(pem_error(file, block.line, "the certificate is not yet valid").message);
+      warnings.push_back(pem_error(file, "the certificate is not yet valid").message);
   }
   return {};
 }
@@ -99,22 +98,20 @@ Status use_certificate(SSL_CTX* context, const PemFile& file, std::vector<std::s
 Status use_private_key(SSL_CTX* context, const TlsOptions& options) {
   const auto blocks = pem_blocks(options.key, kPemPrivateKey);
   if (!blocks) return fail(blocks.error());
-  const PemBlock& block = blocks->front();
+  const char* problem = is_encrypted_key(options.key)
+                            ? "the passphrase does not decrypt the private key"
+                            : "invalid private key";
   std::string_view passphrase = options.passphrase;
-  const OwnedKey key(
-      PEM_read_bio_PrivateKey(pem_reader(block).get(), nullptr, supply_passphrase, &passphrase));
-  if (!key) {
-    return bad_pem_block(options.key, block,
-                         block.encrypted ? "the passphrase does not decrypt the private key"
-                                         : "invalid private key");
-  }
+  const OwnedKey key(PEM_read_bio_PrivateKey(pem_reader(blocks->front()).get(), nullptr,
+                                             supply_passphrase, &passphrase));
+  if (!key) return bad_pem_block(options.key, problem);
   if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1) {
-    return bad_pem_block(options.key, block,
+    return bad_pem_block(options.key,
                          fmt::format("the private key does not match the certificate \"{}\"",
                                      options.certificate.path));
   }
   if (SSL_CTX_use_PrivateKey(context, key.get()) != 1)
-    return bad_pem_block(options.key, block, "cannot use the private key");
+    return bad_pem_block(options.key, "cannot use the private key");
   return {};
 }
 
@@ -133,13 +130,13 @@ Status trust_authorities(SSL_CTX* context, const std::vector<PemFile>& files) {
   for (const PemFile& file : files) {
     const auto blocks = pem_blocks(file, kPemCertificate);
     if (!blocks) return fail(blocks.error());
-    for (const PemBlock& block : *blocks) {
+    for (const std::string& block : *blocks) {
       const OwnedCertificate authority = parse_certificate(block);
       // The list of client CAs lets a client with several certificates pick the right one.
       if (!authority ||
           X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) != 1 ||
           SSL_CTX_add_client_CA(context, authority.get()) != 1)
-        return bad_pem_block(file, block, "invalid CA certificate");
+        return bad_pem_block(file, "invalid CA certificate");
     }
   }
   return {};
@@ -151,14 +148,14 @@ Status use_revocation_lists(SSL_CTX* context, const std::vector<PemFile>& files,
   for (const PemFile& file : files) {
     const auto blocks = pem_blocks(file, kPemCrl);
     if (!blocks) return fail(blocks.error());
-    for (const PemBlock& block : *blocks) {
+    for (const std::string& block : *blocks) {
       const OpensslPtr<X509_CRL, X509_CRL_free> list(
           PEM_read_bio_X509_CRL(pem_reader(block).get(), nullptr, supply_passphrase, nullptr));
       if (!list || X509_STORE_add_crl(store, list.get()) != 1)
-        return bad_pem_block(file, block, "invalid certificate revocation list");
+        return bad_pem_block(file, "invalid certificate revocation list");
       const ASN1_TIME* expiry = X509_CRL_get0_nextUpdate(list.get());
       if (expiry != nullptr && X509_cmp_current_time(expiry) < 0)
-        warnings.push_back(pem_error(file, block.line, "the revocation list has expired").message);
+        warnings.push_back(pem_error(file, "the revocation list has expired").message);
     }
     X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
   }
@@ -170,7 +167,7 @@ Status use_dh_parameters(SSL_CTX* context, const PemFile& file) {
   if (!blocks) return fail(blocks.error());
   const OwnedKey parameters(PEM_read_bio_Parameters(pem_reader(blocks->front()).get(), nullptr));
   if (!parameters || SSL_CTX_set0_tmp_dh_pkey(context, parameters.get()) != 1)
-    return bad_pem_block(file, blocks->front(), "invalid DH parameters");
+    return bad_pem_block(file, "invalid DH parameters");
   EVP_PKEY_up_ref(parameters.get()); // the context has taken a reference
   return {};
 }
@@ -191,7 +188,7 @@ std::vector<std::int64_t> certificate_end_times(const PemFile& file) {
   std::vector<std::int64_t> times;
   const auto blocks = pem_blocks(file, kPemCertificate);
   if (!blocks) return times;
-  for (const PemBlock& block : *blocks) {
+  for (const std::string& block : *blocks) {
     const OwnedCertificate certificate = parse_certificate(block);
     std::tm end{};
     if (certificate && ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &end) == 1)

@@ -49,17 +49,20 @@ std::string take_openssl_error() {
   return reason != nullptr ? reason : "unknown OpenSSL error";
 }
 
+std::string text_of_bio(BIO* memory) {
+  char* text = nullptr;
+  const long size = BIO_get_mem_data(memory, &text);
+  return size > 0 ? std::string(text, static_cast<std::size_t>(size)) : "";
+}
+
 PeerCertificate certificate_names(const X509* certificate) {
   PeerCertificate names;
   const X509_NAME* subject = X509_get_subject_name(certificate);
   if (const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1); at >= 0)
     names.common_name = x509_name_text(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
   const OpensslPtr<BIO, BIO_free> out(BIO_new(BIO_s_mem()));
-  if (out && X509_NAME_print_ex(out.get(), subject, 0, XN_FLAG_RFC2253) > 0) {
-    char* text = nullptr;
-    const long size = BIO_get_mem_data(out.get(), &text);
-    names.subject.assign(text, static_cast<std::size_t>(size));
-  }
+  if (out && X509_NAME_print_ex(out.get(), subject, 0, XN_FLAG_RFC2253) > 0)
+    names.subject = text_of_bio(out.get());
   names.dns_names = alternative_names(certificate).dns;
   return names;
 }

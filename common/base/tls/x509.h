@@ -6,6 +6,7 @@
 
 #include "common/base/tls/tls_session.h"
 
+struct bio_st;
 struct x509_st;
 
 namespace weir {
@@ -17,6 +18,8 @@ template <typename T, auto Free> using OpensslPtr = std::unique_ptr<T, OpensslFr
 
 // The reason of OpenSSL's most recent error. Clears the thread's error queue.
 std::string take_openssl_error();
+// What has been written to a memory BIO.
+std::string text_of_bio(bio_st* memory);
 
 PeerCertificate certificate_names(const x509_st* certificate);
 // RFC 5929, section 4.1. Empty if the signature algorithm has no digest.

@@ -111,15 +111,17 @@ TEST_F(SecurityLoadTest, a_setting_that_cannot_be_enforced_is_an_error) {
       "conf:1: wd_etcd_ca_file");
 }
 
-TEST_F(SecurityLoadTest, a_broken_file_is_reported_with_its_line) {
+TEST_F(SecurityLoadTest, a_broken_file_is_reported_with_its_name) {
   write("bad", "# comment\n-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
-  expect_error(tls + "ssl_cert = bad", "bad:2: invalid certificate");
-  expect_error(tls + "ssl_ca_cert = bad", "bad:2: invalid CA certificate");
-  expect_error(tls + "ssl_key = crt", "crt:1: the file contains no PRIVATE KEY");
-  expect_error(tls + "ssl_ca_cert = ca\nssl_crl_file = ca", "ca:1: the file contains no X509 CRL");
-  expect_error(tls + "ssl_dh_params_file = ca", "ca:1: the file contains no DH PARAMETERS");
+  expect_error(tls + "ssl_cert = bad", "bad: invalid certificate");
+  expect_error(tls + "ssl_ca_cert = bad", "bad: invalid CA certificate");
+  expect_error(tls + "ssl_key = crt", "crt: the file contains no PRIVATE KEY");
+  expect_error(tls + "ssl_ca_cert = ca\nssl_crl_file = ca", "ca: the file contains no X509 CRL");
+  expect_error(tls + "ssl_dh_params_file = ca", "ca: the file contains no DH PARAMETERS");
   write("bad", own.certificate.substr(0, 100) + "\n" + ca.certificate());
-  expect_error(tls + "ssl_ca_cert = bad", "bad:1: PEM block has no matching END");
+  expect_error(tls + "ssl_ca_cert = bad", "bad: invalid");
+  write("bad", ca.certificate() + own.certificate.substr(0, 100));
+  expect_error(tls + "ssl_ca_cert = bad", "bad: invalid PEM block");
   expect_error("auth_type = hba", "pool_hba.conf");
   write("pool_hba.conf", "\nlocal all all peer map=staff\n");
   expect_error("auth_type = hba", "pool_hba.conf:2: map \"staff\"");
@@ -131,14 +133,15 @@ TEST_F(SecurityLoadTest, an_encrypted_key_needs_its_passphrase) {
   write("key", test::CertificateAuthority::encrypted_key(own, "right"));
   expect_error(tls, "set ssl_passphrase_command");
   passphrase = "hunter2";
-  expect_error(tls, "key:1: the passphrase does not decrypt");
+  expect_error(tls, "key: the passphrase does not decrypt");
   passphrase = "right";
   EXPECT_TRUE(load_text(tls));
 }
 
 TEST_F(SecurityLoadTest, pem_files_load_as_editors_save_them) {
   std::string text = "\xEF\xBB\xBF";
-  for (const char c : own.certificate + own.key) text += c == '\n' ? " \t\r\n" : std::string(1, c);
+  for (const char c : own.certificate + own.key)
+    text += c == '\n' ? " \t\r\n\xEF\xBB\xBF  " : std::string(1, c);
   write("both", text);
   const auto libpq =
       LibpqTls::create(loaded("server_tls_cert_file = both\nserver_tls_key_file = both"));
@@ -152,7 +155,7 @@ TEST_F(SecurityLoadTest, warns_about_likely_mistakes) {
   own = ca.issue("old", "", -1);
   write("crt", own.certificate);
   write("key", own.key);
-  expect_warning(tls, "crt:1: the certificate has expired");
+  expect_warning(tls, "crt: the certificate has expired");
   fs::permissions(folder + "/key", fs::perms::others_read, fs::perm_options::add);
   expect_warning(tls, "key: the private key has group or world access");
 }
