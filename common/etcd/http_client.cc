@@ -15,7 +15,6 @@
 
 #include "common/base/address.h"
 #include "common/base/io/stream.h"
-#include "common/base/number.h"
 
 namespace weir::etcd {
 namespace {
@@ -54,29 +53,18 @@ Result<Endpoint> parse_endpoint(std::string_view text, bool tls) {
     return invalid_setting(fmt::format("\"{}\" is not a valid etcd endpoint", text.substr(0, 100)),
                            "Use host:port or https://host:port.");
   };
-  Endpoint endpoint{{}, 0, tls};
-  std::string_view rest = text;
-  if (rest.starts_with("https://") || rest.starts_with("http://")) {
-    endpoint.tls = rest.starts_with("https");
-    rest.remove_prefix(rest.find("//") + 2);
-  }
-  if (rest.ends_with('/')) rest.remove_suffix(1);
-  const std::size_t colon = rest.rfind(':');
-  if (colon == std::string_view::npos || colon == 0) return refuse();
-  std::string_view host = rest.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) {
-    host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
-    return refuse();
-  }
-  endpoint.port = parse_number<std::uint16_t>(rest.substr(colon + 1)).value_or(0);
-  if (endpoint.port == 0 || host.empty() || host.size() > 255) return refuse();
-  if (host.find_first_not_of(
-          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:%") !=
-      std::string_view::npos)
-    return refuse();
-  endpoint.host = host;
-  return endpoint;
+  const bool has_scheme = text.starts_with("https://") || text.starts_with("http://");
+  const std::string url = fmt::format("{}{}", has_scheme ? "" : "//", text);
+  const std::unique_ptr<evhttp_uri, decltype(&evhttp_uri_free)> uri(evhttp_uri_parse(url.c_str()),
+                                                                    &evhttp_uri_free);
+  if (!uri || evhttp_uri_get_port(uri.get()) <= 0) return refuse();
+  std::string host = evhttp_uri_get_host(uri.get());
+  std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
+  const bool has_more = std::strlen(evhttp_uri_get_path(uri.get())) > 1 ||
+                        text.find_first_of("@?#") != std::string_view::npos;
+  if (has_more || !is_host(host)) return refuse();
+  return Endpoint{host, static_cast<std::uint16_t>(evhttp_uri_get_port(uri.get())),
+                  has_scheme ? text.starts_with("https") : tls};
 }
 
 struct HttpClient::Connection {
