@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "common/base/text_lines.h"
+#include "common/config/loader.h"
 
 namespace weir::cli {
 namespace {
@@ -36,9 +37,9 @@ std::string variable(const char* name) {
 } // namespace
 
 bool is_list_of_users(const std::string& file) {
-  std::ifstream in(file);
-  for (std::string raw; std::getline(in, raw);) {
-    const std::string_view line = without_trailing_blanks(without_bom(raw));
+  const std::string text = config::read_file(file).value_or("");
+  for (const std::string_view raw : text_lines(text)) {
+    const std::string_view line = without_trailing_blanks(raw);
     if (line.empty() || line.front() == '#' || line.front() == ';') continue;
     return line.find(':') != std::string::npos || line.front() == '"';
   }

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "common/base/text_lines.h"
 #include "common/base/wrap_text.h"
 #include "common/config/effective.h"
 #include "common/config/foreign_files.h"
@@ -245,8 +244,7 @@ bool loads_as_pgpool_file(const LoadRequest& request, const ReadFile& read) {
   // A line of the file's own comes later, and wins.
   const auto with_line = [&](const std::string& path) {
     Result<std::string> text = read(path);
-    if (text && path == request.path)
-      *text = "dialect = pgpool\n" + std::string(without_bom(*text));
+    if (text && path == request.path) text->insert(0, "dialect = pgpool\n");
     return text;
   };
   return load_with(request, with_line).config != nullptr;

@@ -146,19 +146,16 @@ ConfText lex_conf(std::string_view text, ConfSyntax syntax) {
   // A lone CR ends a line only if no LF does. A tool may have appended one LF to such a file.
   const bool has_lf =
       text.substr(0, text.find_last_not_of('\n')).find('\n') != std::string_view::npos;
-  const std::string_view line_ends = has_lf ? "\n" : "\r\n";
+  const std::string with_lf =
+      has_lf ? std::string(text) : with_replaced(std::string(text), "\r", "\n");
   ConfText out;
   int number = 0;
-  while (!text.empty()) {
-    const std::size_t end = text.find_first_of(line_ends);
-    std::string_view line = text.substr(0, end);
-    text = end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
+  for (std::string_view line : text_lines(with_lf)) {
     ++number;
     if (line.find('\0') != std::string_view::npos) {
       out.errors.push_back({{}, number, "the line contains a NUL byte; save the file as UTF-8"});
       continue;
     }
-    if (number == 1) line = without_bom(line);
     const bool in_section = !out.sections.empty();
     const std::string spaced = with_plain_spaces(line, !in_section);
     line = skip_spaces(spaced);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/ascii.h"
+#include "common/base/text_lines.h"
 
 namespace weir::config {
 namespace {
@@ -62,13 +63,13 @@ IniLine ini_line(std::string_view line) {
 } // namespace
 
 std::vector<IniLine> lex_ini(std::string_view text) {
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  const std::string with_lf =
+      with_replaced(with_replaced(std::string(text), "\r\n", "\n"), "\r", "\n");
   std::vector<IniLine> lines;
-  for (int number = 1; !text.empty(); ++number) {
-    const std::size_t end = std::min(text.find_first_of("\r\n"), text.size());
-    const std::string_view line = strip_blanks(text.substr(0, end));
-    text.remove_prefix(end);
-    text.remove_prefix(text.starts_with("\r\n") ? 2 : std::min<std::size_t>(text.size(), 1));
+  int number = 0;
+  for (std::string_view line : text_lines(with_lf)) {
+    ++number;
+    line = strip_blanks(line);
     if (line.empty() || line.front() == ';' || line.front() == '#') continue;
     lines.push_back(ini_line(line));
     lines.back().number = number;
