@@ -8,6 +8,7 @@
 #include "common/base/ascii.h"
 #include "common/base/text.h"
 #include "common/base/text_lines.h"
+#include "common/config/syntax/conf_lexer.h"
 #include "common/pgclient/server_conninfo.h"
 #include "tools/rejoin/report.h"
 
@@ -36,21 +37,15 @@ struct Assignment {
   std::string value;
 };
 
+// Empty unless the line sets a parameter.
 Assignment assignment_in(std::string_view line) {
-  line = trim_spaces(line);
-  const std::size_t end = std::min(line.find_first_of(" \t="), line.size());
-  Assignment found{lower(line.substr(0, end)), {}};
-  line.remove_prefix(std::min(line.find_first_not_of(" \t=", end), line.size()));
-  if (!line.starts_with('\'')) {
-    found.value = trim_spaces(line.substr(0, line.find('#')));
-    return found;
-  }
-  for (std::size_t at = 1; at < line.size(); ++at) {
-    const bool escape = line[at] == '\\' || line.substr(at, 2) == "''";
-    if (line[at] == '\'' && !escape) break;
-    if (escape && ++at == line.size()) break;
-    found.value += line[at];
-  }
+  // With a second line, a carriage return in the value does not end the first.
+  const config::ConfText lexed = config::lex_conf(fmt::format("{}\n#", line));
+  if (lexed.entries.empty()) return {};
+  Assignment found{lower(lexed.entries[0].name), lexed.entries[0].list_value};
+  // Unlike Pgpool-II, PostgreSQL takes every backslash for an escape.
+  for (std::size_t at = 0; (at = found.value.find('\\', at)) != std::string::npos; ++at)
+    found.value.erase(at, 1);
   return found;
 }
 
@@ -195,7 +190,7 @@ bool is_logical_slot(std::string_view state) {
 std::vector<std::string> without_recovery_targets(const std::vector<std::string>& arguments) {
   std::vector<std::string> kept;
   for (const std::string& word : arguments) {
-    std::string name = assignment_in(word).name;
+    std::string name = lower(word);
     std::ranges::replace(name, '-', '_');
     if (name.starts_with("recovery_target") && !kept.empty() && kept.back() == "-c") {
       kept.pop_back();

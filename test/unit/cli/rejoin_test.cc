@@ -347,6 +347,12 @@ TEST(RejoinFormatsTest, PostgresqlFiles) {
       {{"primary_conninfo", "password='a\\'b'"}});
   EXPECT_EQ(text, "port = '7'\nprimary_conninfo = 'password=''a\\\\''b'''\n");
   EXPECT_EQ(setting_in(text, "primary_conninfo"), "password='a\\'b'");
+  for (const auto& [line, value] : Settings{{"A=1GB # c", "1GB"},
+                                            {"\ta 'x # y'\r\n", "x # y"},
+                                            {R"(a = 'x\'y''z\\')", R"(x'y'z\)"},
+                                            {"a = 'x\ry'", "x\ry"},
+                                            {"a = 1\n#a = 2\na.b = 3", "1"}})
+    EXPECT_EQ(setting_in(line, "a"), value) << line;
   EXPECT_EQ(parse_postmaster_options("/bin/postgres \"-D\" \"/a b\"\n"),
             (Names{"/bin/postgres", "-D", "/a b"}));
   EXPECT_TRUE(parse_control_data("WARNING: CRC\nDatabase system identifier: 1\n").empty());
