@@ -4,14 +4,12 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/process/v2/posix/default_launcher.hpp>
 #include <boost/process/v2/process.hpp>
 #include <csignal>
+#include <cstdlib>
 #include <exception>
-#include <string_view>
 #include <vector>
 
 namespace weir::command {
@@ -24,12 +22,17 @@ using Arguments = const char* const*;
 // descriptors returns nothing where it should return success.)
 struct InChild {
   Descriptors to;
+  const std::function<bool()>& prepare;
 
   template <typename Launcher>
-  v2::error_code on_exec_setup(Launcher& /*launcher*/, const v2::filesystem::path& /*program*/,
+  v2::error_code on_exec_setup(Launcher& launcher, const v2::filesystem::path& /*program*/,
                                Arguments& /*arguments*/) const {
-    ::setpgid(0, 0);
-    ::prctl(PR_SET_PDEATHSIG, SIGTERM);
+    // A program that finds systemd's variables would report its own state as that of pgweir.
+    for (const char* name : {"NOTIFY_SOCKET", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES",
+                             "WATCHDOG_PID", "WATCHDOG_USEC"})
+      ::unsetenv(name);
+    if (!prepare()) return {errno, boost::system::system_category()};
+    launcher.env = environ;
     for (int signal = 1; signal < NSIG; ++signal) std::signal(signal, SIG_DFL);
     sigset_t none;
     sigemptyset(&none);
@@ -56,25 +59,16 @@ struct InChild {
   }
 };
 
-// A program that finds systemd's variables would report its own state as that of pgweir.
-std::vector<const char*> command_environment() {
-  constexpr std::array<std::string_view, 6> kOfSystemd{
-      "NOTIFY_SOCKET=",  "LISTEN_PID=",   "LISTEN_FDS=",
-      "LISTEN_FDNAMES=", "WATCHDOG_PID=", "WATCHDOG_USEC="};
-  std::vector<const char*> kept;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
-    const auto is_named = [entry](std::string_view name) {
-      return std::string_view(*entry).starts_with(name);
-    };
-    if (std::ranges::none_of(kOfSystemd, is_named)) kept.push_back(*entry);
-  }
-  kept.push_back(nullptr);
-  return kept;
-}
-
 } // namespace
 
-Launched launch(const std::string& line, Descriptors descriptors) {
+bool lead_own_group() {
+  ::setpgid(0, 0);
+  ::prctl(PR_SET_PDEATHSIG, SIGTERM);
+  return true;
+}
+
+Launched launch(const std::string& line, Descriptors descriptors,
+                const std::function<bool()>& prepare) {
   // No signal may run a handler of ours in the child: it would speak to our event loop.
   sigset_t all;
   sigset_t before;
@@ -84,11 +78,9 @@ Launched launch(const std::string& line, Descriptors descriptors) {
   try {
     boost::asio::io_context context; // the library wants one; nothing runs on it
     v2::error_code error;
-    const std::vector<const char*> environment = command_environment();
     v2::posix::default_launcher launcher;
-    launcher.env = environment.data();
     auto process = launcher(context.get_executor(), error, "/bin/sh",
-                            std::vector<std::string>{"-c", line}, InChild{descriptors});
+                            std::vector<std::string>{"-c", line}, InChild{descriptors, prepare});
     if (error) {
       launched.problem = error.message();
     } else {

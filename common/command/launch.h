@@ -3,12 +3,13 @@
 
 #include <sys/types.h>
 
+#include <functional>
 #include <string>
 
 namespace weir::command {
 
 struct Launched {
-  pid_t pid = -1;      // also its process group
+  pid_t pid = -1;      // by default, also its process group
   std::string problem; // why there is none
 };
 
@@ -18,8 +19,12 @@ struct Descriptors {
   bool errors_too = false; // its errors go to OUT as well, else where ours go
 };
 
-// LINE for sh -c. It has no other descriptor of ours, and gets a SIGTERM when this process dies.
-// The caller reaps it.
-Launched launch(const std::string& line, Descriptors descriptors);
+// Makes the calling process lead a process group, and get a SIGTERM when its parent dies.
+bool lead_own_group();
+
+// LINE for sh -c. It has no other descriptor of ours. The caller reaps it. `prepare` runs in the
+// new process, where it may change the user, directory and environment; on failure it sets errno.
+Launched launch(const std::string& line, Descriptors descriptors,
+                const std::function<bool()>& prepare = lead_own_group);
 
 } // namespace weir::command

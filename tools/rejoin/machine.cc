@@ -14,6 +14,8 @@
 
 #include "common/base/text_lines.h"
 #include "common/base/unique_fd.h"
+#include "common/command/launch.h"
+#include "common/command/placeholders.h"
 #include "tools/rejoin/report.h"
 
 namespace weir::rejoin {
@@ -70,24 +72,15 @@ private:
   pid_t leader_;
 };
 
-[[noreturn]] void execute(const Program& program, int output, pid_t group) {
-  const uid_t uid = program.as_root ? ::getuid() : ::geteuid();
-  const gid_t gid = program.as_root ? ::getgid() : ::getegid();
-  const UniqueFd nothing(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-  const bool ready = (program.starts_daemon || ::setpgid(0, group) == 0) &&
-                     ::dup2(nothing.get(), 0) == 0 && ::dup2(output, 1) == 1 &&
-                     ::dup2(output, 2) == 2 && ::setresgid(gid, gid, gid) == 0 &&
-                     ::setresuid(uid, uid, uid) == 0 && ::chdir(program.directory.c_str()) == 0;
-  ::signal(SIGPIPE, SIG_DFL);
+// Runs in the new process.
+bool prepare_process(const Program& program, pid_t group) {
   // The output of the programs is parsed, so it must not be translated.
   if (!program.starts_daemon) ::setenv("LC_ALL", "C", 1);
   for (const auto& [name, value] : program.environment) ::setenv(name.c_str(), value.c_str(), 1);
-  std::vector<std::string> words = program.argv;
-  std::vector<char*> argv(words.size() + 1);
-  for (std::size_t i = 0; i < words.size(); ++i) argv[i] = words[i].data();
-  if (ready) ::execvp(argv[0], argv.data());
-  std::fprintf(stderr, "could not run %s: %s\n", argv[0], std::strerror(errno));
-  ::_exit(127);
+  const uid_t uid = program.as_root ? ::getuid() : ::geteuid();
+  const gid_t gid = program.as_root ? ::getgid() : ::getegid();
+  return (program.starts_daemon || ::setpgid(0, group) == 0) && ::setresgid(gid, gid, gid) == 0 &&
+         ::setresuid(uid, uid, uid) == 0 && ::chdir(program.directory.c_str()) == 0;
 }
 
 // Passes on the complete lines of `text` and removes them. False if no more are wanted.
@@ -161,9 +154,12 @@ std::string Finished::last_line() const {
 Finished run_program(const Program& program) {
   const ProcessGroup group;
   Pipe pipe;
-  const pid_t pid = ::fork();
-  require(pid >= 0, "could not fork", {});
-  if (pid == 0) execute(program, pipe.write.get(), group.id());
+  std::string line = "exec";
+  for (const std::string& word : program.argv) line += " " + command::quoted(word);
+  const auto [pid, problem] = command::launch(line, {.out = pipe.write.get(), .errors_too = true},
+                                              [&] { return prepare_process(program, group.id()); });
+  if (!problem.empty())
+    return {false, fmt::format("could not run {}: {}", program.argv[0], problem)};
   pipe.write.reset();
   Finished finished;
   std::array<char, 16384> buffer{};
