@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include "test/support/rejoin_fixture.h"
-#include "test/support/tls_files.h"
 
 namespace weir::test {
 namespace {
@@ -77,21 +76,6 @@ TEST_F(RejoinEvidenceTest, without_a_mark_a_primary_that_stopped_at_the_fork_doe
   const Connection impostor(cluster_.conninfo(1) + " application_name=pgweir_primary_2");
   ASSERT_TRUE(impostor.ok());
   EXPECT_TRUE(ends(rejoin(0, at_start_), 2, "no server that answers has pgweir's mark"));
-}
-
-TEST_F(RejoinEvidenceTest, a_ca_file_that_only_root_can_read_keeps_only_a_replaced_primary_down) {
-  if (!run_as().other) GTEST_SKIP() << "needs root";
-  const TlsFiles tls;
-  sql(1, "ALTER SYSTEM SET ssl_cert_file = " + tls.quoted("proxy.crt"));
-  sql(1, "ALTER SYSTEM SET ssl_key_file = " + tls.quoted("proxy.key"));
-  sql(1, "ALTER SYSTEM SET ssl = on");
-  sql(1, "SELECT pg_reload_conf()");
-  fs::permissions(tls.folder.path("ca.crt"), fs::perms::none);
-  cluster_.stop(0);
-  EXPECT_TRUE(ends(with_login(0, tls.verifying(), at_start_), 0, "is the current primary"));
-  cluster_.start(0);
-  fail_over();
-  EXPECT_TRUE(ends(with_login(0, tls.verifying(), at_start_), 2, "must become a standby"));
 }
 
 TEST_F(RejoinEvidenceTest, a_local_error_keeps_a_replaced_primary_from_starting) {

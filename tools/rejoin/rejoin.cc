@@ -18,7 +18,6 @@
 #include "tools/rejoin/passfile.h"
 #include "tools/rejoin/report.h"
 #include "tools/rejoin/standby_setup.h"
-#include "tools/rejoin/tls_copies.h"
 
 namespace weir::rejoin {
 namespace {
@@ -38,9 +37,9 @@ Result<std::string> given_conninfo(const Options& options) {
 
 class Rejoin {
 public:
-  Rejoin(const Options& options, LocalServer server, Result<std::string> conninfo, TlsCopies tls)
+  Rejoin(const Options& options, LocalServer server, Result<std::string> conninfo)
       : options_(options), server_(std::move(server)), workspace_(server_.directory()),
-        conninfo_(std::move(conninfo)), tls_(std::move(tls)) {}
+        conninfo_(std::move(conninfo)) {}
 
   Status run();
 
@@ -79,7 +78,6 @@ private:
   Workspace workspace_;
   AttemptLog attempts_{server_.directory()};
   Result<std::string> conninfo_;
-  TlsCopies tls_;
   UniqueFd lock_;
   LocalFacts facts_;
   Settings login_;
@@ -177,9 +175,7 @@ Status Rejoin::before_start() {
   if (verdict.kind == Verdict::Kind::Follow) {
     if (reports_manual_work(peers_[verdict.primary], {}))
       return unchanged("this server will be writable beside the primary");
-    if (tls_.apply(login_) == login_) return join(peers_[verdict.primary]);
-    return refusal("this server must become a standby, but its user may not read the TLS files",
-                   "Move them to a directory such as /etc/postgresql, and correct rejoin.conf.");
+    return join(peers_[verdict.primary]);
   }
   const bool safe =
       facts_.role == LocalFacts::Role::Standby ||
@@ -246,7 +242,7 @@ bool Rejoin::reports_manual_work(const Peer& primary, const std::vector<Address>
   if (workspace_.exists() || primary.is_chosen) return false;
   const LocalData data(server_);
   if (!data.readable()) return false; // only --full-copy gets this far
-  const auto compared = data.compare_with(Primary(tls_.apply(login_), primary));
+  const auto compared = data.compare_with(Primary(login_, primary));
   const std::string sign =
       sign_of_manual_work({data.kind(), compared.divergence, upstream}, peers_);
   if (!sign.empty())
@@ -373,7 +369,7 @@ Status Rejoin::read_servers() {
 Verdict Rejoin::survey() {
   std::optional<Address> chosen;
   if (!options_.primary.empty()) chosen = parse_address(options_.primary, listed_);
-  peers_ = survey_peers(tls_.apply(login_), listed_, chosen, server_);
+  peers_ = survey_peers(login_, listed_, chosen, server_);
   return choose_primary(facts_, peers_);
 }
 
@@ -483,12 +479,11 @@ Status rejoin(Options options) {
     if (!path->empty()) *path = fs::absolute(*path);
   }
   auto conninfo = given_conninfo(options);
-  TlsCopies tls(options.mode == Mode::BeforeStart ? conninfo.value_or("") : "");
   auto server = LocalServer::open(options);
   if (!server) return fail(server.error());
   fs::current_path("/");
   ::umask(S_IRWXG | S_IRWXO);
-  return Rejoin(options, std::move(*server), std::move(conninfo), std::move(tls)).run();
+  return Rejoin(options, std::move(*server), std::move(conninfo)).run();
 }
 
 } // namespace
