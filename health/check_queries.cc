@@ -272,11 +272,11 @@ constexpr std::array kQueryTexts{
         CheckQuery::Logical, "list logical slots and subscriptions",
         "SELECT (SELECT pg_catalog.string_agg(slot_name, ' ' ORDER BY slot_name) "
         "FROM pg_catalog.pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary "
-        "AND NOT pg_catalog.to_jsonb(s) @> ANY (ARRAY['{{\"wal_status\": \"lost\"}}', "
-        "'{{\"conflicting\": true}}']::pg_catalog.jsonb[]) "
+        "AND NOT pg_catalog.to_jsonb(s) @> ANY (ARRAY['{\"wal_status\": \"lost\"}', "
+        "'{\"conflicting\": true}']::pg_catalog.jsonb[]) "
         "AND pg_catalog.to_jsonb(s) ->> 'invalidation_reason' IS NULL), "
         "pg_catalog.string_agg(subname, ', '), "
-        "pg_catalog.string_agg(subname, ', ') FILTER (WHERE {}), "
+        "pg_catalog.string_agg(subname, ', ') FILTER (WHERE subsynccommit IN ('off', 'local')), "
         "EXISTS (SELECT FROM pg_catalog.pg_get_replication_slots() WHERE slot_type = 'logical') "
         "FROM pg_catalog.pg_subscription WHERE subenabled",
         [](ResultRow row, ProbeAnswer& answer) {
@@ -352,7 +352,7 @@ const QueryText& text_of(CheckQuery query) {
 
 } // namespace
 
-std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version) {
+std::string check_sql(CheckQuery query, const ProbeTarget& target) {
   const std::string_view sql = text_of(query).sql;
   if (query == CheckQuery::Defaults)
     return fmt::format(fmt::runtime(sql), fmt::format("{},{}", fmt::join(kResultParameters, ","),
@@ -367,10 +367,6 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_ve
   if (query == CheckQuery::ReplayBlockers)
     return fmt::format(fmt::runtime(sql), with_replay_blockers(),
                        shmem::BlockedReplay().lock_waiters.size());
-  // Before PostgreSQL 14, only a superuser may read subsynccommit.
-  if (query == CheckQuery::Logical)
-    return fmt::format(fmt::runtime(sql),
-                       server_version >= 140000 ? "subsynccommit IN ('off', 'local')" : "true");
   if (query == CheckQuery::LivingBackends)
     return fmt::format(fmt::runtime(sql), fmt::join(target.pids, ","));
   if (query != CheckQuery::Terminate) return std::string(sql);
@@ -406,7 +402,7 @@ shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
   ProbeAnswer answer;
   for (const CheckQuery query :
        {Settings, Promotion, Sessions, ReplayTime, Commits, Logical, SlotFaults, Patroni}) {
-    const std::string sql = with_safe_path(check_sql(query, {}, PQserverVersion(connection)));
+    const std::string sql = with_safe_path(check_sql(query, {}));
     const LibpqResult result(PQexec(connection, sql.c_str()));
     read_check_result(query, result.get(), answer);
   }

@@ -49,7 +49,7 @@ enum class CheckQuery : std::uint8_t {
 };
 
 // One statement, without a semicolon.
-std::string check_sql(CheckQuery query, const ProbeTarget& target, int server_version = 0);
+std::string check_sql(CheckQuery query, const ProbeTarget& target);
 // Adds the query's rows to `answer`. Ignores rows of another shape.
 void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& answer);
 

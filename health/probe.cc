@@ -278,8 +278,7 @@ void Probe::details_answered() {
 
 void Probe::ask_details() {
   std::string sql;
-  for (const CheckQuery query : pending_)
-    sql += check_sql(query, target_, PQserverVersion(connection_.get())) + ';';
+  for (const CheckQuery query : pending_) sql += check_sql(query, target_) + ';';
   if (!sql.empty()) return send(sql);
   survey_.complete(answer_);
   answer_.errors = queries_.errors();

@@ -15,7 +15,6 @@ constexpr std::int32_t kLockClass = 0x77656972; // "weir"
 constexpr std::int32_t kHolderClass = kLockClass + 1;
 constexpr Milliseconds kLockQueryLimit{2000}; // with the shortest idle timeout
 constexpr int kFailuresWorthAWarning = 4;
-constexpr int kHasIdleSessionTimeout = 140000;
 
 // FNV-1a. Members of different releases must compute the same key.
 std::int32_t lock_key(std::string_view name) {
@@ -24,16 +23,11 @@ std::int32_t lock_key(std::string_view name) {
   return static_cast<std::int32_t>(hash >> 1U);
 }
 
-// Before PostgreSQL 14 only a session inside a transaction can time out.
-std::string heartbeat_query(int server_version, std::string_view condition,
-                            Milliseconds idle_timeout) {
-  const bool modern = server_version >= kHasIdleSessionTimeout;
+std::string heartbeat_query(std::string_view condition, Milliseconds idle_timeout) {
   return fmt::format(
-      "{}SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('{}', '{}', false), "
+      "SELECT pg_catalog.pg_backend_pid(), pg_catalog.set_config('idle_session_timeout', '{}', false), "
       "CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN {} END",
-      modern ? "" : "COMMIT; BEGIN ISOLATION LEVEL READ COMMITTED; ",
-      modern ? "idle_session_timeout" : "idle_in_transaction_session_timeout", idle_timeout.count(),
-      condition);
+      idle_timeout.count(), condition);
 }
 
 } // namespace
@@ -90,8 +84,7 @@ void PrimaryLock::beat() {
     answered(rows, sent);
   };
   if (session_ != nullptr && session_->server_version() != 0)
-    return session_->ask(heartbeat_query(session_->server_version(), condition_, idle_timeout_),
-                         query_limit(), on_answer);
+    return session_->ask(heartbeat_query(condition_, idle_timeout_), query_limit(), on_answer);
   // A new login picks up a changed address or password.
   session_ = std::make_unique<ServerQuery>(loop_, login_(node_));
   session_->ask_in_session("SELECT", query_limit(), [this, on_answer](const Result<SqlRows>& rows) {
