@@ -10,7 +10,6 @@
 #include <openssl/kdf.h>
 #include <openssl/param_build.h>
 #include <openssl/pem.h>
-#include <openssl/rand.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -19,19 +18,18 @@
 
 #include "common/base/address.h"
 #include "common/base/ascii.h"
+#include "common/base/io/inet_address.h"
+#include "common/base/random.h"
 #include "common/base/sqlstate.h"
+#include "common/base/tls/x509.h"
 
 namespace weir::etcd {
 namespace {
 
-template <auto Free> struct Freed {
-  template <typename T> void operator()(T* object) const { Free(object); }
-};
-template <typename T, auto Free> using Owned = std::unique_ptr<T, Freed<Free>>;
-using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
-using Certificate = Owned<X509, X509_free>;
-using Number = Owned<BIGNUM, BN_clear_free>;
-using Memory = Owned<BIO, BIO_vfree>;
+using Key = OpensslPtr<EVP_PKEY, EVP_PKEY_free>;
+using Certificate = OpensslPtr<X509, X509_free>;
+using Number = OpensslPtr<BIGNUM, BN_clear_free>;
+using Memory = OpensslPtr<BIO, BIO_vfree>;
 // 16 more than a key has: what is left over makes all keys equally likely
 using Secret = std::array<unsigned char, 48>;
 
@@ -48,12 +46,8 @@ const unsigned char* bytes(std::string_view text) {
 }
 
 tl::unexpected<Error> broken(std::string_view what) {
-  const unsigned long code = ERR_get_error();
-  std::array<char, 256> text{};
-  ERR_error_string_n(code, text.data(), text.size());
-  ERR_clear_error();
-  return fail(make_error(sqlstate::kInternalError, fmt::format("{} failed", what),
-                         code == 0 ? "" : text.data()));
+  return fail(
+      make_error(sqlstate::kInternalError, fmt::format("{} failed", what), take_openssl_error()));
 }
 
 bool derive_secret(std::string_view authkey, Secret& secret) {
@@ -62,7 +56,8 @@ bool derive_secret(std::string_view authkey, Secret& secret) {
                      kMostMemory, stretched.data(), stretched.size()) != 1) {
     return false;
   }
-  const Owned<EVP_PKEY_CTX, EVP_PKEY_CTX_free> hkdf(EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, nullptr));
+  const OpensslPtr<EVP_PKEY_CTX, EVP_PKEY_CTX_free> hkdf(
+      EVP_PKEY_CTX_new_id(EVP_PKEY_HKDF, nullptr));
   std::size_t size = secret.size();
   return hkdf != nullptr && EVP_PKEY_derive_init(hkdf.get()) > 0 &&
          EVP_PKEY_CTX_set_hkdf_md(hkdf.get(), EVP_sha256()) > 0 &&
@@ -77,8 +72,8 @@ bool derive_secret(std::string_view authkey, Secret& secret) {
 
 // The key whose secret number is 1 + SECRET mod (order - 1).
 Key make_key(const Secret& secret) {
-  const Owned<EC_GROUP, EC_GROUP_free> group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
-  const Owned<BN_CTX, BN_CTX_free> scratch(BN_CTX_new());
+  const OpensslPtr<EC_GROUP, EC_GROUP_free> group(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1));
+  const OpensslPtr<BN_CTX, BN_CTX_free> scratch(BN_CTX_new());
   const Number number(BN_bin2bn(secret.data(), static_cast<int>(secret.size()), nullptr));
   const Number most(group == nullptr ? nullptr : BN_dup(EC_GROUP_get0_order(group.get())));
   const Number reduced(BN_secure_new());
@@ -87,7 +82,7 @@ Key make_key(const Secret& secret) {
       BN_add_word(reduced.get(), 1) != 1)
     return nullptr;
   BN_set_flags(reduced.get(), BN_FLG_CONSTTIME);
-  const Owned<EC_POINT, EC_POINT_free> point(EC_POINT_new(group.get()));
+  const OpensslPtr<EC_POINT, EC_POINT_free> point(EC_POINT_new(group.get()));
   std::array<unsigned char, 65> open{};
   if (!point ||
       EC_POINT_mul(group.get(), point.get(), reduced.get(), nullptr, nullptr, scratch.get()) != 1 ||
@@ -95,7 +90,7 @@ Key make_key(const Secret& secret) {
                          open.size(), scratch.get()) != open.size()) {
     return nullptr;
   }
-  const Owned<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free> build(OSSL_PARAM_BLD_new());
+  const OpensslPtr<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free> build(OSSL_PARAM_BLD_new());
   if (!build ||
       OSSL_PARAM_BLD_push_utf8_string(build.get(), OSSL_PKEY_PARAM_GROUP_NAME, "prime256v1", 0) !=
           1 ||
@@ -104,8 +99,8 @@ Key make_key(const Secret& secret) {
                                        open.size()) != 1) {
     return nullptr;
   }
-  const Owned<OSSL_PARAM, OSSL_PARAM_free> parameters(OSSL_PARAM_BLD_to_param(build.get()));
-  const Owned<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
+  const OpensslPtr<OSSL_PARAM, OSSL_PARAM_free> parameters(OSSL_PARAM_BLD_to_param(build.get()));
+  const OpensslPtr<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
       EVP_PKEY_CTX_new_from_name(nullptr, "EC", nullptr));
   EVP_PKEY* key = nullptr;
   if (!parameters || !context || EVP_PKEY_fromdata_init(context.get()) != 1 ||
@@ -118,7 +113,7 @@ Key make_key(const Secret& secret) {
 bool add_extension(X509* certificate, X509* issuer, int kind, const std::string& value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
-  const Owned<X509_EXTENSION, X509_EXTENSION_free> extension(
+  const OpensslPtr<X509_EXTENSION, X509_EXTENSION_free> extension(
       X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str()));
   return extension != nullptr && X509_add_ext(certificate, extension.get(), -1) == 1;
 }
@@ -126,9 +121,8 @@ bool add_extension(X509* certificate, X509* issuer, int kind, const std::string&
 // From 2000 to 9999: clocks may be wrong, and a key is taken back by changing wd_authkey.
 Certificate begin_certificate(EVP_PKEY* key, const char* name) {
   Certificate certificate(X509_new());
-  std::uint64_t serial = 0;
-  if (!certificate || RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial) != 1)
-    return nullptr;
+  if (!certificate) return nullptr;
+  const std::uint64_t serial = secure_random_u64();
   X509_NAME* subject = X509_get_subject_name(certificate.get());
   const bool done =
       X509_set_version(certificate.get(), 2) == 1 &&
@@ -165,10 +159,7 @@ bool is_plain(const std::string& name) {
 
 template <typename Write> std::string pem(Write write) {
   const Memory memory(BIO_new(BIO_s_mem()));
-  if (!memory || write(memory.get()) != 1) return {};
-  char* text = nullptr;
-  const long size = BIO_get_mem_data(memory.get(), &text);
-  return {text, static_cast<std::size_t>(size)};
+  return memory && write(memory.get()) == 1 ? text_of_bio(memory.get()) : "";
 }
 
 std::string pem(X509* certificate) {
@@ -250,12 +241,9 @@ Result<TlsContext> client_context(const Credentials& credentials) {
 }
 
 bool is_loopback(std::string_view host) {
-  const std::string name(host);
-  in_addr four{};
-  in6_addr six{};
-  if (inet_pton(AF_INET, name.c_str(), &four) == 1) return (ntohl(four.s_addr) >> 24U) == 127;
-  if (inet_pton(AF_INET6, name.c_str(), &six) == 1) return IN6_IS_ADDR_LOOPBACK(&six);
-  return name == "localhost";
+  const auto address = InetAddress::parse(host);
+  if (!address) return host == "localhost";
+  return address->family == AF_INET ? address->bytes[0] == 127 : address->text() == "::1";
 }
 
 } // namespace weir::etcd

@@ -13,6 +13,7 @@
 
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
+#include "common/process/socket_options.h"
 
 namespace weir::watchdog {
 namespace {
@@ -30,10 +31,7 @@ tl::unexpected<Error> socket_error(int number) {
 
 sockaddr_storage socket_address(const InetAddress& address) {
   sockaddr_storage out{};
-  out.ss_family = static_cast<sa_family_t>(address.family);
-  void* bytes = &reinterpret_cast<sockaddr_in6&>(out).sin6_addr;
-  if (address.family == AF_INET) bytes = &reinterpret_cast<sockaddr_in&>(out).sin_addr;
-  std::memcpy(bytes, address.bytes.data(), address.size());
+  process::socket_address(address.text(), 0, out);
   return out;
 }
 
