@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/command/placeholders.h"
 #include "common/security/policy.h"
 #include "common/security/tls_options.h"
 
@@ -12,17 +13,6 @@ namespace {
 
 constexpr std::chrono::seconds kPassphraseLimit{30};
 
-// As in PostgreSQL: %p is the prompt, %% a percent sign.
-std::string with_passphrase_prompt(std::string_view rest) {
-  std::string line;
-  while (!rest.empty()) {
-    const bool prompt = rest.starts_with("%p");
-    line += prompt ? "Enter PEM pass phrase:" : rest.substr(0, 1);
-    rest.remove_prefix(prompt || rest.starts_with("%%") ? 2 : 1);
-  }
-  return line;
-}
-
 } // namespace
 
 void fetch_passphrase(command::Command& command, const config::Config& config,
@@ -30,7 +20,8 @@ void fetch_passphrase(command::Command& command, const config::Config& config,
   if (config.ssl_passphrase_command.empty() || !security::needs_passphrase(config, inputs))
     return done({});
   command::Order order;
-  order.line = with_passphrase_prompt(config.ssl_passphrase_command);
+  order.line =
+      command::expand_unquoted(config.ssl_passphrase_command, {{'p', "Enter PEM pass phrase:"}});
   order.purpose = command::Purpose::Answer;
   order.limit = kPassphraseLimit;
   command.run(std::move(order), [&, done = std::move(done)](const command::Outcome& outcome) {

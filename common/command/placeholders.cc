@@ -97,6 +97,17 @@ std::string with_path(std::string_view folder, std::string_view line) {
                      line);
 }
 
+std::string expand_unquoted(std::string_view command, const std::vector<Placeholder>& values) {
+  std::string out;
+  while (!command.empty()) {
+    const char letter = command.size() > 1 && command[0] == '%' ? command[1] : '\0';
+    const auto found = std::ranges::find(values, letter, &Placeholder::letter);
+    out += found != values.end() ? found->value : command.substr(0, 1);
+    command.remove_prefix(found != values.end() || letter == '%' ? 2 : 1);
+  }
+  return out;
+}
+
 Result<std::string> expand(std::string_view command, const std::vector<Placeholder>& values) {
   std::string out;
   Shell shell;

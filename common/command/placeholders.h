@@ -22,6 +22,9 @@ struct Placeholder {
 // has none that can be told: behind a backquote, $(, ${, $' or <<.
 Result<std::string> expand(std::string_view command, const std::vector<Placeholder>& values);
 
+// The same as PostgreSQL does it: values get no quotes, and an unknown %LETTER stays.
+std::string expand_unquoted(std::string_view command, const std::vector<Placeholder>& values);
+
 // TEXT as one word of the shell.
 std::string quoted(std::string_view text);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/command/placeholders.h"
 #include "tools/rejoin/data_names.h"
 
 namespace weir::rejoin {
@@ -32,22 +33,9 @@ bool is_common_wal(const WalFile& file, const History& local, const History& pri
 }
 
 std::string wal_command(std::string_view command, std::string_view name, std::string_view path) {
-  std::string out;
-  while (!command.empty()) {
-    std::string_view taken = command.substr(0, 2);
-    if (taken == "%f") {
-      out += name;
-    } else if (taken == "%p") {
-      out += path;
-    } else if (taken == "%r") {
-      out.append(24, '0'); // no file may be removed from the archive
-    } else {
-      if (taken != "%%") taken = taken.substr(0, 1);
-      out += taken.front();
-    }
-    command.remove_prefix(taken.size());
-  }
-  return out;
+  const std::string oldest_needed(24, '0'); // no file may be removed from the archive
+  return command::expand_unquoted(
+      command, {{'f', std::string(name)}, {'p', std::string(path)}, {'r', oldest_needed}});
 }
 
 } // namespace weir::rejoin
