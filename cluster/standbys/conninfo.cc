@@ -1,8 +1,10 @@
 #include "cluster/standbys/conninfo.h"
 
 #include <fmt/format.h>
+#include <fmt/ostream.h>
 
 #include <algorithm>
+#include <iomanip>
 
 #include "common/base/sqlstate.h"
 #include "common/pgclient/server_conninfo.h"
@@ -18,13 +20,7 @@ bool is_local_host(std::string_view host) {
 std::string conninfo_value(std::string_view value) {
   const bool plain =
       !value.empty() && value.find_first_of(" \t\n\r\f\v'\\") == std::string_view::npos;
-  if (plain) return std::string(value);
-  std::string out = "'";
-  for (const char c : value) {
-    if (c == '\'' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "'";
+  return plain ? std::string(value) : fmt::to_string(fmt::streamed(std::quoted(value, '\'')));
 }
 
 Result<SenderAddress> sender_in(std::string_view conninfo) {

@@ -1,9 +1,11 @@
 #include "common/security/libpq_tls.h"
 
 #include <fmt/format.h>
+#include <fmt/ostream.h>
 #include <unistd.h>
 
 #include <cstdlib>
+#include <iomanip>
 #include <utility>
 
 #include "common/base/sqlstate.h"
@@ -22,12 +24,7 @@ std::string libpq_version(TlsVersion version) {
 
 void add_conninfo_value(std::string& out, std::string_view keyword, std::string_view value) {
   if (value.empty()) return;
-  out.append(keyword).append("='");
-  for (const char c : value) {
-    if (c == '\'' || c == '\\') out += '\\';
-    out += c;
-  }
-  out += "' ";
+  out += fmt::format("{}={} ", keyword, fmt::streamed(std::quoted(value, '\'')));
 }
 
 } // namespace

@@ -138,15 +138,10 @@ Address parse_address(std::string_view text, const std::vector<Address>& listed)
 }
 
 std::string passfile_line(const Settings& conninfo) {
-  std::string line = "*:*:*";
-  for (const char* keyword : {"user", "password"}) {
-    line += ':';
-    for (const char c : value_of(conninfo, keyword)) {
-      if (c == ':' || c == '\\') line += '\\';
-      line += c;
-    }
-  }
-  return line + '\n';
+  const auto field = [&conninfo](const char* keyword) {
+    return with_replaced(with_replaced(value_of(conninfo, keyword), "\\", "\\\\"), ":", "\\:");
+  };
+  return fmt::format("*:*:*:{}:{}\n", field("user"), field("password"));
 }
 
 bool is_network_error(std::string_view message) {
@@ -242,15 +237,9 @@ std::string setting_in(std::string_view text, std::string_view name) {
 }
 
 std::string setting_line(std::string_view name, std::string_view value) {
-  std::string line = fmt::format("{} = '", name);
-  for (const char c : value) {
-    if (c == '\n') {
-      line += "\\n";
-    } else {
-      line.append(c == '\'' || c == '\\' ? 2 : 1, c);
-    }
-  }
-  return line + "'\n";
+  const std::string doubled =
+      with_replaced(with_replaced(std::string(value), "\\", "\\\\"), "'", "''");
+  return fmt::format("{} = '{}'\n", name, with_replaced(doubled, "\n", "\\n"));
 }
 
 std::string with_settings(std::string_view text, const Settings& settings) {
