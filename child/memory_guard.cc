@@ -8,8 +8,8 @@
 
 #include "child/read/query_cache.h"
 #include "child/session_table.h"
-#include "common/base/cgroup.h"
-#include "common/base/files.h"
+#include "common/base/io/cgroup.h"
+#include "common/base/io/files.h"
 #include "common/base/sqlstate.h"
 #include "common/shmem/mapping.h"
 

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "common/base/log.h"
 #include "common/base/number.h"
 #include "common/base/text.h"

@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "parent/start_failure.h"
 
 namespace weir::parent {

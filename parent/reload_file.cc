@@ -4,7 +4,7 @@
 
 #include <fstream>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 
 namespace weir::parent {
 

@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "cluster/status_file.h"
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "common/base/log.h"
 #include "common/config/loader.h"
 #include "common/config/tenants.h"

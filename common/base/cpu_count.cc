@@ -8,8 +8,8 @@
 #include <sstream>
 #include <thread>
 
-#include "common/base/cgroup.h"
-#include "common/base/files.h"
+#include "common/base/io/cgroup.h"
+#include "common/base/io/files.h"
 
 namespace weir {
 namespace {

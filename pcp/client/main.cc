@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "common/base/text_lines.h"
 #include "common/base/user_name.h"
 #include "pcp/client/client.h"

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "tools/rejoin/machine.h"
 #include "tools/rejoin/report.h"
 

@@ -11,7 +11,7 @@
 #include <map>
 #include <set>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "common/base/sql_literal.h"
 #include "common/base/text_lines.h"
 #include "common/base/unique_fd.h"

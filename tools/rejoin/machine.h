@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "tools/rejoin/disk_space.h"
 #include "tools/rejoin/formats.h"
 

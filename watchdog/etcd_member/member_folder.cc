@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <string_view>
 
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::watchdog {

@@ -1,4 +1,4 @@
-#include "common/base/files.h"
+#include "common/base/io/files.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "common/base/cgroup.h"
+#include "common/base/io/cgroup.h"
 
 #include "common/base/text_lines.h"
 
