@@ -277,11 +277,9 @@ private:
     if (!network) return invalid_setting("invalid address " + quote_redacted(text));
     if (!(written + ".0.0.0").starts_with(address))
       remarks_.push_back("as in PostgreSQL, the address " + written + " means " + address);
-    for (std::size_t i = 0; i < network->address.size(); ++i)
-      network->address.bytes[i] &= network->mask.bytes[i];
     entry_.networks.push_back(*network);
     // IpNetwork takes ::ffff:10.0.0.1 for 10.0.0.1, but PostgreSQL and PgBouncer do not.
-    if (ipv6 && parse_cidr("0.0.0.0/0")->contains(network->address))
+    if (ipv6 && network->address.family == AF_INET)
       return invalid_setting(
           "an IPv4-mapped IPv6 address matches no client; write the IPv4 address");
     return {};
