@@ -33,4 +33,4 @@ git archive --prefix="pgweir-$version/" --output="build/packages/pgweir-$version
 git tag --annotate "v$version" --message="pgweir $version" --message="$(cat build/packages/SHA256SUMS)"
 
 say "Publish build/packages and the tag v$version, which records the checksums"
-echo "Then add ${commit:0:8} to test/releases/releases.txt, so that later releases test their upgrade from it."
+echo "Then write ${commit:0:8} to test/guarantees/previous_release.txt, and add its samples: see test/samples/README.md."

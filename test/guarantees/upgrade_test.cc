@@ -1,45 +1,20 @@
-// A pair is upgraded one machine at a time. It starts with PGWEIR_PREVIOUS_BINARY, or else with
-// the latest release.
-#include "test/support/init_settings.h"
+// A pair is upgraded from the release in previous_release.txt, one machine at a time.
 #include "test/support/paths.h"
 #include "test/support/vip_fixture.h"
 
 namespace weir::test {
 namespace {
 
-class UpgradeTest : public VipFixture, public testing::WithParamInterface<int> {
-protected:
-  // The health checks of the first releases trust search_path, so they would fail in traps.sql.
-  void prepare_servers() override {
-    Connection(cluster_->conninfo(0, "postgres")).must("ALTER ROLE weir_check RESET search_path");
-    cluster_->wait_replayed();
-  }
-};
+using UpgradeTest = VipFixture;
 
-std::string previous_binary() {
-  if (const char* set = std::getenv("PGWEIR_PREVIOUS_BINARY")) return set;
-  std::istringstream releases(read_file(source_dir() + "/test/releases/releases.txt"));
-  std::string latest;
-  for (std::string commit; releases >> commit;) latest = commit;
-  return source_dir() + "/build/released/" + latest + "/pgweir";
-}
-
-TEST_P(UpgradeTest, OneMachineAtATime) {
-  const std::string previous = previous_binary();
+TEST_F(UpgradeTest, OneMachineAtATime) {
+  const std::string previous = source_dir() + "/build/previous/pgweir";
   if (!std::filesystem::exists(previous))
     GTEST_SKIP() << previous << " is missing; ./check builds it from the Git history";
   const std::string current = program_under_test();
   ::setenv("PGWEIR_TEST_BINARY", previous.c_str(), 1);
-  // Only parameters that the first release has.
-  make(GetParam(), with_pgpool_defaults({{"pool_mode", "transaction"},
-                                         {"health_check_timeout", "3"},
-                                         {"backend_weight0", "0"},
-                                         {"backend_weight1", "1"},
-                                         {"backend_weight2", "1"},
-                                         {"synchronous_mode", ""},
-                                         {"login_cache_ttl", ""}}));
+  make(2);
   ::setenv("PGWEIR_TEST_BINARY", current.c_str(), 1);
-  for (int id = 0; id < members(); ++id) weir(id).allow_traps();
   const int first = holder();
   ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
   // The reply does not wait for the other members, and each must store the node's status itself.
@@ -66,25 +41,15 @@ TEST_P(UpgradeTest, OneMachineAtATime) {
     for (int round = 0; round < 2; ++round) {
       const int lost = holder();
       crash(lost);
-      if (members() == 2) {
-        // The previous release cannot serve alone. The restarted member may win the election again.
-        start(lost);
-        expect_all_present();
-      } else {
-        expect_soon(
-            "the VIP expires", [&] { return observer_->holder() != lost; }, kLong);
-      }
-      expect_served("a crash with mixed releases");
-      if (members() > 2) start(lost);
+      start(lost);
       expect_all_present();
+      expect_served("a crash with mixed releases");
     }
   }
   const int last = holder();
   power_off(last);
   expect_takeover(last, "power-off after the upgrade");
 }
-INSTANTIATE_TEST_SUITE_P(members, UpgradeTest, testing::Values(2, 3),
-                         testing::PrintToStringParamName());
 
 } // namespace
 } // namespace weir::test

@@ -1,7 +1,7 @@
 # Every kind of client at once, through one event after another. test/core runs the short form.
 function(matrix_test name)
   add_test(NAME matrix.${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/matrix.py ${ARGN})
-  set_tests_properties(matrix.${name} PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 3600 LABELS matrix SKIP_RETURN_CODE 77)
+  set_tests_properties(matrix.${name} PROPERTIES PROCESSORS 3 COST 3000 TIMEOUT 3600 LABELS matrix)
 endfunction()
 
 foreach(file init pair services pgpool pgbouncer)

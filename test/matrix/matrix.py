@@ -7,7 +7,6 @@ import shutil
 import signal
 import sys
 import time
-from dataclasses import replace
 from pathlib import Path
 from subprocess import TimeoutExpired
 
@@ -16,13 +15,10 @@ from drivers import DRIVERS, DatabaseError
 from events import EVENTS, joined
 from files import FILES
 from judge import Fault, Judge
-from known_faults import RELEASES, Release, missed_faults
 from machine import ROOT, Machine
 from proxies import install
 from report import LogExcerpts, print_faults
 from stage import EventFailed, Stage
-
-SKIPPED = 77
 
 
 def parse_arguments():
@@ -42,8 +38,6 @@ def parse_arguments():
         help="leave the databases' search_path as it is")
     add("--control", choices=("direct", "primary"),
         help="run the events with that control: no pgweir, or route = primary")
-    add("--known-faults", choices=RELEASES, metavar="RELEASE",
-        help="succeed if the known faults of that release are found")
     add("--set", action="append", default=[], metavar="NAME=VALUE",
         help="add a parameter to the file")
     add("--patience", type=float, default=60, metavar="SECONDS",
@@ -52,11 +46,6 @@ def parse_arguments():
         help="run the events even if the clients fail before the first")
     add("--keep-logs", type=Path, metavar="FOLDER")
     options = parser.parse_args()
-    if options.known_faults:
-        options.events = [one.event for one
-                          in RELEASES[options.known_faults].faults
-                          if one.event]
-        options.keep_going = True
     if options.generous is None:
         options.generous = options.short
     if options.generous and generous.mismatches():
@@ -114,16 +103,10 @@ def run(machine, options, events):
     """Returns the faults by event."""
     if options.control != "direct":
         install(machine, options.binary)
-    file = FILES[options.file]
-    if options.known_faults:  # the init of those releases wrote this mode
-        file = replace(file, causal_reads="global")
-    stage = Stage(machine, file, options.control, len(events))
-    release = RELEASES.get(options.known_faults, Release())
+    stage = Stage(machine, FILES[options.file], options.control, len(events))
     settings = {**(generous.VALUES if options.generous else {}),
-                **release.settings,
                 **dict(one.split("=", 1) for one in options.set)}
-    stage.start(DRIVERS[options.driver](machine), settings,
-                release.omitted_clients, release.has_traps and options.traps)
+    stage.start(DRIVERS[options.driver](machine), settings, options.traps)
     judge = Judge(stage, options.patience)
     faults = {"start": run_step("start", stage, judge, judge.verdict)}
     if faults["start"] and not options.keep_going:
@@ -151,10 +134,6 @@ def main():
     if options.list:
         print(*events, sep="\n")
         return 0
-    if options.known_faults and not options.binary.exists():
-        print(f"{options.binary} is missing; "
-              "./check --long releases builds it")
-        return SKIPPED
     sys.stdout.reconfigure(line_buffering=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     for name in list(os.environ):  # libpq would send some at the login
@@ -164,10 +143,6 @@ def main():
         if options.keep_logs:
             machine.callback(keep_logs, machine, options.keep_logs)
         faults = run(machine, options, events)
-    if options.known_faults:
-        missed = missed_faults(options.known_faults, faults)
-        print(*missed or ["All known faults were found."], sep="\n")
-        return int(bool(missed))
     failed = [name for name in faults if faults[name]]
     print(f"Failed: {' '.join(failed)}" if failed else "All events passed.")
     return int(bool(failed))

@@ -45,7 +45,7 @@ class Stage:
         self.load = Load("strict" if control else file.causal_reads,
                          dict.fromkeys(users, PASSWORD))
 
-    def start(self, connect, settings, omitted_clients, has_traps):
+    def start(self, connect, settings, has_traps):
         self.cluster.start()
         self.primary.sql("".join(
             f"CREATE ROLE {user} LOGIN PASSWORD '{password}';"
@@ -73,9 +73,8 @@ class Stage:
         self.machine.callback(self.load.stop)
         for number, port in enumerate(self.ports):
             for name, client in CLIENTS.items():
-                if name not in omitted_clients:
-                    self.load.add(name + (f"_{number}" if number else ""),
-                                  client, connect, port)
+                self.load.add(name + (f"_{number}" if number else ""),
+                              client, connect, port)
 
     @property
     def ports(self):
