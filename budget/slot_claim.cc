@@ -41,8 +41,8 @@ std::optional<Presence> parse_presence(std::string_view name) {
   Presence one;
   auto& [most, standing, burst] = one.service;
   std::istringstream fields{std::string(name.substr(kPrefix.size()))};
-  if (!(fields >> one.proxy >> one.slots >> one.open >> most)) return std::nullopt;
-  if (!(fields >> standing >> burst)) standing = burst = 0;
+  if (!(fields >> one.proxy >> one.slots >> one.open >> most >> standing >> burst))
+    return std::nullopt;
   const auto [low, high] = std::minmax({one.slots, one.open, most, standing, burst});
   return low >= 0 && high <= kMaxSlots ? std::optional(one) : std::nullopt;
 }
@@ -59,8 +59,7 @@ std::int32_t service_slots(std::span<const Presence> proxies, std::int32_t open)
     standing.push_back(one.service.standing);
     burst = std::max(burst, one.service.burst);
   }
-  const bool has_earlier_release = std::ranges::count(standing, 0) > 0;
-  if (most.empty() || has_earlier_release) return total(most);
+  if (most.empty()) return 0;
   const std::int32_t wanted = std::max(total(standing) + kBursts * burst, open + kForNewProxy);
   return std::clamp(wanted, std::ranges::max(most), total(most));
 }

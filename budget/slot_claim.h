@@ -27,7 +27,6 @@ inline constexpr std::int64_t kClaimLeaseMs = 1500;
 // The service connections of one proxy on one server.
 struct ServiceNeed {
   std::int32_t most = 0;
-  // These two are 0 from releases before 1.0.
   std::int32_t standing = 0; // open whenever the proxy is busy
   std::int32_t burst = 0;    // max_service_connections
   bool operator==(const ServiceNeed&) const = default;
@@ -46,8 +45,7 @@ std::optional<Presence> parse_presence(std::string_view name);
 
 // The slots that the pools leave to the service connections of `proxies`, of which `open` exist:
 // the standing ones, and the bursts of two proxies. If those run short, the number grows, so that a
-// new proxy can still log in. While a proxy of an earlier release takes part, all reserve the most
-// as it does, because a proxy that computed a smaller budget would find no room.
+// new proxy can still log in.
 std::int32_t service_slots(std::span<const Presence> proxies, std::int32_t open);
 
 // A row of pg_stat_activity.

@@ -65,7 +65,6 @@ TEST(SlotClaim, OfTwoThatRaceAtLeastOneBacksOff) {
 
 TEST(SlotClaim, OnlyTheUsualServiceConnectionsAndTwoBurstsAreReserved) {
   const Presence current{.proxy = "a", .service = {10, 3, 6}};
-  const Presence earlier = parse_presence("pgweir budget b 0 0 10").value();
   const Presence departed{.proxy = "c", .slots = 3};
   EXPECT_EQ(parse_presence(application_name(current)), current);
   struct Case {
@@ -81,8 +80,7 @@ TEST(SlotClaim, OnlyTheUsualServiceConnectionsAndTwoBurstsAreReserved) {
                                            {10, {}, 39, 42},
                                            {10, {}, 45, 48},
                                            {10, {departed}, 30, 42},
-                                           {10, {}, 150, 100}, // others use the same name
-                                           {9, {earlier}, 30, 100}}) {
+                                           {10, {}, 150, 100}}) { // others use the same name
     std::vector<Presence> proxies = one.others;
     proxies.insert(proxies.end(), one.count, current);
     EXPECT_EQ(service_slots(proxies, one.open), one.reserved) << one.count << ", " << one.open;
