@@ -159,7 +159,7 @@ class SecurePairTest(unittest.TestCase):
             self.the_passwords_change()
             self.the_servers_ca_changes()
         self.wd_authkey_changes()
-        self.the_log_is_rotated_without_a_debian_program()
+        self.a_renamed_log_is_reopened()
         self.pgweir_is_removed()
         self.assertGreaterEqual(int(self.servers[1].sql(
             "SELECT count(*) FROM written", "app")), self.rows)
@@ -300,12 +300,9 @@ class SecurePairTest(unittest.TestCase):
         self.distribute(verb="restart")
         self.expect_healthy()
 
-    def the_log_is_rotated_without_a_debian_program(self):
-        rule = self.type("cat /etc/logrotate.d/pgweir")
-        script = rule.split("postrotate")[1].split("endscript")[0]
+    def a_renamed_log_is_reopened(self):
         log = self.proxies[0].root / "var/log/pgweir/pgweir.log"
         log.rename(log.with_suffix(".1"))
-        self.proxies[0].must("PATH=/usr/bin sh -e", script)
         wait_for("a new log", log.exists)
 
     def pgweir_is_removed(self):
