@@ -137,8 +137,7 @@ std::string FailoverReporter::obstacle(bool by_command) {
     return "etcd has no quorum";
   if (std::string full = cluster_.coordinator->storage_obstacle(); !full.empty()) return full;
   const Outage& outage = state.outage;
-  // Only the leader follows an outage, and one of an earlier release does not share its obstacle.
-  // The other members have the facts for the same plan.
+  // Only the leader follows an outage. The other members have the facts for the same plan.
   const bool has_outage =
       outage.down_since || (cluster_.view().primary < 0 && !cluster_.coordinator->leads());
   if (!of_standbys.empty() || !has_outage) return of_standbys;

@@ -8,7 +8,7 @@
 namespace weir::cluster {
 namespace {
 
-// A member that has not confirmed by then runs an older release, or cannot be reached.
+// A member that has not confirmed by then cannot be reached.
 constexpr std::chrono::seconds kMembersConfirm{5};
 constexpr std::chrono::seconds kListChange{10};
 

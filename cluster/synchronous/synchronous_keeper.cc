@@ -97,7 +97,7 @@ std::string SynchronousKeeper::problem() const {
   if (cluster_.managed_by_patroni())
     return "it is refused, because Patroni manages the servers. Use Patroni's synchronous_mode instead";
   if (cluster_.synchronous.member_lacks_mode())
-    return "another member runs an older release or has synchronous_mode = off, and could promote a standby that lacks commits";
+    return "another member has synchronous_mode = off, and could promote a standby that lacks commits";
   return problem_;
 }
 

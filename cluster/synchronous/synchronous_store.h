@@ -23,7 +23,7 @@ public:
   void offer(const SynchronousSet& set);
   // The likely reason why an offer is not stored.
   const char* obstacle() const;
-  // Another member runs an older release, or has the mode off.
+  // Another member has the mode off.
   bool member_lacks_mode() const;
 
 private:

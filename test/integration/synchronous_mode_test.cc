@@ -318,7 +318,7 @@ protected:
 
 TEST_F(SynchronousMembersTest, the_next_leader_of_three_knows_the_set) {
   make(3, "off");
-  one_that_logs("another member runs an older release or has synchronous_mode = off");
+  one_that_logs("another member has synchronous_mode = off");
   members_[0]->set("synchronous_mode", "on");
   members_[0]->reload();
   expect_everywhere("n1 n2");
