@@ -65,17 +65,30 @@ protected:
   std::vector<std::unique_ptr<One>> ones_;
 };
 
-TEST_F(ParticipantTest, a_successor_waits_longer_for_the_vip_of_a_legacy_member) {
+TEST_F(ParticipantTest, a_member_does_not_lead_beside_one_that_is_too_old) {
   const watchdog::Keys keys{"/weir/", 3};
-  const watchdog::LeaseId lease = store_.grant(Milliseconds(3000)).lease;
-  store_.commit({{},
-                 {{keys.leader(), to_text(watchdog::LeaderRecord{1, false}), lease},
-                  {keys.member(1), to_text(watchdog::MemberRecord{}), lease}},
-                 {}});
   One& one = start(0);
-  pass(4200);
-  EXPECT_EQ(one.pgweir->state(), WatchdogState::Leader);
-  EXPECT_FALSE(one.pgweir->may_hold_address());
+  for (const char* record : {R"({"name":"0.1.0"})", R"({"format":2})"}) {
+    pass(2000);
+    ASSERT_TRUE(one.pgweir->may_hold_address());
+    one.said.clear();
+    store_.commit({{}, {{keys.member(1), record, 0}}, {}});
+    pass(10000);
+    EXPECT_TRUE(one.pgweir->yields());
+    EXPECT_FALSE(one.pgweir->cluster().leader) << "the old member may take the lead";
+    EXPECT_GT(one.pgweir->in_touch_until(), time_.now()) << "its own clients may still write";
+    EXPECT_NE(one.said.at(0).find("upgrade every member to 1.0.0 first"), std::string::npos);
+
+    store_.commit({{}, {}, {{keys.member(1), {}}}});
+    pass(2500);
+    EXPECT_TRUE(one.pgweir->yields()) << "the old member's VIP may not have expired";
+    EXPECT_FALSE(one.pgweir->leads());
+  }
+}
+
+TEST_F(ParticipantTest, an_unreadable_record_is_not_taken_for_an_old_member) {
+  store_.commit({{}, {{"/weir/members/1", "{", 0}}, {}});
+  One& one = start(0);
   pass(2000);
   EXPECT_TRUE(one.pgweir->may_hold_address());
   EXPECT_EQ(one.replaced, 1);

@@ -64,11 +64,6 @@ NodeDrain drain_of(const Member& member, int node) {
 
 } // namespace
 
-bool has_legacy_member(const ClusterState& state) {
-  return std::ranges::any_of(
-      state.members, [](const auto& one) { return one.second.record.format < kMemberFormat; });
-}
-
 shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self) {
   shmem::SharedSynchronous shared{state.revision != 0, state.synchronous};
   for (const auto& [id, member] : state.members) {

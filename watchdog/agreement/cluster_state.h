@@ -51,9 +51,6 @@ struct ClusterState {
   }
 };
 
-// A member of release 0.1.0 is present.
-bool has_legacy_member(const ClusterState& state);
-
 shmem::SharedSynchronous shared_synchronous(const ClusterState& state, int self);
 
 // DRAIN NODE across members. Each member's record lists its stamp for every node that was ever

@@ -34,12 +34,6 @@ int addressee(const ClusterState& cluster, NodeAction action) {
   return cluster.leader ? cluster.leader->member : -1;
 }
 
-std::string older_release_text(int member, NodeAction action) {
-  return fmt::format("member {} runs an older release: {}", member,
-                     action == NodeAction::HandOver ? "stop it to move the virtual IP"
-                                                    : "run the command there");
-}
-
 const PeerReply* reply_to(const std::string& id, const Member* member) {
   if (member == nullptr) return nullptr;
   const auto found = std::ranges::find(member->record.replies, id, &PeerReply::id);
@@ -71,15 +65,14 @@ void CommandRelay::send(const ClusterState& cluster, bool quorum, Monotonic now)
                {},
                now};
   if (!quorum) return finish(false, "the other members cannot be reached: etcd has no quorum");
+  if (const std::string refusal = old_member_refusal(cluster); !refusal.empty())
+    return finish(false, refusal);
   const bool is_handover = request.action == NodeAction::HandOver;
   // A pair whose other member has just stopped could not even store the command.
   if (is_handover && cluster.members.size() < 2) return finish(false, "no other proxy is running");
   for (const auto& [id, member] : cluster.members) {
     const bool is_addressed = to_all || id == to;
-    if (!is_addressed || (id == self_ && !is_handover)) continue;
-    if (member.record.format < (is_handover ? kHandoverFormat : kMemberFormat))
-      return finish(false, older_release_text(id, request.action));
-    sent_->awaited.insert(id);
+    if (is_addressed && (id != self_ || is_handover)) sent_->awaited.insert(id);
   }
   if (to_all || !sent_->awaited.empty()) return;
   finish(false, is_handover ? "no member holds the virtual IP now; it may be moving"

@@ -47,10 +47,10 @@ Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times) {
   return sent + ttl - times.grace - times.margin;
 }
 
-Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times) {
+Milliseconds address_wait(bool clean, const LeaseTimes& times) {
   if (clean) return Milliseconds::zero();
-  const Milliseconds renewed = legacy ? times.ttl - times.margin : times.renewal_window;
-  return std::max(Milliseconds::zero(), renewed + times.address_life + kSlack - times.ttl);
+  return std::max(Milliseconds::zero(),
+                  times.renewal_window + times.address_life + kSlack - times.ttl);
 }
 
 int rank(const ClusterState& state, int self) {

@@ -47,8 +47,8 @@ struct LeaseTimes {
 Monotonic lease_end(Monotonic sent, Milliseconds ttl, const LeaseTimes& times);
 
 // How long a new leader waits for its predecessor's VIP to expire. CLEAN: the predecessor had
-// removed it. LEGACY: it may have run release 0.1.0, which renews until its lease ends.
-Milliseconds address_wait(bool clean, bool legacy, const LeaseTimes& times);
+// removed it.
+Milliseconds address_wait(bool clean, const LeaseTimes& times);
 
 // How many present members should rather lead than SELF. A member is preferred if, in this order,
 // it is not being stopped, has a network, sees the primary, holds the VIP, was named in a handover,
@@ -66,7 +66,7 @@ struct LeadershipFacts {
   bool address_is_free = true;         // it is not in use here
   // the last term that this pgweir has begun to end: it must not act in it again
   Revision given_up = 0;
-  bool steps_aside = false; // an operator has asked for a handover
+  bool steps_aside = false; // for an operator's handover, or for a member that is too old
   Monotonic blind_since{};  // see is_blind()
 };
 

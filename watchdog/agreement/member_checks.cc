@@ -10,8 +10,7 @@ namespace weir::watchdog {
 namespace {
 
 bool lists_nodes(const MemberRecord& record) {
-  return record.format >= kHandoverFormat &&
-         std::ranges::any_of(record.nodes, [](const auto& one) { return !one.address.empty(); });
+  return std::ranges::any_of(record.nodes, [](const auto& one) { return !one.address.empty(); });
 }
 
 std::string_view address_of(const MemberRecord& record, std::size_t node) {
@@ -35,12 +34,20 @@ std::string successor_obstacle(const ClusterState& state, int id) {
 
 } // namespace
 
+std::string old_member_refusal(const ClusterState& state) {
+  for (const auto& [id, member] : state.members) {
+    if (member.record.format >= kMemberFormat) continue;
+    return fmt::format("member {} runs a release that is too old, so this member does not lead or "
+                       "hold the virtual IP: upgrade every member to 1.0.0 first, then to this "
+                       "release",
+                       id);
+  }
+  return {};
+}
+
 int vip_holder(const ClusterState& state) {
   for (const auto& [id, member] : state.members) {
-    const MemberRecord& record = member.record;
-    const bool leads = state.leader && state.leader->member == id;
-    const bool claims = record.format >= kMemberFormat ? record.vip.held : leads;
-    if (record.format >= kHandoverFormat ? record.vip_is_set : claims) return id;
+    if (member.record.vip_is_set) return id;
   }
   return -1;
 }

@@ -1,4 +1,5 @@
-// What the members' records say about the VIP, their disks and their configurations. Pure.
+// What the members' records say about their releases, the VIP, their disks and their
+// configurations. Pure.
 #pragma once
 
 #include <string>
@@ -6,6 +7,10 @@
 #include "watchdog/agreement/cluster_state.h"
 
 namespace weir::watchdog {
+
+// The message about a present member whose release is too old for this one, or empty. Such a member
+// may hold the VIP without the advisory lock, and may ignore relayed commands.
+std::string old_member_refusal(const ClusterState& state);
 
 // The member that has set the VIP, or -1.
 int vip_holder(const ClusterState& state);

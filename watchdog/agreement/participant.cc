@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "watchdog/agreement/log_text.h"
+#include "watchdog/agreement/member_checks.h"
 
 namespace weir::watchdog {
 namespace {
@@ -29,7 +30,6 @@ Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
     : kv_(kv), settings_(std::move(settings)), owner_(std::move(owner)),
       lease_(kv, {settings_.times.deadtime(), settings_.times.keep, settings_.times.patience()}),
       own_(settings_.record) {
-  own_.format = kHandoverFormat;
   own_.pair = settings_.agreement.pair;
   own_.stretch_ms = settings_.times.stretch().count();
 }
@@ -41,6 +41,7 @@ void Participant::tick() {
   keep_lease(now);
   look(now);
   settle_wishes(now);
+  if (!old_member_refusal(cluster_).empty()) old_member_wait_ = settings_.times.ttl;
   look_at_leadership(now);
   wait_for_address(now);
   write(now);
@@ -98,9 +99,12 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   read_at_ = now + kLookEvery;
   heard_ = sent;
   cluster_ = read_cluster(settings_.keys, answer, cluster_);
-  say(cluster_.damaged.empty()
-          ? std::string()
-          : "watchdog: etcd contains an unreadable value: " + cluster_.damaged.front());
+  if (const std::string refusal = old_member_refusal(cluster_); !refusal.empty())
+    say("watchdog: " + refusal);
+  else if (!cluster_.damaged.empty())
+    say("watchdog: etcd contains an unreadable value: " + cluster_.damaged.front());
+  else
+    say({});
   for (const auto& [id, member] : cluster_.members)
     stretches_[id] = Milliseconds(member.record.stretch_ms);
   if (cluster_.leader)
@@ -108,11 +112,9 @@ void Participant::take_picture(const RangeAnswer& answer, Monotonic sent) {
   else if (!free_since_)
     free_since_ = now;
   const bool ours = cluster_.leader && lease_.id() != 0 && cluster_.leader->lease == lease_.id();
-  if (has_legacy_member(cluster_)) legacy_seen_ = now;
   if (ours && cluster_.leader->term != term_) {
     term_ = cluster_.leader->term;
-    const bool legacy = legacy_seen_ != Monotonic{} && now - legacy_seen_ < 2 * settings_.times.ttl;
-    address_wait_ = address_wait(cluster_.leader->clean, legacy, settings_.times);
+    address_wait_ = address_wait(cluster_.leader->clean, settings_.times);
     // The store may have lost its data before this start, and with it the lease of a holder.
     const bool has_long_rights = settings_.times.stretch() > Milliseconds::zero();
     absent_holder_wait_ = !cluster_.leader->clean && has_long_rights
@@ -194,16 +196,9 @@ void Participant::deliver() {
 
 void Participant::look_at_leadership(Monotonic now) {
   if (!is_blind(cluster_, settings_.self)) blind_since_ = now;
-  const LeadershipFacts facts{now,
-                              lease_until_,
-                              lease_.id(),
-                              heard_,
-                              free_since_,
-                              leaving_,
-                              !address_is_used_,
-                              given_up_,
-                              successor_.has_value(),
-                              blind_since_};
+  const LeadershipFacts facts{now,           lease_until_, lease_.id(),       heard_,
+                              free_since_,   leaving_,     !address_is_used_, given_up_,
+                              steps_aside(), blind_since_};
   const LeadershipStep next = step(cluster_, settings_.self, facts, settings_.times);
   if (next.resign != Resignation::None && term_ != 0) given_up_ = term_;
   if (next.resign != Resignation::Begun) resignation_ = next.resign;
@@ -218,6 +213,7 @@ void Participant::look_at_leadership(Monotonic now) {
 std::string_view Participant::why_it_yields() const {
   if (leaving_) return resignation_text(Resignation::Stop, unfit_);
   if (successor_) return resignation_text(Resignation::Handover, unfit_);
+  if (steps_aside()) return "another member runs a release that is too old";
   return resignation_text(own_.reached ? resignation_ : Resignation::Unfit, unfit_);
 }
 
@@ -226,7 +222,7 @@ void Participant::wait_for_address(Monotonic now) {
   const auto passed = std::chrono::floor<Milliseconds>(now - waited_);
   if (passed <= Milliseconds::zero()) return;
   waited_ += passed;
-  for (Milliseconds* left : {&address_wait_, &absent_holder_wait_})
+  for (Milliseconds* left : {&address_wait_, &absent_holder_wait_, &old_member_wait_})
     *left -= std::min({passed, kLongestTurn, *left});
 }
 
@@ -300,7 +296,7 @@ std::optional<Transaction> Participant::farewell(Monotonic now) {
 
 MemberRecord Participant::record() const {
   MemberRecord made = own_;
-  made.stands = !leaving_ && !successor_;
+  made.stands = !leaving_ && !steps_aside();
   made.successor = successor_.value_or(-1);
   made.synchronous_version = synchronous_.version;
   made.overrules_synchronous = synchronous_.overrules;

@@ -114,7 +114,7 @@ public:
   // What is added to this member's rights: the least LeaseTimes::stretch() that it knows of.
   Milliseconds stretch() const;
   // It is stopping or resigning, and must remove the VIP.
-  bool yields() const { return leaving_ || successor_ || step_.resign != Resignation::None; }
+  bool yields() const { return leaving_ || steps_aside() || step_.resign != Resignation::None; }
   // For the log: why it yields, or why it has lost the lead otherwise.
   std::string_view why_it_yields() const;
   // When the last answered read was sent; contact() counts keep-alives too. {}: never.
@@ -146,6 +146,7 @@ private:
 
   // Of any member, including the life of its address.
   Milliseconds longest_right() const { return settings_.times.ttl + settings_.times.stretch(); }
+  bool steps_aside() const { return successor_ || old_member_wait_ > Milliseconds::zero(); }
   // No predecessor can still have the address.
   bool has_waited() const {
     return std::max(address_wait_, absent_holder_wait_) <= Milliseconds::zero();
@@ -200,8 +201,9 @@ private:
   Revision given_up_ = 0;
   Milliseconds address_wait_{0}; // left of it
   Milliseconds absent_holder_wait_{0};
-  Monotonic waited_{};      // up to then
-  Monotonic legacy_seen_{}; // when a member of release 0.1.0 was last present
+  // Runs once a member that is too old has gone. Its VIP can outlive its lease, by less than `ttl`.
+  Milliseconds old_member_wait_{0};
+  Monotonic waited_{}; // up to then
   Monotonic blind_since_{};
   Resignation resignation_ = Resignation::None; // the first reason in this term
   std::string_view unfit_;

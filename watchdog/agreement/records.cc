@@ -112,7 +112,7 @@ json::value to_json(const Decision& decision) {
   return made;
 }
 
-// Earlier releases reject a text beyond kMaxWord, so the rest follows in pieces.
+// Release 1.0.0 rejects a text beyond kMaxWord, so the rest follows in pieces.
 json::value to_json(const PeerReply& reply) {
   json::object made{
       {"id", short_text(reply.id)}, {"accepted", reply.accepted}, {"text", short_text(reply.text)}};
@@ -137,8 +137,8 @@ Decision decision_in(RecordFields& fields) {
   return decision;
 }
 
-void write_format_2(const MemberRecord& member, json::object& out) {
-  if (member.format != 1) out["format"] = member.format;
+// The fields that are left out while they have their defaults.
+void write_optional_fields(const MemberRecord& member, json::object& out) {
   if (member.pair) out["pair"] = true;
   if (!member.etcd_works) out["etcd"] = false;
   if (member.vip.held) out["vip"] = true;
@@ -167,8 +167,7 @@ void write_format_2(const MemberRecord& member, json::object& out) {
   if (member.overrules_synchronous) out["overrules"] = true;
 }
 
-void read_format_2(RecordFields& fields, MemberRecord& member) {
-  fields.number("format", member.format, 1, std::numeric_limits<int>::max());
+void read_optional_fields(RecordFields& fields, MemberRecord& member) {
   fields.flag("pair", member.pair);
   fields.flag("etcd", member.etcd_works);
   fields.flag("vip", member.vip.held);
@@ -297,7 +296,8 @@ std::string to_text(const MemberRecord& member) {
                     {"priority", member.priority},
                     {"primary", member.primary},
                     {"knows", member.knows},
-                    {"nodes", std::move(nodes)}};
+                    {"nodes", std::move(nodes)},
+                    {"format", member.format}};
   if (!member.stands) made["stands"] = false;
   if (!member.reached) made["reached"] = false;
   if (!member.wish.token.empty()) {
@@ -307,7 +307,7 @@ std::string to_text(const MemberRecord& member) {
                                 {"other", member.wish.other},
                                 {"who", short_text(member.wish.who)}};
   }
-  write_format_2(member, made);
+  write_optional_fields(member, made);
   if (member.vip_is_set) made["vip_set"] = true;
   if (member.successor >= 0) made["successor"] = member.successor;
   if (member.disk != shmem::DiskSpace::Enough) made["disk"] = enum_name(member.disk);
@@ -319,6 +319,8 @@ std::optional<MemberRecord> member_in(std::string_view text) {
   const json::value value = parse_record(text);
   RecordFields fields(value);
   MemberRecord member;
+  member.format = 1; // which has no such field
+  fields.number("format", member.format, 1, std::numeric_limits<int>::max());
   fields.text("name", member.name);
   fields.text("host", member.host);
   fields.number("port", member.port, 0, 65535);
@@ -343,7 +345,7 @@ std::optional<MemberRecord> member_in(std::string_view text) {
     wish.text("who", member.wish.who);
     if (!wish.good()) fields.spoil();
   }
-  read_format_2(fields, member);
+  read_optional_fields(fields, member);
   fields.flag("vip_set", member.vip_is_set);
   fields.number("successor", member.successor, -1, kMaxMembers - 1);
   fields.word("disk", member.disk);

@@ -1,16 +1,18 @@
 // What lies in the store, as values and as the text of their keys (JSON). Whoever reaches the store
 // may have written it, so every byte is checked. Pure.
 //
-//   PREFIX leader      who leads, under the leader's lease; the revision of its creation is the
-//   term PREFIX released    the last leader has gone on purpose, and its address with it PREFIX
-//   agreed      what was decided: the state of all nodes, and the last decisions PREFIX members/N
-//   what pgweir N is, sees and asks for, under its lease PREFIX left/N      pgweir N was stopped on
-//   purpose
+// The keys, after the prefix:
+//   leader         who leads, under the leader's lease. The revision of its creation is the term.
+//   released       the last leader has resigned, and has removed the VIP
+//   agreed         the state of all nodes, and the last decisions
+//   members/N      what member N is, sees and asks for, under its lease
+//   left/N         member N was stopped on purpose
+//   restarted/N    see Keys::restarted()
+//   pause          the stamp of the last PAUSE or RESUME FAILOVER, in decimal
+//   synchronous    the text of cluster/synchronous/synchronous_set.h
+//   vip_clients/   "all" and "new", each with the text of vip/client_list.h
 //
-// PREFIX pause holds the stamp of the last PAUSE or RESUME FAILOVER, in decimal.
-// PREFIX synchronous holds the text of cluster/synchronous/synchronous_set.h.
-// PREFIX vip_clients/all and PREFIX vip_clients/new hold the text of vip/client_list.h.
-// Release 0.1.0 ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
+// A release ignores unknown keys and fields but rejects unknown words, so `What` must not grow.
 #pragma once
 
 #include <cstddef>
@@ -49,12 +51,13 @@ struct NodeSight {
 // What can be decided.
 //   Down, Up          enough pgweirs see it so
 //   Detach, Attach    an operator wants it so
-//   Promote           `node` takes the place of `other`, which is down; Switch: the same as an
-//   operator's wish, and it is not Settle            `node` is the primary now, whoever was to be
-//   it Fence             `node` may be writable and is not the primary Release           `node` was
-//   replaced as the primary and may be used again, since it follows the new one Revoke, Readmit
-//   pgweir `node` does not count any more (`other`: its Membership), or does again Refuse what was
-//   asked for is not done
+//   Promote           `node` takes the place of `other`, which is down
+//   Switch            the same at an operator's request, while `other` is up
+//   Settle            `node` is the primary now, whichever was to be
+//   Fence             `node` may be writable and is not the primary
+//   Release           `node`, a replaced primary, follows the new one and may be used again
+//   Revoke, Readmit   member `node` no longer counts (`other`: its Membership), or counts again
+//   Refuse            the request is not carried out
 enum class What : std::uint8_t {
   Down,
   Up,
@@ -153,12 +156,8 @@ struct NodeDrain {
   bool operator==(const NodeDrain&) const = default;
 };
 
-// Release 0.1.0 writes format 1. Such a member renews the VIP until its lease ends, takes no
-// advisory lock and executes no PeerCommand.
-inline constexpr int kMemberFormat = 2;
-// From this format on, a member executes HandOver, and reports `vip_is_set`, `disk` and the nodes'
-// addresses.
-inline constexpr int kHandoverFormat = 3;
+// Of the member records of releases since 0.10.0. See old_member_refusal() for a lower one.
+inline constexpr int kMemberFormat = 3;
 inline constexpr std::size_t kMaxBackendPids = 8192;
 
 struct MemberRecord {
@@ -173,7 +172,7 @@ struct MemberRecord {
   std::int64_t knows = 0; // serial of the last decision that is in effect there
   std::vector<NodeSight> nodes;
   Wish wish;
-  int format = 1;
+  int format = kMemberFormat;
   bool pair = false;      // it follows the rules of a pair
   bool etcd_works = true; // its managed etcd member, if it has one
   VipClaim vip;

@@ -15,9 +15,9 @@ constexpr Milliseconds kPongValid{1500};
 constexpr Milliseconds kLeaveLockFree{1000};
 // No member can have taken the VIP by the lock during a shorter silence of etcd.
 constexpr Milliseconds kShortestOutage{2000};
-// A leader of release 0.1.0 was last read up to 1 s ago, and its own etcd acknowledges keep-alives
-// for up to 1 s after losing the quorum.
-constexpr Milliseconds kLegacyUnseen{2000};
+// A leader that goes by etcd alone was last read up to 1 s ago, and its own etcd acknowledges
+// keep-alives for up to 1 s after losing the quorum.
+constexpr Milliseconds kLeaderUnseen{2000};
 
 } // namespace
 
@@ -48,7 +48,7 @@ void VipArbiter::update(const ClusterState& cluster, const VipFacts& facts) {
     established_ = false;
   }
   if (facts.yields || (holds() && now_ > renew_until_ + kLinger)) give_up();
-  pair_ ? update_pair(cluster, facts) : update_majority(cluster, facts);
+  pair_ ? update_pair(cluster, facts) : update_majority(facts);
   heard_ = facts.heard;
   contact_ = facts.contact;
   claim_.held = holds();
@@ -59,14 +59,13 @@ void VipArbiter::advance(Monotonic now) {
   now_ = now;
 }
 
-void VipArbiter::update_majority(const ClusterState& cluster, const VipFacts& facts) {
+void VipArbiter::update_majority(const VipFacts& facts) {
   if (now_ - contact_ > kShortestOutage + stretch_)
     quiet_until_ = uptime_ + kStoreDownValid + times_.address_life + kClockSlack;
   // A lease that etcd has revoked or lost ends before the right that was derived from it.
   if (std::exchange(led_, facts.leads) && !facts.leads) renew_until_ = std::min(renew_until_, now_);
   const Monotonic down_until = facts.store_down + kStoreDownValid;
-  const bool outage = facts.store_down != Monotonic{} && now_ < down_until && facts.fit &&
-                      !has_legacy_member(cluster);
+  const bool outage = facts.store_down != Monotonic{} && now_ < down_until && facts.fit;
   contend(!facts.yields && (facts.leads || outage || holds()) ? facts.primary : -1);
   if (uptime_ >= quiet_until_ || now_ < lock_until()) allow(facts.address_until);
   if (outage) allow(std::min(lock_until(), down_until));
@@ -96,8 +95,8 @@ void VipArbiter::follow_peer(const MemberRecord& peer, bool peer_leads, const Vi
     quiet_until_ = std::max(quiet_until_, uptime_ + renewals + times_.address_life + kClockSlack);
     contend_at_ = uptime_ + kLeaveLockFree;
   };
-  if (!peer.pair) { // it goes by etcd alone
-    if (peer_leads && facts.heard != heard_) stay_off(kLegacyUnseen + times_.ttl - times_.margin);
+  if (!peer.pair) { // by its configuration, it goes by etcd alone
+    if (peer_leads && facts.heard != heard_) stay_off(kLeaderUnseen + times_.ttl - times_.margin);
     granted_until_ = std::max(granted_until_, facts.address_until);
     return;
   }

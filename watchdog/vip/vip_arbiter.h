@@ -73,7 +73,7 @@ private:
   using Uptime = Monotonic::duration;
 
   void advance(Monotonic now);
-  void update_majority(const ClusterState& cluster, const VipFacts& facts);
+  void update_majority(const VipFacts& facts);
   void update_pair(const ClusterState& cluster, const VipFacts& facts);
   void follow_peer(const MemberRecord& peer, bool peer_leads, const VipFacts& facts);
   void ping();

@@ -17,7 +17,6 @@ using shmem::NodeAction;
 class CommandRelayTest : public testing::Test {
 protected:
   CommandRelayTest() {
-    for (auto& [id, member] : state_.members) member.record.format = kMemberFormat;
     state_.leader = Leader{1, 5, 71, false};
     start(0);
     start(1);
@@ -72,7 +71,7 @@ TEST_F(CommandRelayTest, the_leader_executes_once_and_its_reply_comes_back) {
   EXPECT_TRUE(state_.members.at(1).record.replies.empty());
 }
 
-TEST_F(CommandRelayTest, a_lost_or_legacy_leader_is_reported) {
+TEST_F(CommandRelayTest, a_lost_or_too_old_leader_is_reported) {
   send(NodeAction::PromoteAndSwitchover, 2);
   pass();
   state_.members.at(1).record.format = 1;
@@ -82,7 +81,7 @@ TEST_F(CommandRelayTest, a_lost_or_legacy_leader_is_reported) {
   state_.members.emplace(1, leader);
   send(NodeAction::PromoteAndSwitchover, 2);
   pass(1);
-  EXPECT_NE(outcome().find("older release"), std::string::npos);
+  EXPECT_NE(outcome().find("too old"), std::string::npos);
 }
 
 TEST_F(CommandRelayTest, a_member_gets_its_own_reply_without_etcd) {
@@ -92,7 +91,6 @@ TEST_F(CommandRelayTest, a_member_gets_its_own_reply_without_etcd) {
       CommandRelay::Parent{
           [] {}, [](int) {},
           [&](const PeerCommand&, CommandRelay::Reply to) { reply = std::move(to); }});
-  state_.members.at(0).record.format = kHandoverFormat;
   state_.members.at(0).record.vip_is_set = true;
   pass();
   send(NodeAction::HandOver, -1);

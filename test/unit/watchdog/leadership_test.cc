@@ -21,11 +21,8 @@ TEST(leadership, our_lease_ends_before_the_stores) {
 // The last renewal by the old leader, the kernel's time for it, and the end of the lease in the
 // store, from one moment on.
 TEST(leadership, the_address_is_gone_when_it_is_taken) {
-  EXPECT_GT(kTimes.ttl + address_wait(false, false, kTimes),
-            kTimes.renewal_window + kTimes.address_life);
-  EXPECT_GT(kTimes.ttl + address_wait(false, true, kTimes),
-            kTimes.ttl - kTimes.margin + kTimes.address_life);
-  EXPECT_EQ(address_wait(true, true, kTimes), Milliseconds(0));
+  EXPECT_GT(kTimes.ttl + address_wait(false, kTimes), kTimes.renewal_window + kTimes.address_life);
+  EXPECT_EQ(address_wait(true, kTimes), Milliseconds(0));
 }
 
 struct Row {

@@ -18,7 +18,7 @@ TEST(LeaseTimesTest, TheDeadtimeCountsOnlyIfSetAndCoversTwoStretches) {
     EXPECT_EQ(times.deadtime(), std::chrono::seconds(used));
     EXPECT_LE(times.ttl + 2 * times.stretch(), times.deadtime());
     EXPECT_EQ(lease_end(sent, times.deadtime(), times), sent + Milliseconds(2250));
-    EXPECT_EQ(address_wait(false, true, times), address_wait(false, true, LeaseTimes{}));
+    EXPECT_EQ(address_wait(false, times), address_wait(false, LeaseTimes{}));
   }
 }
 

@@ -13,7 +13,6 @@ ClusterState with_nodes(const std::vector<std::string>& mine,
                         const std::vector<std::string>& theirs) {
   ClusterState state = cluster({"u", "u"});
   for (auto& [id, one] : state.members) {
-    one.record.format = kHandoverFormat;
     one.record.nodes.clear();
     for (const std::string& address : id == 0 ? mine : theirs)
       one.record.nodes.push_back({Seen::Up, 1, address});
@@ -34,12 +33,10 @@ TEST(MemberChecks, NodeListsAreCompared) {
   EXPECT_EQ(difference({"b:1", "a:1"}), "node 0 is a:1 here, but b:1 on member 1");
 }
 
-TEST(MemberChecks, AnOlderReleaseIsNotTakenToLackANode) {
-  ClusterState state = with_nodes({"a:1", "b:1"}, {"a:1"});
+TEST(MemberChecks, AMemberThatLacksANodeIsFound) {
+  const ClusterState state = with_nodes({"a:1", "b:1"}, {"a:1"});
   EXPECT_EQ(member_without(state, 0), -1);
   EXPECT_EQ(member_without(state, 1), 1);
-  state.members.at(1).record.format = kMemberFormat;
-  EXPECT_EQ(member_without(state, 1), -1);
 }
 
 TEST(MemberChecks, TheHolderHasSetTheAddress) {
@@ -47,8 +44,6 @@ TEST(MemberChecks, TheHolderHasSetTheAddress) {
   MemberRecord& other = state.members.at(1).record;
   other.vip.held = true;
   EXPECT_EQ(vip_holder(state), -1);
-  other.format = kMemberFormat;
-  EXPECT_EQ(vip_holder(state), 1);
   state.members.at(0).record.vip_is_set = true;
   EXPECT_EQ(vip_holder(state), 0);
 }

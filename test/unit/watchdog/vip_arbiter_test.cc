@@ -31,7 +31,7 @@ protected:
   bool quorum_ = true;
 };
 
-TEST_F(VipArbiterTest, a_legacy_leader_is_not_challenged_and_is_waited_out) {
+TEST_F(VipArbiterTest, a_leader_without_the_pair_rules_is_not_challenged_and_is_waited_out) {
   state_.leader = Leader{1, 5, 71, false};
   pass(20000, 7);
   EXPECT_FALSE(arbiter_.holds());
@@ -42,7 +42,7 @@ TEST_F(VipArbiterTest, a_legacy_leader_is_not_challenged_and_is_waited_out) {
   EXPECT_TRUE(renews());
 }
 
-TEST_F(VipArbiterTest, the_leader_of_a_legacy_peer_needs_no_pong_and_outlasts_it) {
+TEST_F(VipArbiterTest, the_leader_needs_no_pong_from_such_a_peer_and_outlasts_it) {
   state_.leader = Leader{0, 5, 70, true};
   facts_.leads = true;
   pass(100, 0);
