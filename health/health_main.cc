@@ -15,7 +15,6 @@
 #include "common/ledger/other_clients.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
-#include "common/security/service_password.h"
 #include "common/security/settings.h"
 #include "common/shmem/mapping.h"
 #include "health/node_watch.h"
@@ -166,12 +165,15 @@ private:
     return std::make_unique<NodeWatch>(loop_, context_, id, std::move(owner));
   }
 
+  security::ServiceCredentials credentials() const {
+    return {security_, tls_, security::TokenSource::of(context_)};
+  }
+
   std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
     if (!config::knows_roles(*config_) || shmem::has_client_roles(view) ||
         std::cmp_greater_equal(node, config_->backends.size()))
       return std::nullopt;
-    return security::service_login(*config_, view, node,
-                                   {security_, tls_, security::TokenSource::of(context_)},
+    return security::service_login(*config_, view, node, credentials(),
                                    security::ServiceRole::Monitor);
   }
 
@@ -212,33 +214,31 @@ private:
       nodes_[index].watch->look();
   }
 
+  ProbeTarget target(const config::BackendConfig& backend, security::ServiceRole role) {
+    ProbeTarget target;
+    static_cast<security::ServiceLogin&>(target) =
+        security::service_login(*config_, backend, "", credentials(), role);
+    if (!target.password_error.empty() && !std::exchange(warned_secret_, true))
+      log::warning("could not use the health check's password: {}", target.password_error);
+    if (backend.connect_timeout > 0) target.connect_timeout = Milliseconds(backend.connect_timeout);
+    if (backend.health_check_timeout > 0)
+      target.query_timeout = std::chrono::seconds(backend.health_check_timeout);
+    target.login_counts_as_query = config::has_tcp_connect_timeout(*config_);
+    if (target.login_counts_as_query && backend.connect_timeout == 0)
+      target.connect_timeout = target.query_timeout;
+    // a frozen server takes connections, and is silent
+    target.connect_timeout = std::min(target.connect_timeout, target.query_timeout);
+    return target;
+  }
+
   NodeWatch::Targets targets(int id) {
     const config::BackendConfig& backend = config_->backends.at(static_cast<std::size_t>(id));
-    NodeWatch::Targets targets;
-    ProbeTarget& kept = targets.kept;
-    kept.host = backend.hostname;
-    targets.listed = resolver_.addresses(backend.hostname.empty() ? "/tmp" : backend.hostname);
-    kept.tls = tls_;
-    kept.discovered = backend.discovered;
-    kept.port = static_cast<int>(backend.port);
-    if (backend.connect_timeout > 0) kept.connect_timeout = Milliseconds(backend.connect_timeout);
-    if (backend.health_check_timeout > 0)
-      kept.query_timeout = std::chrono::seconds(backend.health_check_timeout);
-    kept.login_counts_as_query = config::has_tcp_connect_timeout(*config_);
-    if (kept.login_counts_as_query && backend.connect_timeout == 0)
-      kept.connect_timeout = kept.query_timeout;
-    // a frozen server takes connections, and is silent
-    kept.connect_timeout = std::min(kept.connect_timeout, kept.query_timeout);
-    targets.fresh = kept;
-    const bool sr = !config_->sr_check_user.empty();
-    const bool own = !backend.health_check_user.empty();
-    use(kept, sr ? config_->sr_check_user : backend.health_check_user,
-        sr ? config_->sr_check_password : backend.health_check_password,
-        sr ? config_->sr_check_database : backend.health_check_database);
-    use(targets.fresh, own ? backend.health_check_user : config_->sr_check_user,
-        own ? backend.health_check_password : config_->sr_check_password,
-        own ? backend.health_check_database : config_->sr_check_database);
+    NodeWatch::Targets targets{
+        target(backend, security::ServiceRole::Monitor),
+        target(backend, security::ServiceRole::Health),
+        resolver_.addresses(backend.hostname.empty() ? "/tmp" : backend.hostname)};
     targets.fresh.login_only = true;
+    ProbeTarget& kept = targets.kept;
     kept.replication = replication_.wants_rows(id);
     kept.slots = nodes_.at(static_cast<std::size_t>(id)).slots.is_due(monotonic_now());
     orphans_.add_questions(id, kept);
@@ -266,20 +266,6 @@ private:
     policy.stall_timeout_ms = 1000 * config_->promote_stall_timeout;
     policy.node_count = static_cast<int>(config_->backends.size());
     return policy;
-  }
-
-  void use(ProbeTarget& target, const std::string& user, const std::string& own,
-           const std::string& database) {
-    target.user = user;
-    target.tokens = security::TokenSource::of(context_).for_user(*config_, user);
-    target.database = database;
-    if (user.empty()) return;
-    auto secret = auth::service_password(security_->passwords, user, own, security_->password_key);
-    if (secret) {
-      security::use_password(target, *std::move(secret));
-    } else if (!std::exchange(warned_secret_, true)) {
-      log::warning("could not use the health check's password: {}", secret.error().one_line());
-    }
   }
 
   void report_slots(int id, const ProbeAnswer& answer) {

@@ -40,9 +40,10 @@ ServiceLogin service_login(const config::Config& config, const config::BackendCo
   }
   login.tokens = credentials.tokens.for_user(config, login.user);
   // Without a usable password the caller reports the server's refusal.
-  use_password(login, auth::service_password(credentials.settings->passwords, login.user, password,
-                                             credentials.settings->password_key)
-                          .value_or(auth::ServicePassword()));
+  const auto stored = auth::service_password(credentials.settings->passwords, login.user, password,
+                                             credentials.settings->password_key);
+  use_password(login, stored.value_or(auth::ServicePassword()));
+  if (!stored) login.password_error = stored.error().one_line();
   return login;
 }
 

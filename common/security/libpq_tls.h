@@ -42,9 +42,10 @@ struct ServiceLogin {
   std::string host;                    // as configured, for SNI and verify-full
   std::shared_ptr<const LibpqTls> tls; // null: no TLS
   TokenSource tokens{};                // if set, a token replaces `password`
-  bool discovered = false; // the operator has not named this server; see password_request.h
-  ServerId server = 0;     // that the address led to at its last health check
-  std::string md5_hash{};  // answers a server that requests md5; see password_request.h
+  bool discovered = false;      // the operator has not named this server; see password_request.h
+  ServerId server = 0;          // that the address led to at its last health check
+  std::string md5_hash{};       // answers a server that requests md5; see password_request.h
+  std::string password_error{}; // why the stored password cannot be used
 };
 
 inline void use_password(ServiceLogin& login, auth::ServicePassword password) {

@@ -113,12 +113,9 @@ private:
   }
 
   security::ServiceLogin login_to(int id, security::ServiceRole role) const {
-    const auto view = std::make_unique<shmem::NodeView>();
     const config::BackendConfig& backend = config_.backends[static_cast<std::size_t>(id)];
-    auto login = security::service_login(config_, *view, id, credentials_, role);
-    login.port = static_cast<int>(backend.port);
-    login.address = backend.hostname.empty() ? "/tmp" : backend.hostname;
-    return login;
+    return security::service_login(
+        config_, backend, backend.hostname.empty() ? "/tmp" : backend.hostname, credentials_, role);
   }
   static std::string node_label(int id) { return fmt::format("node {}", id); }
 
