@@ -150,8 +150,10 @@ private:
       return log::warning(
           "no health check can log in, so roles come from backend_flag and from clients' "
           "connections, and no standby is promoted: set a working sr_check_user");
-    if (const std::string text = missing_positions_message(*config_); !text.empty())
-      log::warning("{}", text);
+    const bool reads_on_standbys = config_->backend_clustering_mode == "streaming_replication" &&
+                                   config_->backends.size() > 1 && config_->load_balance_mode;
+    if (reads_on_standbys)
+      log::warning("WAL positions are unavailable. {}", reads_without_positions(*config_));
   }
 
   std::unique_ptr<NodeWatch> watch(int id) {

@@ -35,17 +35,18 @@ std::string delay_message(const config::Config& config, int node, int primary,
                      node, behind, primary);
 }
 
-std::string missing_positions_message(const config::Config& config) {
-  if (config.backend_clustering_mode != "streaming_replication" || config.backends.size() < 2 ||
-      !config.load_balance_mode)
-    return {};
-  std::string text = "WAL positions are unavailable: a client that has written may read only on "
-                     "the primary from then on, unless causal_reads is off";
-  const bool has_threshold = config.delay_threshold > 0 || config.delay_threshold_by_time > 0;
-  if (has_threshold && config.sr_check_period > 0 && config.replication_delay_source_cmd.empty())
-    text += "; a standby of unknown lag gets no reads while delay_threshold or "
-            "delay_threshold_by_time is set";
-  return text;
+std::string reads_without_positions(const config::Config& config) {
+  const bool limits_lag = config.sr_check_period > 0 &&
+                          (config.delay_threshold > 0 || config.delay_threshold_by_time > 0);
+  if (limits_lag && config.replication_delay_source_cmd.empty())
+    return "With delay_threshold or delay_threshold_by_time, all reads stay on the primary, unless "
+           "replication_delay_source_cmd reports the lag";
+  if (config.causal_reads == "off")
+    return "With causal_reads = off, a read may miss a recent write";
+  if (config.causal_reads == "session")
+    return "With causal_reads = session, a client that has written reads only on the primary from then on";
+  return "With causal_reads = " + config.causal_reads +
+         ", all reads of tables stay on the primary; with session, only those of clients that have written";
 }
 
 void Replication::tick(const config::Config& config, int primary, Monotonic now) {

@@ -64,7 +64,7 @@ private:
 std::string delay_message(const config::Config& config, int node, int primary,
                           const shmem::ReplicationDelay& delay);
 
-// What it means for reads that WAL positions cannot be read; empty if nothing.
-std::string missing_positions_message(const config::Config& config);
+// What it means for reads that WAL positions cannot be read, as a sentence. Pure.
+std::string reads_without_positions(const config::Config& config);
 
 } // namespace weir::health

@@ -13,6 +13,7 @@
 #include "common/pgclient/service_login.h"
 #include "common/security/certificate_expiry.h"
 #include "health/check_queries.h"
+#include "health/replication.h"
 #include "parent/connection_report.h"
 #include "parent/failover_warnings.h"
 #include "parser/pg_version.h"
@@ -294,7 +295,7 @@ private:
     const bool is_revoked = position.error().sqlstate == sqlstate::kInsufficientPrivilege;
     DoctorReport::warn(
         fmt::format("node {}: WAL positions are unavailable: {}. {}", id, position.error().message,
-                    reads_without_positions(config_)),
+                    health::reads_without_positions(config_)),
         is_revoked
             ? fmt::format(
                   "GRANT EXECUTE ON FUNCTION pg_current_wal_lsn(), pg_current_wal_insert_lsn(), "

@@ -77,20 +77,6 @@ std::string auth_query_fix(const Error& error, const std::string& database,
       without_superuser);
 }
 
-std::string reads_without_positions(const config::Config& config) {
-  const bool limits_lag = config.sr_check_period > 0 &&
-                          (config.delay_threshold > 0 || config.delay_threshold_by_time > 0);
-  if (limits_lag && config.replication_delay_source_cmd.empty())
-    return "With delay_threshold or delay_threshold_by_time, all reads stay on the primary, unless "
-           "replication_delay_source_cmd reports the lag";
-  if (config.causal_reads == "off")
-    return "With causal_reads = off, a read may miss a recent write";
-  if (config.causal_reads == "session")
-    return "With causal_reads = session, a client that has written reads only on the primary from then on";
-  return "With causal_reads = " + config.causal_reads +
-         ", all reads of tables stay on the primary; with session, only those of clients that have written";
-}
-
 std::string stale_reads_warning(const config::Config& config) {
   const bool has_standbys = config.backends.size() > 1 || config.backend_discovery != "off";
   const bool reads_on_standbys = has_standbys && config.load_balance_mode &&

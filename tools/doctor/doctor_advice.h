@@ -29,9 +29,6 @@ inline constexpr const char* kRejectedTokenFix =
 std::string auth_query_fix(const Error& error, const std::string& database,
                            config::Dialect dialect);
 
-// What causal reads do while WAL positions are unavailable: one or two sentences.
-std::string reads_without_positions(const config::Config& config);
-
 // A warning if reads can miss the writes of other proxies that the configuration shows.
 // Otherwise empty.
 std::string stale_reads_warning(const config::Config& config);

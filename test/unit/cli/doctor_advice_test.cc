@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "health/replication.h"
+
 namespace weir::tools {
 namespace {
 
@@ -43,7 +45,7 @@ TEST(DoctorAdviceTest, other_proxies_matter_only_to_causal_reads_on_standbys) {
 
 TEST(DoctorAdviceTest, strict_reads_stay_on_the_primary_without_wal_positions) {
   EXPECT_TRUE(
-      reads_without_positions(one_proxy("strict"))
+      health::reads_without_positions(one_proxy("strict"))
           .starts_with("With causal_reads = strict, all reads of tables stay on the primary"));
 }
 
