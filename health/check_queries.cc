@@ -384,29 +384,22 @@ bool reads_only_settings(CheckQuery query) {
   return query == Settings || query == Promotion || query == Defaults || query == Archive;
 }
 
-std::vector<std::string>
-try_check_queries(bool in_recovery, const std::function<Status(const std::string& sql)>& run) {
+ProbeAnswer run_check_queries(bool in_recovery,
+                              const std::function<LibpqResult(const std::string& sql)>& execute) {
   ProbeTarget target;
   target.replication = !in_recovery;
-  target.slots = true;
+  target.slots = target.has_logical_slots = true;
   CheckQueries queries;
-  for (const CheckQuery query : queries.due(target, in_recovery, {})) {
-    if (const Status outcome = run(check_sql(query, target)); !outcome)
-      queries.failed(query, outcome.error().message, {});
-  }
-  return queries.errors();
-}
-
-shmem::ReplicationFacts read_replication_facts(PGconn* connection) {
-  using enum CheckQuery;
   ProbeAnswer answer;
-  for (const CheckQuery query :
-       {Settings, Promotion, Sessions, ReplayTime, Commits, Logical, SlotFaults, Patroni}) {
-    const std::string sql = with_safe_path(check_sql(query, {}));
-    const LibpqResult result(PQexec(connection, sql.c_str()));
-    read_check_result(query, result.get(), answer);
+  answer.in_recovery = in_recovery ? 1 : 0;
+  for (const CheckQuery query : queries.due(target, in_recovery, {})) {
+    const LibpqResult result = execute(check_sql(query, target));
+    const Result<SqlRows> rows = result_rows(result.get());
+    rows ? read_check_result(query, result.get(), answer)
+         : queries.failed(query, rows.error().message, {});
   }
-  return answer.facts;
+  answer.errors = queries.errors();
+  return answer;
 }
 
 void CheckQueries::connected() {

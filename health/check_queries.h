@@ -12,8 +12,7 @@
 #include <vector>
 
 #include "common/base/clock.h"
-#include "common/base/result.h"
-#include "common/shmem/replication_facts.h"
+#include "common/pgclient/libpq.h"
 
 namespace weir::health {
 
@@ -56,13 +55,11 @@ void read_check_result(CheckQuery query, const PGresult* result, ProbeAnswer& an
 // Its result depends on the server's settings alone, so it needs to run again only when the result
 // of CheckQuery::SettingsVersion changes. See SettingsSurvey.
 bool reads_only_settings(CheckQuery query);
-// Runs each query that a regular check of a node in this role makes. Returns
-// CheckQueries::errors().
-std::vector<std::string>
-try_check_queries(bool in_recovery, const std::function<Status(const std::string& sql)>& run);
 
-// For commands: blocks until the server has answered.
-shmem::ReplicationFacts read_replication_facts(PGconn* connection);
+// For commands: runs each query that a regular check of a node in this role makes, and returns
+// what that check would find. `execute` blocks until the server has answered.
+ProbeAnswer run_check_queries(bool in_recovery,
+                              const std::function<LibpqResult(const std::string& sql)>& execute);
 
 // Chooses the optional queries for the checks of one node, and remembers their errors.
 class CheckQueries {

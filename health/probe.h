@@ -53,6 +53,9 @@ struct ReplicationRow {
 struct SlotRow {
   std::string name;
   std::uint64_t restart_lsn = 0;
+  std::int64_t retained_bytes(std::uint64_t lsn) const {
+    return lsn > restart_lsn ? static_cast<std::int64_t>(lsn - restart_lsn) : 0;
+  }
 };
 
 struct ProbeAnswer {

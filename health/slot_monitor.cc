@@ -1,7 +1,5 @@
 #include "health/slot_monitor.h"
 
-#include <algorithm>
-
 #include "common/base/findings.h"
 
 namespace weir::health {
@@ -21,8 +19,7 @@ std::optional<SlotMonitor::Report> SlotMonitor::answered(const ProbeAnswer& answ
   if (answer.lsn == 0) return report;
   std::size_t count = 0;
   for (const SlotRow& slot : *answer.inactive_slots) {
-    const auto bytes =
-        static_cast<std::int64_t>(answer.lsn - std::min(slot.restart_lsn, answer.lsn));
+    const std::int64_t bytes = slot.retained_bytes(answer.lsn);
     if (count < report.slots.largest.size()) {
       shmem::InactiveSlots::Slot& entry = report.slots.largest.at(count++);
       entry.name.assign(slot.name);

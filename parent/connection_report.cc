@@ -11,9 +11,8 @@
 
 namespace weir::parent {
 
-ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id,
-                                   bool primary, const shmem::Observation& seen) {
-  if (seen.max_connections <= 0) return {};
+ConnectionReport connection_report(const config::Config& config, int id, bool primary,
+                                   const shmem::Observation& seen) {
   const std::int32_t service =
       ledger::own_connections(config, primary, seen.max_connections - seen.reserved_connections, 0);
   const std::int32_t left = ledger::node_budget(config, seen, primary, 0);
@@ -21,7 +20,7 @@ ConnectionReport connection_report(const config::Config& config, const shmem::No
   report.text =
       fmt::format("node {} ({}:{}) allows {} connections: {} are reserved or in use by others, "
                   "{} are for pgweir's health checks and lookups, and {} are for clients",
-                  id, node.hostname.view(), node.port, seen.max_connections,
+                  id, seen.hostname.view(), seen.port, seen.max_connections,
                   seen.reserved_connections, service, left);
   if (config::shares_budget(config))
     report.text += ", less what other proxies and programs use (see SHOW BUDGET)";
@@ -50,13 +49,13 @@ void ConnectionReporter::look(const config::Config& config, shmem::Mapping& mapp
     const bool primary = id == view.primary;
     // Others come and go all the time: that alone is no reason to say it again.
     std::string of =
-        fmt::format("{}:{} {} {} {} {} {} {}", node.hostname.view(), node.port,
+        fmt::format("{}:{} {} {} {} {} {} {}", seen.hostname.view(), seen.port,
                     seen.max_connections, primary, config.num_init_children, config.max_pool,
                     config.default_pool_size, config.max_service_connections);
     std::string& said = said_[static_cast<std::size_t>(id)];
     if (said == of) continue;
     said = std::move(of);
-    const ConnectionReport report = connection_report(config, node, id, primary, seen);
+    const ConnectionReport report = connection_report(config, id, primary, seen);
     log::print(report.short_of ? log::Level::Warning : log::Level::Log,
                {.client = {}, .database = {}, .user = {}, .application = {}, .node = id}, "{}",
                report.text);

@@ -12,12 +12,12 @@
 namespace weir::parent {
 
 struct ConnectionReport {
-  std::string text;      // empty: the server has not told yet
+  std::string text;
   bool short_of = false; // of what the configuration asks for
 };
-// Pure.
-ConnectionReport connection_report(const config::Config& config, const shmem::Node& node, int id,
-                                   bool primary, const shmem::Observation& seen);
+// `seen` must have max_connections. Pure.
+ConnectionReport connection_report(const config::Config& config, int id, bool primary,
+                                   const shmem::Observation& seen);
 
 class ConnectionReporter {
 public:

@@ -52,6 +52,11 @@ Status SetupConnection::test_wal_position(bool standby) const {
                        "pg_catalog.pg_current_wal_flush_lsn()");
 }
 
+health::ProbeAnswer SetupConnection::health_check(bool standby) const {
+  return health::run_check_queries(
+      standby, [this](const std::string& sql) { return execute(session_.query(sql)); });
+}
+
 Result<std::string> SetupConnection::cluster() const {
   return value("SELECT system_identifier FROM pg_catalog.pg_control_system()");
 }

@@ -5,6 +5,7 @@
 
 #include "common/base/service_settings.h"
 #include "common/pgclient/server_query.h"
+#include "health/probe.h"
 
 namespace weir::tools {
 
@@ -29,6 +30,8 @@ public:
   Result<bool> is_standby() const;
   // Calls the function with which causal reads sample a standby, or a primary.
   Status test_wal_position(bool standby) const;
+  // What pgweir's health check would find on this connection.
+  health::ProbeAnswer health_check(bool standby) const;
 
 private:
   Result<SqlRows> rows_in(const LibpqResult& result) const;

@@ -12,7 +12,6 @@
 #include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
 #include "common/security/certificate_expiry.h"
-#include "health/check_queries.h"
 #include "health/replication.h"
 #include "parent/connection_report.h"
 #include "parent/failover_warnings.h"
@@ -169,21 +168,23 @@ private:
     if (!is_standby) return report_.query_failed(id, "its role", is_standby.error());
     const bool standby = *is_standby;
     --unreached_;
-    if (check_one_server(id, login) && !check_distinct(id, *server)) return;
+    const health::ProbeAnswer seen = server->health_check(standby);
+    if (check_one_server(id, login) && !check_distinct(id, seen.started_at)) return;
+    // pgweir works without any of these queries, but knows less about the node.
+    for (const std::string& error : seen.errors) warn(fmt::format("node {}: {}", id, error));
     standby ? void(++standbys_) : primaries_.push_back(id);
     if (!standby && monitors) read_streaming_standbys(id, *server);
     // A service without WAL positions shares the storage, and its standbys stream nothing.
     const bool has_positions = streams() && check_wal_position(id, *server, standby);
-    if (has_positions && standby && monitors) check_wal_receiver(id, *server);
-    if (streams()) check_cluster(id, *server);
+    if (streams()) check_cluster(id, seen.system);
     if (streams()) failover_.check_settings(id, standby);
     if (has_positions) {
-      check_inactive_slots(config_, id, *server, standby);
-      rejoin_.check_node(id, login, *server);
-      failover_.add_node(id, *server, standby, login_to(id, security::ServiceRole::Admin).user);
+      if (monitors) check_wal_receiver(id, seen.receiver_pid);
+      check_inactive_slots(id, seen);
+      rejoin_.check_node(id, login, *server, seen.facts.has_patroni);
+      failover_.add_node(id, *server, seen, login_to(id, security::ServiceRole::Admin).user);
     }
-    check_health_queries(id, *server, standby);
-    check_connections(id, *server, !standby);
+    if (seen.max_connections > 0) check_connections(id, *server, seen);
     if (!standby) check_primary(id, login, *server);
     check_health_user(id, login.user);
     const auto admin = login_to(id, security::ServiceRole::Admin);
@@ -326,14 +327,9 @@ private:
   }
 
   // False if an earlier node is known to be the same server.
-  bool check_distinct(int id, const SetupConnection& server) {
-    const auto identity =
-        server.value("SELECT concat(pg_postmaster_start_time(), current_setting('port'))");
-    if (!identity) {
-      DoctorReport::not_checked(id, "whether another node is the same server", identity.error());
-      return true;
-    }
-    const auto [first, distinct] = servers_.emplace(*identity, id);
+  bool check_distinct(int id, ServerId server) {
+    if (server == 0) return true;
+    const auto [first, distinct] = servers_.emplace(server, id);
     if (!distinct)
       report_.problem(
           fmt::format("node {} is the same server as node {}", id, first->second),
@@ -350,48 +346,39 @@ private:
     for (const SqlRow& row : *rows) streaming_.push_back(row.at(0).value_or("local"));
   }
 
-  void check_wal_receiver(int id, const SetupConnection& standby) {
-    const auto status = standby.value("SELECT status FROM pg_stat_wal_receiver");
-    if (!status) return DoctorReport::not_checked(id, "whether it streams WAL", status.error());
+  void check_wal_receiver(int id, std::int32_t receiver_pid) {
+    if (receiver_pid < 0) return; // unknown, or a primary
     report_.check(
-        *status == "streaming",
-        fmt::format("node {}: {} WAL", id, *status == "streaming" ? "streams" : "does not stream"),
+        receiver_pid > 0,
+        fmt::format("node {}: {} WAL", id, receiver_pid > 0 ? "streams" : "does not stream"),
         "see primary_conninfo and the log of that standby, or run pgweir rejoin there");
   }
 
-  void check_cluster(int id, const SetupConnection& server) {
-    const auto cluster = server.cluster();
-    if (!cluster) return DoctorReport::not_checked(id, "its system identifier", cluster.error());
-    if (cluster_.empty()) cluster_ = *cluster;
-    if (*cluster != cluster_)
+  void check_cluster(int id, std::uint64_t system) {
+    if (system_ == 0) system_ = system;
+    if (system != 0 && system != system_)
       report_.problem(fmt::format("node {}: belongs to another cluster", id),
                       "correct its host and port, or rebuild it if the primary was upgraded");
   }
 
-  // pgweir works without any of them, but knows less about the node.
-  static void check_health_queries(int id, const SetupConnection& server, bool standby) {
-    const auto run = [&server](const std::string& sql) {
-      return server.rows(sql).map([](auto&&) {});
-    };
-    for (const std::string& error : health::try_check_queries(standby, run))
-      warn(fmt::format("node {}: {}", id, error));
+  void check_inactive_slots(int id, const health::ProbeAnswer& seen) const {
+    if (!seen.inactive_slots) return;
+    for (const health::SlotRow& slot : *seen.inactive_slots) {
+      const auto found = findings::test_inactive_slot(slot.name, slot.retained_bytes(seen.lsn),
+                                                      config_.inactive_slot_warning_size);
+      if (found) DoctorReport::warn(fmt::format("node {}: {}", id, found->cause), found->fix);
+    }
   }
 
-  void check_connections(int id, const SetupConnection& server, bool primary) {
-    const auto rows =
-        server.rows("SELECT current_setting('max_connections')::int, "
-                    "current_setting('superuser_reserved_connections')::int + "
-                    "coalesce(current_setting('reserved_connections', true)::int, 0)");
-    if (!rows) return report_.query_failed(id, "max_connections", rows.error());
-    shmem::Observation seen;
-    seen.max_connections = std::stoi(rows->at(0).at(0).value_or("0"));
-    seen.reserved_connections = std::stoi(rows->at(0).at(1).value_or("0"));
+  void check_connections(int id, const SetupConnection& server, const health::ProbeAnswer& seen) {
+    const bool primary = seen.in_recovery == 0;
     check_proxies(config_, id, server, seen.max_connections - seen.reserved_connections, primary);
-    shmem::Node node;
+    shmem::Observation node;
     node.hostname.assign(config_.backends[static_cast<std::size_t>(id)].hostname);
     node.port = static_cast<int>(config_.backends[static_cast<std::size_t>(id)].port);
-    const parent::ConnectionReport report =
-        parent::connection_report(config_, node, id, primary, seen);
+    node.max_connections = seen.max_connections;
+    node.reserved_connections = seen.reserved_connections;
+    const parent::ConnectionReport report = parent::connection_report(config_, id, primary, node);
     if (report.short_of)
       return warn(report.text + ". Lower the pool size or raise max_connections");
     DoctorReport::ok(report.text);
@@ -417,9 +404,9 @@ private:
   DoctorRejoin rejoin_{config_, connector_};
   DoctorFailover failover_{config_, report_};
   std::int64_t now_ = epoch_seconds(wall_now());
-  std::set<std::string> expiring_; // one file can have several uses
-  std::string cluster_;
-  std::map<std::string, int> servers_; // node by start time and port
+  std::set<std::string> expiring_;  // one file can have several uses
+  std::uint64_t system_ = 0;        // the first node's system identifier
+  std::map<ServerId, int> servers_; // to their nodes
   std::vector<int> primaries_;
   std::vector<std::string> streaming_; // addresses of the primary's standbys
   int standbys_ = 0;

@@ -8,7 +8,6 @@
 #include "cluster/synchronous/synchronous_list.h"
 #include "common/base/sql_literal.h"
 #include "common/config/topology.h"
-#include "health/check_queries.h"
 #include "health/replay_obstacle.h"
 
 namespace weir::tools {
@@ -65,9 +64,9 @@ DoctorFailover::DoctorFailover(const config::Config& config, DoctorReport& repor
                                {},
                                config.accept_loss} {}
 
-void DoctorFailover::add_node(int id, const SetupConnection& server, bool standby,
-                              const std::string& admin) {
-  const shmem::ReplicationFacts facts = health::read_replication_facts(server.get());
+void DoctorFailover::add_node(int id, const SetupConnection& server,
+                              const health::ProbeAnswer& seen, const std::string& admin) {
+  const shmem::ReplicationFacts& facts = seen.facts;
   const bool manages_list = layout_.mode != cluster::SynchronousMode::Off && !facts.has_patroni;
   if (manages_list) check_mode(id, server, admin);
   if (manages_list && !facts.allows_alter_system)
@@ -82,9 +81,8 @@ void DoctorFailover::add_node(int id, const SetupConnection& server, bool standb
   if (has_unmanaged_list && promotes())
     DoctorReport::warn(fmt::format("node {}: has the list of synchronous_mode, which is off", id),
                        "run ALTER SYSTEM RESET synchronous_standby_names there, and reload it");
-  if (!standby && config_.auto_promote && !facts.has_patroni)
-    check_switchover_grants(server, admin);
-  if (!standby) {
+  if (seen.in_recovery == 0) {
+    if (config_.auto_promote && !facts.has_patroni) check_switchover_grants(server, admin);
     layout_.primary = facts;
     primary_ = id;
     return;

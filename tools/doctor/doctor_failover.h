@@ -13,7 +13,8 @@ public:
   DoctorFailover(const config::Config& config, DoctorReport& report);
 
   // `admin` is the role that changes the servers.
-  void add_node(int id, const SetupConnection& server, bool standby, const std::string& admin);
+  void add_node(int id, const SetupConnection& server, const health::ProbeAnswer& seen,
+                const std::string& admin);
   // Warns if node `id` gets no reads as a standby, now or after a change of primary.
   void check_settings(int id, bool standby) const;
   void check_database(const std::string& name, const SetupConnection& primary) const;

@@ -7,23 +7,6 @@
 
 namespace weir::tools {
 
-void check_inactive_slots(const config::Config& config, int id, const SetupConnection& server,
-                          bool standby) {
-  if (config.inactive_slot_warning_size == 0) return;
-  // Like the health check, this leaves out a standby's synchronized copies of the primary's slots.
-  const auto slots = server.rows(fmt::format(
-      "SELECT slot_name, pg_wal_lsn_diff({}, restart_lsn) FROM pg_replication_slots s "
-      "WHERE NOT active AND NOT ({} AND to_jsonb(s) @> '{{\"synced\": true}}') ORDER BY 2 DESC",
-      standby ? "pg_last_wal_replay_lsn()" : "pg_current_wal_lsn()", standby));
-  if (!slots) return DoctorReport::not_checked(id, "its replication slots", slots.error());
-  for (const SqlRow& slot : *slots) {
-    const auto found =
-        findings::test_inactive_slot(slot.at(0).value_or(""), std::stoll(slot.at(1).value_or("0")),
-                                     config.inactive_slot_warning_size);
-    if (found) DoctorReport::warn(fmt::format("node {}: {}", id, found->cause), found->fix);
-  }
-}
-
 bool is_replaced_primary(const config::Config& config, int id) {
   const std::string text =
       cluster::StatusFile(config.resolve_path(config.work_dir) + "/pgpool_status").read();

@@ -3,13 +3,8 @@
 
 #include "common/config/config.h"
 #include "tools/doctor/doctor_report.h"
-#include "tools/setup_connection.h"
 
 namespace weir::tools {
-
-// Warns about each inactive slot that retains inactive_slot_warning_size of WAL, or more.
-void check_inactive_slots(const config::Config& config, int id, const SetupConnection& server,
-                          bool standby);
 
 // The status file says that another node has replaced this one as the primary.
 bool is_replaced_primary(const config::Config& config, int id);

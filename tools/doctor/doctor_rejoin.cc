@@ -7,7 +7,6 @@
 #include <sstream>
 
 #include "cluster/standbys/conninfo.h"
-#include "common/base/session_sql.h"
 #include "common/base/sql_literal.h"
 #include "common/config/loader.h"
 #include "common/config/topology.h"
@@ -21,12 +20,10 @@ namespace {
 constexpr const char* kRejoinSetupFix =
     "follow \"Prepare the database machines\" in /usr/share/doc/pgweir/doc/installation.md";
 
-bool needs_rejoin(const config::Config& config, const SetupConnection& server) {
-  const bool has_own_scripts = !config.failover_command.empty() ||
-                               !config.primary_failover_command.empty() ||
-                               !config.recovery_1st_stage_command.empty();
-  if (!config.auto_promote || has_own_scripts || config::configured_nodes(config) < 2) return false;
-  return server.text(fmt::format("SELECT 1 {}", kFromPatroniSessions)).empty();
+bool needs_rejoin(const config::Config& config) {
+  const bool has_own_scripts =
+      config::has_failover_command(config) || !config.recovery_1st_stage_command.empty();
+  return config.auto_promote && !has_own_scripts && config::configured_nodes(config) > 1;
 }
 
 // pg_rewind needs them on the old primary and on the new one. Without them, rejoin copies all data.
@@ -67,24 +64,24 @@ void check_replication_room(int id, const SetupConnection& server, long nodes) {
 } // namespace
 
 void DoctorRejoin::check_node(int id, const security::ServiceLogin& login,
-                              const SetupConnection& server) {
-  if (stage_ == Stage::Unchecked) {
-    stage_ = check_cluster(server);
-    if (stage_ == Stage::CheckingNodes) check_grants(login);
-  }
-  if (stage_ == Stage::Skipped) return;
+                              const SetupConnection& server, bool has_patroni) {
+  if (!has_role_) has_role_ = check_cluster(login, server, has_patroni);
+  if (!*has_role_) return;
   check_rewind_settings(id, server);
   check_replication_room(id, server, config::configured_nodes(config_));
 }
 
-DoctorRejoin::Stage DoctorRejoin::check_cluster(const SetupConnection& server) {
+bool DoctorRejoin::check_cluster(const security::ServiceLogin& login, const SetupConnection& server,
+                                 bool has_patroni) {
   const std::string path = config_.resolve_path(kRejoinFile);
   std::error_code ignored;
   const bool has_file = std::filesystem::exists(path, ignored);
-  if (!has_file && !needs_rejoin(config_, server)) return Stage::Skipped;
+  if (!has_file && (has_patroni || !needs_rejoin(config_))) return false;
   options_ = {{"user", kRejoinRole}, {"dbname", has_file ? "postgres" : PQdb(server.get())}};
   if (has_file) read_file(path);
-  return check_role(server) ? Stage::CheckingNodes : Stage::Skipped;
+  if (!check_role(server)) return false;
+  check_grants(login);
+  return true;
 }
 
 void DoctorRejoin::read_file(const std::string& path) {

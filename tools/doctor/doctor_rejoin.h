@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include "common/config/config.h"
@@ -19,12 +20,12 @@ public:
 
   // Every node can become the primary, and then a former primary, so all get the same checks.
   // `server` is connected with `login`.
-  void check_node(int id, const security::ServiceLogin& login, const SetupConnection& server);
+  void check_node(int id, const security::ServiceLogin& login, const SetupConnection& server,
+                  bool has_patroni);
 
 private:
-  enum class Stage { Unchecked, Skipped, CheckingNodes };
-
-  Stage check_cluster(const SetupConnection& server);
+  bool check_cluster(const security::ServiceLogin& login, const SetupConnection& server,
+                     bool has_patroni);
   void read_file(const std::string& path);
   void check_listed_servers(const std::string& path) const;
   bool check_role(const SetupConnection& server) const;
@@ -34,7 +35,7 @@ private:
 
   const config::Config& config_;
   DoctorConnector& connector_;
-  Stage stage_ = Stage::Unchecked;
+  std::optional<bool> has_role_;               // the checks apply, and the role can replicate
   std::map<std::string, std::string> options_; // of rejoin.conf, or their defaults
 };
 

@@ -10,7 +10,6 @@
 #include <filesystem>
 
 #include "common/base/unique_fd.h"
-#include "health/check_queries.h"
 #include "tools/init/init_files.h"
 #include "tools/init/init_members.h"
 #include "tools/init/init_privileges.h"
@@ -77,7 +76,7 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   plan.asks_for_password = PQconnectionUsedPassword(primary.get()) != 0;
   plan.wants_promotion = options.auto_promote;
   plan.causal_reads = options.causal_reads;
-  const shmem::ReplicationFacts replication = health::read_replication_facts(primary.get());
+  const shmem::ReplicationFacts replication = primary.health_check(false).facts;
   plan.has_patroni = replication.has_patroni;
   plan.synchronous_list = replication.synchronous_list.view();
   return plan;

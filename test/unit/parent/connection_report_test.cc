@@ -11,13 +11,12 @@ ConnectionReport report(int max_pool, int default_pool_size, bool primary = fals
   config.max_service_connections = 7;
   config.max_pool = max_pool;
   config.default_pool_size = default_pool_size;
-  shmem::Node node;
-  node.hostname.assign("h");
-  node.port = 5432;
   shmem::Observation seen;
+  seen.hostname.assign("h");
+  seen.port = 5432;
   seen.max_connections = 100;
   seen.reserved_connections = 5;
-  return connection_report(config, node, 1, primary, seen);
+  return connection_report(config, 1, primary, seen);
 }
 
 TEST(ConnectionReport, TheArithmetic) {
@@ -35,10 +34,6 @@ TEST(ConnectionReport, MoreIsAskedForThanThereIs) {
   EXPECT_NE(report(24, 0).text.find("num_init_children (4) times max_pool (24) is 96"),
             std::string::npos);
   EXPECT_TRUE(report(0, 94).short_of);
-}
-
-TEST(ConnectionReport, AServerThatHasNotTold) {
-  EXPECT_EQ(connection_report({}, {}, 0, false, {}).text, "");
 }
 
 } // namespace
