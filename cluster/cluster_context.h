@@ -6,7 +6,6 @@
 #include <memory>
 
 #include "cluster/coordinator.h"
-#include "cluster/failover/rights.h"
 #include "cluster/nodes/node_drains.h"
 #include "cluster/scripts/node_commands.h"
 #include "cluster/scripts/script_calls.h"
@@ -15,6 +14,7 @@
 #include "cluster/synchronous/replication_risks.h"
 #include "cluster/synchronous/synchronous_store.h"
 #include "common/ledger/ledger.h"
+#include "common/pgclient/server_query.h"
 #include "common/pgclient/service_login.h"
 
 namespace weir::cluster {
@@ -55,9 +55,8 @@ public:
 
   // Some check has seen Patroni. That holds until pgweir restarts, because Patroni may be stopped
   // for maintenance.
-  bool saw_patroni() const { return saw_patroni_; }
+  bool managed_by_patroni() const { return saw_patroni_; }
   void note_patroni();
-  bool managed_by_patroni() const { return rights.managed() || saw_patroni_; }
   bool has_script(NodeEvent event) const { return NodeCommands::has(config(), event); }
   // This member is alone, and may still promote after it has stopped the other one.
   bool can_fence_peer() const { return coordinator->alone() && !config().wd_fence_command.empty(); }
@@ -79,7 +78,6 @@ public:
   SynchronousStore synchronous{stored, *coordinator};
   NodeCommands scripts{host.loop};
   ScriptCalls script_calls{scripts, nodes.view()};
-  RightsReporter rights{host.loop};
 
 private:
   int last_primary_ = -1;

@@ -78,7 +78,7 @@ void PromotionGuard::judge() {
     objection = "could not query any standby to confirm that the primary is down";
   for (const StandbyReport& report : reports_) {
     // Patroni's servers are left as they are, without a ping.
-    if (std::string text = cluster_.saw_patroni() ? "" : objection_of(report, settled);
+    if (std::string text = cluster_.managed_by_patroni() ? "" : objection_of(report, settled);
         !text.empty())
       objection = std::move(text);
   }

@@ -8,6 +8,7 @@
 
 #include "cluster/failover/rights.h"
 #include "cluster/failover/standby_report.h"
+#include "common/base/log.h"
 
 namespace weir::cluster {
 namespace {
@@ -139,17 +140,21 @@ void PromotionReadiness::check_privilege(int node) {
              "'pg_catalog.pg_promote(boolean, integer)', 'EXECUTE')",
              kRehearsalLimit, [this, node, user = login.user](const Result<SqlRows>& rows) {
                if (!rows) return finish(node, "cannot be queried: " + rows.error().one_line());
-               if (!rows->empty()) return check_other_rights(node);
-               finish(node, fmt::format("does not let \"{}\" call pg_promote()", user));
+               check_other_rights(
+                   node,
+                   rows->empty() ? fmt::format("does not let \"{}\" call pg_promote()", user) : "");
              });
 }
 
 // The promotion itself needs none of them, so a failure of this query is no obstacle.
-void PromotionReadiness::check_other_rights(int node) {
+void PromotionReadiness::check_other_rights(int node, const std::string& obstacle) {
   rehearsals_.at(node).query->ask(
-      rights_query(), kRehearsalLimit, [this, node](const Result<SqlRows>& rows) {
-        const auto rights = rows ? rights_in(*rows) : std::nullopt;
-        finish(node, {}, rights ? cluster::missing_rights(*rights) : "");
+      kRightsQuery, kRehearsalLimit, [this, node, obstacle](const Result<SqlRows>& rows) {
+        const std::string missing = rights_in(rows).map(cluster::missing_rights).value_or("");
+        // Roles are the same on all nodes, so once is enough.
+        if (!missing.empty() && std::exchange(logged_rights_, missing) != missing)
+          log::warning("{}", missing);
+        finish(node, obstacle, obstacle.empty() ? missing : "");
       });
 }
 

@@ -49,12 +49,13 @@ private:
   };
   void rehearse(int node, bool by_command);
   void check_privilege(int node);
-  void check_other_rights(int node);
+  void check_other_rights(int node, const std::string& obstacle);
   void finish(int node, std::string error, std::string missing_rights = {});
 
   const ClusterContext& cluster_;
   std::map<int, Rehearsal> rehearsals_;
   ReadinessFacts facts_;
+  std::string logged_rights_;
   std::uint64_t next_lsn_ = 0; // becomes facts_.primary_lsn at next_lsn_ms_
   std::int64_t next_lsn_ms_ = 0;
 };

@@ -1,20 +1,9 @@
-// Says aloud, once a node is known, what pgweir could not do there if the primary were lost: rights
-// are missed at the start and not at the failure. And who promotes servers there already: two who
-// do would make two primaries.
-//
-// A server that takes no writes since a planned change of the primary was cut short
-// (switchover_servers.h) reads its configuration anew.
+// The privileges with which a role promotes a standby, and points the others to it.
 #pragma once
 
-#include <array>
-#include <cstdint>
-#include <memory>
 #include <string>
-#include <vector>
 
-#include "common/base/io/event.h"
-#include "common/pgclient/server_query.h"
-#include "common/shmem/views/node_view.h"
+#include "common/pgclient/libpq.h"
 
 namespace weir::cluster {
 
@@ -25,12 +14,19 @@ struct Rights {
   bool read_settings = false; // primary_conninfo is not shown to everybody
   bool alter_system = false;  // ALTER SYSTEM SET primary_conninfo
   bool slots = false;         // REPLICATION
-  bool managed = false;       // Patroni is connected there
 };
 
-// The query for a server's Rights, and its result; nothing if the rows are malformed.
-std::string rights_query();
-std::optional<Rights> rights_in(const SqlRows& rows);
+// Before release 15 only superusers may say ALTER SYSTEM, and there is no
+// has_parameter_privilege(): query_to_xml() looks at its text when it runs.
+inline constexpr const char* kRightsQuery =
+    "SELECT current_user, "
+    "pg_catalog.has_function_privilege('pg_catalog.pg_promote(boolean, integer)', 'EXECUTE'), "
+    "pg_catalog.has_function_privilege('pg_catalog.pg_reload_conf()', 'EXECUTE'), "
+    "pg_catalog.pg_has_role('pg_read_all_settings', 'USAGE') OR r.rolsuper, "
+    "r.rolsuper OR (pg_catalog.current_setting('server_version_num')::pg_catalog.int4 >= 150000 AND pg_catalog.query_to_xml("
+    "'SELECT pg_catalog.has_parameter_privilege(''primary_conninfo'', ''ALTER SYSTEM'') AS may', true, true, '')::pg_catalog.text LIKE '%true%'), "
+    "r.rolsuper OR r.rolreplication FROM pg_catalog.pg_roles r WHERE r.rolname = current_user";
+Result<Rights> rights_in(const Result<SqlRows>& rows);
 
 // What is missing and how to grant it; empty: nothing is. Pure.
 std::string missing_rights(const Rights& rights);
@@ -38,30 +34,5 @@ std::string missing_rights(const Rights& rights);
 // The hint for an ALTER SYSTEM that failed with `error`: it names allow_alter_system if that is the
 // cause, and is `otherwise` if not.
 const char* alter_system_hint(const Error& error, const char* otherwise);
-
-class RightsReporter {
-public:
-  explicit RightsReporter(EventLoop& loop) : loop_(loop) {}
-  // NODE is up, and LOGIN is how it would be promoted. Asks once for each server and user.
-  // PROMOTES: missing rights are told.
-  void look(int node, const ServerLogin& login, bool promotes);
-  void look_again(int node, const ServerLogin& login);
-  // Somebody else promotes servers of this cluster.
-  bool managed() const { return managed_; }
-
-private:
-  void learn(int node, const Result<SqlRows>& rows);
-  void reopen(int node);
-
-  EventLoop& loop_;
-  struct Asked {
-    std::string whom; // server and user
-    std::unique_ptr<ServerQuery> query;
-    bool promotes = false;
-  };
-  std::array<Asked, shmem::kMaxNodes> asked_;
-  std::string said_;
-  bool managed_ = false;
-};
 
 } // namespace weir::cluster

@@ -2,6 +2,7 @@
 
 #include "cluster/nodes/node_decision.h"
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 
@@ -24,14 +25,14 @@ void NodeUpkeep::update(const ChangeState& change) {
     for (const int id : false_primaries(view, seen))
       cluster_.nodes.fence(id, "detach_false_primary");
   }
-  const bool promotes_by_sql = config.auto_promote && !cluster_.has_script(NodeEvent::PrimaryLost);
   awaits_check_ = false;
   for (int id = 0; id < view.count; ++id) {
     const bool chosen =
         change.is_free() && was_chosen_outside(view, id, change.primary.number(), seen);
     if (rejoins(id, seen) || chosen) cluster_.nodes.release(id);
-    if (view.at(id).status == shmem::NodeStatus::Up)
-      cluster_.rights.look(id, cluster_.login(id), promotes_by_sql);
+    if (view.at(id).status != shmem::NodeStatus::Up) continue;
+    reopen(id);
+    check_alter_system(id, seen.at(static_cast<std::size_t>(id)).replication);
   }
   const NodeProposal open =
       decides && change.is_free() ? cluster_.coordinator->open_change() : NodeProposal{};
@@ -76,6 +77,48 @@ void NodeUpkeep::heed_patroni(const std::vector<shmem::Observation>& seen) {
   }
 }
 
+bool NodeUpkeep::promotes_by_sql() const {
+  return config::promotes_standbys(cluster_.config()) && !cluster_.managed_by_patroni();
+}
+
+void NodeUpkeep::check_alter_system(int id, const shmem::ReplicationFacts& server) {
+  const bool is_off = server.has_settings() && !server.allows_alter_system;
+  if (is_off && promotes_by_sql() && unalterable_.insert(id).second)
+    log::warning("node {} has allow_alter_system = off: pgweir cannot point it to a new primary "
+                 "after a failover, or switch over from it; set allow_alter_system = on there",
+                 id);
+}
+
+// An interrupted switchover leaves the primary read-only, by a setting that is in effect and no
+// longer in its file (switchover_servers.h). If the file has it, the reload changes nothing.
+void NodeUpkeep::reopen(int id) {
+  static constexpr Milliseconds kLimit{10000};
+  const ServerLogin login = cluster_.login(id);
+  const std::string whom = fmt::format("{}:{} {}", login.address, login.port, login.user);
+  Reopening& reopening = reopenings_[id];
+  if (std::exchange(reopening.whom, whom) == whom) return;
+  reopening.query = std::make_unique<ServerQuery>(cluster_.host.loop, login);
+  ServerQuery& query = *reopening.query;
+  const auto on_reloaded = [&query, id](const Result<SqlRows>& rows) {
+    query.close();
+    if (!rows)
+      log::warning("node {} may reject writes until you run SELECT pg_reload_conf() there: {}", id,
+                   rows.error().one_line());
+  };
+  query.ask("SELECT reset_val FROM pg_catalog.pg_settings "
+            "WHERE name = 'default_transaction_read_only' AND NOT pg_catalog.pg_is_in_recovery()",
+            kLimit, [this, id, on_reloaded, &query](const Result<SqlRows>& rows) {
+              if (!rows && promotes_by_sql())
+                log::warning("if the primary is lost, pgweir cannot promote node {}: {}", id,
+                             rows.error().one_line());
+              if (first_row_text(rows) != "on") return query.close();
+              log::info("node {} has default_transaction_read_only = on, possibly left by "
+                        "an interrupted switchover; reloading its configuration",
+                        id);
+              query.ask("SELECT pg_catalog.pg_reload_conf()", kLimit, on_reloaded);
+            });
+}
+
 // An earlier leader was lost in the middle of `open`, and no server has changed its role.
 bool NodeUpkeep::is_abandoned(const NodeProposal& open,
                               const std::vector<shmem::Observation>& seen) {
@@ -86,8 +129,8 @@ bool NodeUpkeep::is_abandoned(const NodeProposal& open,
   }
   if (!abandoned_since_) {
     abandoned_since_ = monotonic_now();
-    // This makes the old primary writable again if a switchover has closed it.
-    cluster_.rights.look_again(open.other, cluster_.login(open.other));
+    reopenings_.erase(open.other);
+    reopen(open.other);
   }
   return seen.at(static_cast<std::size_t>(open.node)).asked_at_ms >=
          monotonic_milliseconds(*abandoned_since_ + kReopening);

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <array>
+#include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "cluster/cluster_context.h"
@@ -26,9 +28,18 @@ public:
   void fail_back(int recovering);
 
 private:
+  // Once for each server and user.
+  struct Reopening {
+    std::string whom;
+    std::unique_ptr<ServerQuery> query;
+  };
+
   RivalArbiter::Policy rival_policy(const ChangeState& change) const;
   bool rejoins(int id, const std::vector<shmem::Observation>& seen);
   void heed_patroni(const std::vector<shmem::Observation>& seen);
+  bool promotes_by_sql() const;
+  void check_alter_system(int id, const shmem::ReplicationFacts& server);
+  void reopen(int id);
   bool is_abandoned(const NodeProposal& open, const std::vector<shmem::Observation>& seen);
 
   ClusterContext& cluster_;
@@ -36,6 +47,8 @@ private:
   PrimaryMarker marker_{cluster_};
   RejoinRequests rejoins_{cluster_};
   FenceReview fences_;
+  std::map<int, Reopening> reopenings_;
+  std::set<int> unalterable_; // reported with allow_alter_system = off
   bool awaits_check_ = false; // of a fenced node that seems to follow the primary
   std::optional<Monotonic> abandoned_since_;
   std::array<std::optional<Monotonic>, shmem::kMaxNodes> failed_back_at_{};

@@ -188,7 +188,8 @@ private:
     if (!standby) check_primary(id, login, *server);
     check_health_user(id, login.user);
     const auto admin = login_to(id, security::ServiceRole::Admin);
-    standby ? promotion_.check_standby(id, admin) : promotion_.check_primary(admin);
+    standby ? promotion_.check_standby(id, admin, seen.facts.has_patroni)
+            : promotion_.check_primary(admin);
   }
 
   // Pgpool-II's samples turn the health check off, and name a role that does not exist.

@@ -7,21 +7,21 @@
 
 namespace weir::tools {
 
-void DoctorPromotion::check_standby(int id, const security::ServiceLogin& admin) {
-  if (config::has_failover_command(config_)) return check_manual_promotion(id, admin);
-  if (config_.auto_promote) check_auto_promote(id, admin);
+void DoctorPromotion::check_standby(int id, const security::ServiceLogin& admin, bool has_patroni) {
+  if (config::has_failover_command(config_)) {
+    if (!has_patroni) check_manual_promotion(id, admin);
+  } else if (config_.auto_promote) {
+    has_patroni ? DoctorReport::warn("Patroni manages the servers, so pgweir promotes none")
+                : check_auto_promote(id, admin);
+  }
 }
 
 void DoctorPromotion::check_auto_promote(int id, const security::ServiceLogin& admin) {
   const auto server = logins_.connect(fmt::format("node {}", id), admin);
   if (!server) return;
-  const auto rows = server->rows(cluster::rights_query());
-  if (!rows) return report_.query_failed(id, "the privileges for auto_promote", rows.error());
-  const auto rights = cluster::rights_in(*rows);
-  if (rights && rights->managed)
-    return DoctorReport::warn("Patroni manages the servers, so pgweir promotes none");
-  const std::string missing =
-      rights ? cluster::missing_rights(*rights) : "the server's answer is malformed";
+  const auto rights = cluster::rights_in(server->rows(cluster::kRightsQuery));
+  if (!rights) return report_.query_failed(id, "the privileges for auto_promote", rights.error());
+  const std::string missing = cluster::missing_rights(*rights);
   report_.check(missing.empty(), fmt::format("node {}: privileges for auto_promote", id), missing);
 }
 
@@ -33,10 +33,9 @@ void DoctorPromotion::check_manual_promotion(int id, const security::ServiceLogi
     return DoctorReport::warn(fmt::format("{} would fail, because {} cannot log in: {}", subject,
                                           admin.user, server.error()),
                               login_fix(server.error(), admin.user));
-  const auto rows = server.rows(cluster::rights_query());
-  if (!rows) return DoctorReport::not_checked(id, "the privileges for PROMOTE NODE", rows.error());
-  auto rights = cluster::rights_in(*rows);
-  if (!rights || rights->managed) return;
+  auto rights = cluster::rights_in(server.rows(cluster::kRightsQuery));
+  if (!rights)
+    return DoctorReport::not_checked(id, "the privileges for PROMOTE NODE", rights.error());
   const bool script_repoints = !config_.follow_primary_command.empty();
   if (script_repoints)
     rights->reload = rights->read_settings = rights->alter_system = rights->slots = true;

@@ -15,7 +15,7 @@ public:
       : config_(config), connector_(connector), logins_(logins), report_(report) {}
 
   // `admin` logs in to node `id`, whose host resolves.
-  void check_standby(int id, const security::ServiceLogin& admin);
+  void check_standby(int id, const security::ServiceLogin& admin, bool has_patroni);
   void check_primary(const security::ServiceLogin& admin);
 
 private:
