@@ -26,7 +26,7 @@
 #include "tools/doctor/doctor_proxies.h"
 #include "tools/doctor/doctor_rejoin.h"
 #include "tools/doctor/doctor_scripts.h"
-#include "tools/doctor/doctor_verdict.h"
+#include "tools/doctor/doctor_takeover.h"
 #include "tools/setup_connection.h"
 
 namespace weir::tools {
@@ -77,23 +77,26 @@ public:
     if (predecessor_ && lacks_check_role_ && config::has_failover_command(config_))
       report_.problem("pgweir runs no failover command without a check user",
                       "set sr_check_user to a role that can log in");
-    const bool needs_both = config::is_pair(config_) && config_.wd_fence_command.empty();
-    return DoctorReport::conclude(
-        verdict({report_.problems(), outlook(), needs_both}, predecessor_), report_.problems());
+    return DoctorReport::conclude(verdict(report_.problems(), outlook(), predecessor_),
+                                  report_.problems());
   }
 
 private:
-  FailoverOutlook outlook() const {
-    using enum FailoverOutlook;
-    if (lacks_check_role_) return NoCheckUser;
-    if (!streams() || primaries_.size() != 1 || config_.backend_discovery != "off")
-      return NotApplicable;
+  // What would happen if the primary failed. Empty if there are no nodes with roles.
+  std::string outlook() const {
+    if (lacks_check_role_) return "Failover is off, because no check user can log in.";
+    if (!streams() || primaries_.size() != 1 || config_.backend_discovery != "off") return {};
     const bool has_command = config::has_failover_command(config_);
-    if (!has_command && (!config_.auto_promote || failover_.has_patroni())) return Off;
+    if (!has_command && (!config_.auto_promote || failover_.has_patroni()))
+      return "If the primary fails, pgweir promotes no standby.";
     if (!config_.backends[static_cast<std::size_t>(primaries_.front())].allow_to_failover)
-      return Disallowed;
-    if (standbys_ == 0) return NoStandby;
-    return has_command ? Command : Promotion;
+      return "Failover is off, because the primary has DISALLOW_TO_FAILOVER.";
+    if (standbys_ == 0) return "Failover needs a standby that is up, and there is none.";
+    const bool needs_both = config::is_pair(config_) && config_.wd_fence_command.empty();
+    return fmt::format("If the primary fails, pgweir {}.{}",
+                       has_command ? "runs your failover command, which doctor has not run"
+                                   : "promotes a standby",
+                       needs_both ? " That needs both members of this pair." : "");
   }
 
   bool streams() const { return config_.backend_clustering_mode == "streaming_replication"; }

@@ -110,4 +110,15 @@ std::string shell_word(const std::string& text) {
   return command::expand("%w", {{'w', text}}).value_or(command::quoted(text));
 }
 
+std::string verdict(int problems, const std::string& outlook,
+                    const std::optional<Predecessor>& running) {
+  if (problems > 0)
+    return fmt::format("not ready. Fix each PROBLEM{}, and run doctor again.",
+                       running ? " before you replace " + running->name : "");
+  std::string text = running ? "ready to replace " + running->name + '.' : "ready.";
+  if (!outlook.empty()) text += ' ' + outlook;
+  if (running && !running->unit.empty()) text += " Next: sudo pgweir take-over " + running->unit;
+  return text;
+}
+
 } // namespace weir::tools

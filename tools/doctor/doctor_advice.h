@@ -1,4 +1,4 @@
-// The fixes that "pgweir doctor" prints for a server's errors. Pure.
+// The fixes that "pgweir doctor" prints for a server's errors, and its verdict. Pure.
 #pragma once
 
 #include <string>
@@ -6,6 +6,7 @@
 
 #include "common/base/result.h"
 #include "common/config/config.h"
+#include "tools/doctor/doctor_takeover.h"
 
 namespace weir::tools {
 
@@ -38,5 +39,9 @@ bool exposes_passwords(const config::Config& config);
 
 // For a command that the operator will copy. It has quotes only if it needs them.
 std::string shell_word(const std::string& text);
+
+// `outlook` says what would happen if the primary failed, or is empty.
+std::string verdict(int problems, const std::string& outlook,
+                    const std::optional<Predecessor>& running);
 
 } // namespace weir::tools

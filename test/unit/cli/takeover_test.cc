@@ -1,20 +1,18 @@
 #include <gtest/gtest.h>
 
 #include "tools/deploy/unit_switch.h"
-#include "tools/doctor/doctor_verdict.h"
+#include "tools/doctor/doctor_advice.h"
 
 namespace weir::tools {
 namespace {
 
 TEST(Verdict, says_whether_to_go_on_and_what_a_failover_does) {
   const Predecessor pgpool{"Pgpool-II", 0, {}, "pgpool2"};
-  EXPECT_EQ(verdict({}, std::nullopt), "ready.");
-  EXPECT_TRUE(verdict({0, FailoverOutlook::Command, true}, std::nullopt).ends_with("this pair."));
-  EXPECT_EQ(verdict({1, FailoverOutlook::Promotion}, pgpool),
+  EXPECT_EQ(verdict(0, "", std::nullopt), "ready.");
+  EXPECT_EQ(verdict(1, "Failover is off.", pgpool),
             "not ready. Fix each PROBLEM before you replace Pgpool-II, and run doctor again.");
-  EXPECT_EQ(verdict({0, FailoverOutlook::Off}, pgpool),
-            "ready to replace Pgpool-II. If the primary "
-            "fails, pgweir promotes no standby. Next: sudo pgweir take-over pgpool2");
+  EXPECT_EQ(verdict(0, "Failover is off.", pgpool),
+            "ready to replace Pgpool-II. Failover is off. Next: sudo pgweir take-over pgpool2");
 }
 
 TEST(UnitSwitch, keeps_everything_but_the_directory) {
