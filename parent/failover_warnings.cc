@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <fmt/format.h>
 
-#include "cluster/scripts/node_commands.h"
 #include "cluster/standbys/conninfo.h"
 #include "common/base/ascii.h"
 #include "common/base/findings.h"
@@ -52,11 +51,10 @@ void add_majority_warnings(const config::Config& config, std::vector<std::string
 std::vector<std::string> failover_warnings(const config::Config& config) {
   std::vector<std::string> warnings;
   const bool has_standbys = config::knows_roles(config) && config.backends.size() > 1;
-  const bool by_command = cluster::NodeCommands::has(config, cluster::NodeEvent::PrimaryLost);
   if (config::lacks_promotion_choice(config))
     warnings.push_back(findings::finding<findings::Kind::AutoPromoteUnset>().message());
   const std::string state_directory = config.resolve_path(config.work_dir);
-  const bool fences = has_standbys && (config.auto_promote || by_command);
+  const bool fences = has_standbys && (config.auto_promote || config::has_failover_command(config));
   if ((fences || config.use_watchdog) && is_volatile(state_directory))
     warnings.push_back(fmt::format(
         "\"{}\" may be emptied at boot, and pgweir could then write to a replaced primary. Set work_dir "

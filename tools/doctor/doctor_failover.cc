@@ -4,7 +4,6 @@
 
 #include "cluster/failover/switchover_survey.h"
 #include "cluster/nodes/primary_mark.h"
-#include "cluster/scripts/node_commands.h"
 #include "cluster/synchronous/synchronous_list.h"
 #include "common/base/sql_literal.h"
 #include "common/config/topology.h"
@@ -113,8 +112,7 @@ void DoctorFailover::check_mode(int id, const SetupConnection& server, const std
 }
 
 bool DoctorFailover::promotes() const {
-  return config_.auto_promote ||
-         cluster::NodeCommands::has(config_, cluster::NodeEvent::PrimaryLost);
+  return config_.auto_promote || config::has_failover_command(config_);
 }
 
 void DoctorFailover::check_mark(int id, const SetupConnection& server,

@@ -10,6 +10,7 @@
 #include <filesystem>
 
 #include "common/base/unique_fd.h"
+#include "common/process/socket_options.h"
 #include "tools/init/init_files.h"
 #include "tools/init/init_members.h"
 #include "tools/init/init_privileges.h"
@@ -133,7 +134,8 @@ void print_nodes(const InitPlan& plan) {
                node.port,
                node.verified ? "" : ": not reachable at this address, correct it in the file",
                node.problem.empty() ? "" : " (" + node.problem + ")");
-  if (uses_unix_socket(primary) && !std::ranges::all_of(plan.nodes, uses_unix_socket))
+  if (process::is_socket_directory(primary.host) &&
+      !std::ranges::all_of(plan.nodes, process::is_socket_directory, &InitNode::host))
     fmt::print(stderr, "Standbys on other hosts cannot follow a Unix socket. For failover, set "
                        "backend_hostname0 to the primary's network address.\n");
 }

@@ -7,6 +7,7 @@
 #include "common/base/io/inet_address.h"
 #include "common/base/text.h"
 #include "common/pgclient/server_conninfo.h"
+#include "common/process/socket_options.h"
 #include "common/security/system_authorities.h"
 
 namespace weir::tools {
@@ -64,7 +65,8 @@ public:
     if (row.at(2) == "t") return on_same_host();
     InitNode remote = on_other_host(row.at(0).value_or(""), row.at(1).value_or(""));
     // Over a Unix socket, the server does not report its own address.
-    const bool may_be_local = uses_unix_socket(nodes_.front()) && has_address(remote.host);
+    const bool may_be_local =
+        process::is_socket_directory(nodes_.front().host) && has_address(remote.host);
     return !remote.verified && may_be_local ? on_same_host() : remote;
   }
 
@@ -119,10 +121,6 @@ constexpr const char* kVisibleStandbys =
     "(SELECT FROM pg_stat_activity a WHERE a.pid = r.pid AND a.datid IS NOT NULL) ORDER BY 1, 2";
 
 } // namespace
-
-bool uses_unix_socket(const InitNode& node) {
-  return node.host.starts_with('/') || node.host.starts_with('@');
-}
 
 Result<InitConninfo> InitConninfo::create(std::string text) {
   // libpq reports a malformed string when it connects.

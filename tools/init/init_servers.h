@@ -35,6 +35,4 @@ private:
 // pg_stat_replication, if the role may see them.
 std::vector<InitNode> find_nodes(const InitConninfo& conninfo, const SetupConnection& primary);
 
-bool uses_unix_socket(const InitNode& node);
-
 } // namespace weir::tools
