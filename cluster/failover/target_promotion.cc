@@ -2,10 +2,12 @@
 
 #include "cluster/server_setting.h"
 #include "common/base/log.h"
+#include "common/base/sqlstate.h"
 
 namespace weir::cluster {
 namespace {
 
+constexpr Milliseconds kPromotionPause{20}; // between two looks
 constexpr Milliseconds kStrayPause{50};
 // A command need not wait for its promotion. That first ends the WAL receiver, and then recovery.
 constexpr Milliseconds kStrayBegins{200};
@@ -26,9 +28,9 @@ StandbyNames first_list(const ClusterContext& cluster, const ChangeState& change
 TargetPromotion::TargetPromotion(ClusterContext& cluster, const ChangeState& change,
                                  Milliseconds limit, Done done)
     : cluster_(cluster), change_(change), limit_(limit), done_(std::move(done)),
-      standbys_(cluster.layout().replicas), login_(cluster.login(change.target.number())),
-      target_(cluster.host.loop, login_) {
-  pause_.set(cluster.host.loop, [this] { look_for_strays(); });
+      standbys_(cluster.layout().replicas),
+      target_(cluster.host.loop, cluster.login(change.target.number())) {
+  pause_.set(cluster.host.loop, [this] { is_requested_ ? await_promotion() : look_for_strays(); });
   if (cluster.synchronous_mode() == SynchronousMode::Off) {
     run_command();
     return;
@@ -51,7 +53,6 @@ void TargetPromotion::cancel() {
   alive_.reset();
   pause_.disarm();
   target_.close();
-  promotion_.reset();
 }
 
 void TargetPromotion::run_command() {
@@ -127,13 +128,49 @@ int TargetPromotion::stopped_standby() const {
 
 // A target that the command has promoted is left alone.
 void TargetPromotion::promote() {
-  promotion_ =
-      std::make_unique<Promotion>(cluster_.host.loop, login_, limit_, [this](const Status& ended) {
-        if (ended) return done_(TaskState::Done, {});
-        log::warning("node {} could not be promoted: {}", change_.target, ended.error().one_line());
-        const bool may_be_promoted = promotion_->begun() || command_ended_at_ != Monotonic{};
-        done_(may_be_promoted ? TaskState::Uncertain : TaskState::Failed, ended.error().one_line());
-      });
+  until_ = monotonic_now() + limit_;
+  ask_role([this] { request_promotion(); });
+}
+
+void TargetPromotion::ask_role(std::function<void()> if_standby) {
+  const auto answered = [this, if_standby = std::move(if_standby)](const Result<SqlRows>& rows) {
+    if (!rows) return give_up(rows.error().one_line());
+    if (first_row_text(rows) == "t") return if_standby();
+    target_.close();
+    done_(TaskState::Done, {});
+  };
+  target_.ask("SELECT pg_catalog.pg_is_in_recovery()", time_until(until_), answered);
+}
+
+// pg_promote() does not wait, because that would hide whether the server is still alive.
+void TargetPromotion::request_promotion() {
+  const auto answered = [this](const Result<SqlRows>& rows) {
+    // Without an answer it may have been done.
+    is_requested_ = rows || rows.error().sqlstate == sqlstate::kConnectionFailure;
+    if (!rows) return give_up(rows.error().one_line());
+    if (first_row_text(rows) != "t")
+      return give_up("pg_promote() returned false; see the server's log");
+    pause_.arm(kPromotionPause);
+  };
+  target_.ask("SELECT pg_catalog.pg_promote(false)", time_until(until_), answered);
+}
+
+void TargetPromotion::await_promotion() {
+  if (monotonic_now() >= until_)
+    return give_up("pg_promote() was called, but the server is still in recovery");
+  // A standby that gets the request during an attempt to reconnect still pauses for
+  // wal_retrieve_retry_interval. A reload ends that pause.
+  if (++looks_ == 10 || looks_ == 50)
+    return target_.ask("SELECT pg_catalog.pg_reload_conf()", time_until(until_),
+                       [this](const Result<SqlRows>&) { await_promotion(); });
+  ask_role([this] { pause_.arm(kPromotionPause); });
+}
+
+void TargetPromotion::give_up(const std::string& error) {
+  target_.close();
+  log::warning("node {} could not be promoted: {}", change_.target, error);
+  const bool may_be_promoted = is_requested_ || command_ended_at_ != Monotonic{};
+  done_(may_be_promoted ? TaskState::Uncertain : TaskState::Failed, error);
 }
 
 } // namespace weir::cluster

@@ -2,7 +2,7 @@
 //   1. With synchronous_mode, the target gets the list that it will need.
 //   2. The operator's command runs, if there is one. In a failover it replaces the other steps.
 //   3. If the command has promoted another standby, the target is left alone.
-//   4. pg_promote().
+//   4. pg_promote(), until the same connection shows that the target has left recovery.
 #pragma once
 
 #include <functional>
@@ -11,7 +11,6 @@
 
 #include "cluster/cluster_context.h"
 #include "cluster/failover/change_machine.h"
-#include "cluster/failover/promote.h"
 
 namespace weir::cluster {
 
@@ -32,18 +31,24 @@ private:
   void look_for_strays();
   int stopped_standby() const;
   void promote();
+  // Ends the step with success, unless the target is still a standby.
+  void ask_role(std::function<void()> if_standby);
+  void request_promotion();
+  void await_promotion();
+  void give_up(const std::string& error);
 
   ClusterContext& cluster_;
   const ChangeState change_;
   const Milliseconds limit_;
   const Done done_;
   const Replicas standbys_; // before the command
-  const ServerLogin login_;
   ServerQuery target_;
   Timer pause_;
   Monotonic command_ended_at_{};
   std::map<int, std::uint64_t> strays_;
-  std::unique_ptr<Promotion> promotion_;
+  Monotonic until_{};         // for step 4
+  bool is_requested_ = false; // the target may become writable at any time, also after an error
+  int looks_ = 0;             // since the request
   std::shared_ptr<void> alive_ = std::make_shared<char>(); // the command can outlast this object
 };
 
