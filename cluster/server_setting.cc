@@ -19,15 +19,15 @@ Status with_remedy(Error error, const std::string& privilege) {
 } // namespace
 
 void alter_setting(ServerQuery& server, const std::string& name,
-                   const std::optional<std::string>& value,
-                   std::function<void(const Status&)> done) {
+                   const std::optional<std::string>& value, std::function<void(const Status&)> done,
+                   Milliseconds limit) {
   std::string sql = value ? fmt::format("ALTER SYSTEM SET {} = {}", name, sql_literal(*value))
                           : "ALTER SYSTEM RESET " + name;
-  server.ask(std::move(sql), kStatementLimit,
-             [&server, name, done = std::move(done)](const Result<SqlRows>& altered) {
+  server.ask(std::move(sql), limit,
+             [&server, name, limit, done = std::move(done)](const Result<SqlRows>& altered) {
                if (!altered)
                  return done(with_remedy(altered.error(), "ALTER SYSTEM ON PARAMETER " + name));
-               server.ask("SELECT pg_catalog.pg_reload_conf()", kStatementLimit,
+               server.ask("SELECT pg_catalog.pg_reload_conf()", limit,
                           [done](const Result<SqlRows>& reloaded) {
                             done(reloaded ? Status{}
                                           : with_remedy(reloaded.error(),

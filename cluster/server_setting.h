@@ -17,9 +17,9 @@ inline Milliseconds time_until(Monotonic deadline) {
 }
 
 // `name` is a plain identifier. Without a value it is reset. An error has the remedy as its hint.
-// The server's processes apply the value shortly after `done`.
+// The server's processes apply the value shortly after `done`. `limit` is for each statement.
 void alter_setting(ServerQuery& server, const std::string& name,
-                   const std::optional<std::string>& value,
-                   std::function<void(const Status&)> done);
+                   const std::optional<std::string>& value, std::function<void(const Status&)> done,
+                   Milliseconds limit = kStatementLimit);
 
 } // namespace weir::cluster

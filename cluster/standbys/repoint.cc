@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "cluster/cluster_context.h"
-#include "cluster/failover/rights.h"
 #include "cluster/server_setting.h"
 #include "cluster/standbys/conninfo.h"
 #include "common/base/sql_literal.h"
@@ -107,25 +106,10 @@ private:
 
   void point() {
     if (!conninfo_) return look();
-    at_standby_.ask(
-        fmt::format("ALTER SYSTEM SET primary_conninfo = {}", sql_literal(*conninfo_)),
-        time_until(until_), [this](const Result<SqlRows>& rows) {
-          if (!rows)
-            return ended("could not change its primary_conninfo", rows.error(),
-                         alter_system_hint(
-                             rows.error(),
-                             "GRANT ALTER SYSTEM ON PARAMETER primary_conninfo to pgweir's role"));
-          at_standby_.ask(
-              "SELECT pg_catalog.pg_reload_conf()", time_until(until_),
-              [this](const Result<SqlRows>& reloaded) {
-                if (!reloaded)
-                  return ended(
-                      "its primary_conninfo was changed, but its configuration could not be reloaded",
-                      reloaded.error(),
-                      "reload that server, and GRANT EXECUTE ON FUNCTION pg_reload_conf() to pgweir's role");
-                look();
-              });
-        });
+    const auto on_altered = [this](const Status& altered) {
+      altered ? look() : ended("could not change its primary_conninfo", altered.error(), "");
+    };
+    alter_setting(at_standby_, "primary_conninfo", conninfo_, on_altered, time_until(until_));
   }
 
   // Health sees whom it receives from by the timeline, which is the new primary's alone.
