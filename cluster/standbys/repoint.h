@@ -1,27 +1,19 @@
-// Lets standbys follow another primary, by SQL and without touching their files: makes their
-// replication slots on the new primary first, changes the address in their primary_conninfo, has
-// them read it, and looks whether they receive WAL of its timeline.
+// The decisions about pointing a standby to another primary. Pure.
 //
 // Left alone: who follows the new primary already, and who follows another living standby (a
 // cascade goes on by itself).
 #pragma once
 
 #include <cstdint>
-#include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "common/base/clock.h"
-#include "common/base/io/event.h"
 #include "common/base/result.h"
 #include "common/pgclient/server_query.h"
 
 namespace weir::cluster {
-
-class ClusterContext;
 
 // A node as pgweir reaches it, and as others do.
 struct NodeAddress {
@@ -29,36 +21,6 @@ struct NodeAddress {
   std::string hostname; // as configured; what a standby is told of the new primary
   int port = 0;
   ServerLogin login;
-};
-
-class Repointing {
-public:
-  struct Outcome {
-    int node = -1;
-    Status status; // an error: what could not be done there, and what to do
-  };
-  // Called once, when all have ended; must not destroy the Repointing at once.
-  using Done = std::function<void(const std::vector<Outcome>&)>;
-
-  // Begins at once, all standbys at the same time. PRIMARY takes writes already, or will soon.
-  // LIMIT: for all of it.
-  Repointing(ClusterContext& cluster, int primary, const std::vector<int>& standbys,
-             Milliseconds limit, Done done);
-  ~Repointing();
-  Repointing(const Repointing&) = delete;
-  Repointing& operator=(const Repointing&) = delete;
-
-private:
-  class Follower;
-
-  ClusterContext& cluster_;
-  const NodeAddress primary_;
-  const Monotonic until_;
-  std::vector<NodeAddress> standbys_;
-  std::vector<std::unique_ptr<Follower>> followers_;
-  std::vector<Outcome> outcomes_;
-  const Done done_;
-  Timer nobody_; // there is none to be re-pointed
 };
 
 // Whether a standby that has received WAL up to `received` cannot follow a timeline that forks at
