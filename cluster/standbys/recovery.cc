@@ -167,9 +167,9 @@ void Recovery::look() {
   shmem::Observation seen;
   cluster_.host.mapping.observations().read(order_.target.id, seen);
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
-  const RecoveryLook look = look_at_recovery(state_, order_, cluster_.view(), seen, since_ms_, now,
-                                             config_->recovery_timeout * 1000);
-  if (look.verdict != RecoveryVerdict::GoOn) end(look.why);
+  const auto problem = look_at_recovery(state_, order_, cluster_.view(), seen, since_ms_, now,
+                                        config_->recovery_timeout * 1000);
+  if (problem) end(*problem);
 }
 
 void Recovery::end(const std::string& problem) {

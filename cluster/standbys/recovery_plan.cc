@@ -135,39 +135,35 @@ std::string recovery_text(RecoveryState state, const RecoveryOrder& order) {
   return {};
 }
 
-RecoveryLook look_at_recovery(RecoveryState state, const RecoveryOrder& order,
-                              const shmem::NodeView& view, const shmem::Observation& seen,
-                              std::int64_t waiting_since_ms, std::int64_t now_ms,
-                              std::int64_t limit_ms) {
-  if (state == RecoveryState::Idle) return {};
-  const auto failed = [](std::string why) {
-    return RecoveryLook{RecoveryVerdict::Failed, std::move(why)};
-  };
+std::optional<std::string> look_at_recovery(RecoveryState state, const RecoveryOrder& order,
+                                            const shmem::NodeView& view,
+                                            const shmem::Observation& seen,
+                                            std::int64_t waiting_since_ms, std::int64_t now_ms,
+                                            std::int64_t limit_ms) {
+  if (state == RecoveryState::Idle) return std::nullopt;
   const shmem::Node& node = view.at(order.target.id);
   const shmem::Node& primary = view.at(order.primary.id);
   if (order.target.id >= view.count || node.port != order.target.port)
-    return failed("a reload has removed the node or changed its port");
+    return "a reload has removed the node or changed its port";
   const bool fresh = state == RecoveryState::Waiting && seen.asked_at_ms > waiting_since_ms &&
                      seen.belief == shmem::Belief::Up;
   if (fresh && seen.in_recovery == 1 && !node.not_following() &&
       (seen.streams || seen.replication_state.view() == "streaming"))
-    return {RecoveryVerdict::Done, {}};
-  if (node.admin == shmem::NodeAdmin::Ready)
-    return failed("the node was attached during the recovery");
+    return "";
+  if (node.admin == shmem::NodeAdmin::Ready) return "the node was attached during the recovery";
   if (view.primary >= 0 && view.primary != order.primary.id)
-    return failed(fmt::format("node {} became the primary during the recovery", view.primary));
+    return fmt::format("node {} became the primary during the recovery", view.primary);
   if (primary.status == shmem::NodeStatus::Down)
-    return failed(fmt::format("node {}, the primary, is down", order.primary.id));
+    return fmt::format("node {}, the primary, is down", order.primary.id);
   if (fresh && seen.in_recovery == 0)
-    return failed(
-        "the server started as a primary; the recovery script must configure it as a standby");
-  if (state != RecoveryState::Waiting || now_ms - waiting_since_ms < limit_ms) return {};
+    return "the server started as a primary; the recovery script must configure it as a standby";
+  if (state != RecoveryState::Waiting || now_ms - waiting_since_ms < limit_ms) return std::nullopt;
   if (!fresh)
-    return failed(fmt::format("the server did not respond within {} s (recovery_timeout): {}",
-                              limit_ms / 1000, seen.text.view()));
-  return failed(fmt::format("the server is running, but did not start streaming "
-                            "within {} s (recovery_timeout); see its log",
-                            limit_ms / 1000));
+    return fmt::format("the server did not respond within {} s (recovery_timeout): {}",
+                       limit_ms / 1000, seen.text.view());
+  return fmt::format("the server is running, but did not start streaming "
+                     "within {} s (recovery_timeout); see its log",
+                     limit_ms / 1000);
 }
 
 } // namespace weir::cluster

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "common/base/enum_text.h"
@@ -68,16 +69,13 @@ RecoveryState next_state(RecoveryState state, const RecoveryOrder& order);
 // For SHOW POOL_NODES and the log.
 std::string recovery_text(RecoveryState state, const RecoveryOrder& order);
 
-enum class RecoveryVerdict : std::uint8_t { GoOn, Done, Failed };
-struct RecoveryLook {
-  RecoveryVerdict verdict = RecoveryVerdict::GoOn;
-  std::string why; // Failed
-};
+// No value while the recovery goes on; then why it has failed, or an empty text after a success.
 // VIEW and SEEN (of the node) as they are now. WAITING_SINCE_MS: monotonic, of Waiting; what was
 // asked before that counts for nothing.
-RecoveryLook look_at_recovery(RecoveryState state, const RecoveryOrder& order,
-                              const shmem::NodeView& view, const shmem::Observation& seen,
-                              std::int64_t waiting_since_ms, std::int64_t now_ms,
-                              std::int64_t limit_ms);
+std::optional<std::string> look_at_recovery(RecoveryState state, const RecoveryOrder& order,
+                                            const shmem::NodeView& view,
+                                            const shmem::Observation& seen,
+                                            std::int64_t waiting_since_ms, std::int64_t now_ms,
+                                            std::int64_t limit_ms);
 
 } // namespace weir::cluster

@@ -110,44 +110,38 @@ TEST(RecoveryLook, SaysWhenItIsOver) {
     RecoveryState state;
     std::function<void(shmem::NodeView&, shmem::Observation&)> change;
     std::int64_t now;
-    RecoveryVerdict verdict;
-    const char* why;
+    const char* why; // null: it goes on; empty: it has succeeded
   };
   const auto streams = [](auto&, auto& seen) { seen.streams = true; };
   const Row rows[] = {
-      {"nothing is under way", RecoveryState::Idle, streams, 1, RecoveryVerdict::GoOn, ""},
-      {"it streams", RecoveryState::Waiting, streams, 2000, RecoveryVerdict::Done, ""},
+      {"nothing is under way", RecoveryState::Idle, streams, 1, nullptr},
+      {"it streams", RecoveryState::Waiting, streams, 2000, ""},
       {"the primary says so", RecoveryState::Waiting,
-       [](auto&, auto& seen) { seen.replication_state.assign("streaming"); }, 2000,
-       RecoveryVerdict::Done, ""},
-      {"it streamed before", RecoveryState::FirstStage, streams, 2000, RecoveryVerdict::GoOn, ""},
+       [](auto&, auto& seen) { seen.replication_state.assign("streaming"); }, 2000, ""},
+      {"it streamed before", RecoveryState::FirstStage, streams, 2000, nullptr},
       {"an answer from before", RecoveryState::Waiting,
-       [](auto&, auto& seen) { seen.streams = true, seen.asked_at_ms = 1000; }, 2000,
-       RecoveryVerdict::GoOn, ""},
-      {"it does not stream yet", RecoveryState::Waiting, [](auto&, auto&) {}, 2000,
-       RecoveryVerdict::GoOn, ""},
-      {"it never does", RecoveryState::Waiting, [](auto&, auto&) {}, 91000, RecoveryVerdict::Failed,
+       [](auto&, auto& seen) { seen.streams = true, seen.asked_at_ms = 1000; }, 2000, nullptr},
+      {"it does not stream yet", RecoveryState::Waiting, [](auto&, auto&) {}, 2000, nullptr},
+      {"it never does", RecoveryState::Waiting, [](auto&, auto&) {}, 91000,
        "did not start streaming within 90 s"},
       {"it does not answer", RecoveryState::Waiting,
        [](auto&, auto& seen) { seen.belief = shmem::Belief::Down, seen.text.assign("it refuses"); },
-       91000, RecoveryVerdict::Failed, "(recovery_timeout): it refuses"},
-      {"a copy takes its time", RecoveryState::FirstStage, [](auto&, auto&) {}, 9'000'000,
-       RecoveryVerdict::GoOn, ""},
+       91000, "(recovery_timeout): it refuses"},
+      {"a copy takes its time", RecoveryState::FirstStage, [](auto&, auto&) {}, 9'000'000, nullptr},
       {"no standby", RecoveryState::Waiting, [](auto&, auto& seen) { seen.in_recovery = 0; }, 2000,
-       RecoveryVerdict::Failed, "started as a primary"},
+       "started as a primary"},
       {"attached", RecoveryState::FirstStage,
        [](auto& view, auto&) { view.nodes[1].admin = NodeAdmin::Ready; }, 2000,
-       RecoveryVerdict::Failed, "attached during the recovery"},
+       "attached during the recovery"},
       {"another primary", RecoveryState::FirstStage, [](auto& view, auto&) { view.primary = 2; },
-       2000, RecoveryVerdict::Failed, "node 2 became the primary"},
+       2000, "node 2 became the primary"},
       {"a primary in doubt", RecoveryState::FirstStage,
-       [](auto& view, auto&) { view.primary = -1; }, 2000, RecoveryVerdict::GoOn, ""},
+       [](auto& view, auto&) { view.primary = -1; }, 2000, nullptr},
       {"a primary that is down", RecoveryState::FirstStage,
        [](auto& view, auto&) { view.primary = -1, view.nodes[0].status = NodeStatus::Down; }, 2000,
-       RecoveryVerdict::Failed, "is down"},
+       "is down"},
       {"another server", RecoveryState::FirstStage,
-       [](auto& view, auto&) { view.nodes[1].port = 1; }, 2000, RecoveryVerdict::Failed,
-       "changed its port"},
+       [](auto& view, auto&) { view.nodes[1].port = 1; }, 2000, "changed its port"},
   };
   for (const Row& row : rows) {
     const RecoveryOrder order = recovery_order(cluster(), nodes(), 1);
@@ -158,9 +152,11 @@ TEST(RecoveryLook, SaysWhenItIsOver) {
     seen.in_recovery = 1;
     seen.asked_at_ms = 1500;
     row.change(view, seen);
-    const RecoveryLook look = look_at_recovery(row.state, order, view, seen, 1000, row.now, 90000);
-    EXPECT_EQ(look.verdict, row.verdict) << row.what;
-    EXPECT_NE(look.why.find(row.why), std::string::npos) << row.what << ": " << look.why;
+    const auto problem = look_at_recovery(row.state, order, view, seen, 1000, row.now, 90000);
+    EXPECT_EQ(problem.has_value(), row.why != nullptr) << row.what;
+    if (!problem || row.why == nullptr) continue;
+    EXPECT_EQ(problem->empty(), *row.why == '\0') << row.what;
+    EXPECT_NE(problem->find(row.why), std::string::npos) << row.what << ": " << *problem;
   }
 }
 
