@@ -19,9 +19,6 @@ public:
 
   // Does nothing if it is destroyed within a moment, as in most switchovers.
   SwitchoverWait(const ClusterContext& cluster, NodeId primary, Clients clients, GiveUp give_up);
-  ~SwitchoverWait() = default;
-  SwitchoverWait(const SwitchoverWait&) = delete;
-  SwitchoverWait& operator=(const SwitchoverWait&) = delete;
 
   // The oldest transactions on the primary that are not this pgweir's. Empty if none is known.
   const std::string& other_transactions() const { return other_transactions_; }

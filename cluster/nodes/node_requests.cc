@@ -18,6 +18,10 @@ void refuse_request(const shmem::NodeRequest& request, const Answer& answer, std
   answer(shmem::refusal(why));
 }
 
+bool detaches(const shmem::NodeRequest& request) {
+  return request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully;
+}
+
 bool chooses_writable(const shmem::NodeView& view, const shmem::NodeRequest& request) {
   const bool promotes = request.action == NodeAction::PromoteStandby ||
                         request.action == NodeAction::ForcePromoteStandby;
@@ -30,22 +34,18 @@ bool chooses_writable(const shmem::NodeView& view, const shmem::NodeRequest& req
 std::string NodeRequests::lone_objection(const shmem::NodeRequest& request) const {
   const Coordinator& members = *cluster_.coordinator;
   if (!cluster_.view().has(request.node) || (members.has_quorum() && !members.alone())) return {};
-  const bool detaches =
-      request.action == NodeAction::Detach || request.action == NodeAction::DetachGracefully;
   const bool attaches = request.action == NodeAction::Attach &&
                         cluster_.view().at(request.node).admin == NodeAdmin::Detached;
-  if (!detaches && !attaches) return {};
+  if (!detaches(request) && !attaches) return {};
   return fmt::format("{}, and could undo this later. Start the other members{}",
                      members.alone() ? "the other member of the pair is absent"
                                      : "etcd has no quorum",
-                     detaches ? ", or use DRAIN NODE" : "");
+                     detaches(request) ? ", or use DRAIN NODE" : "");
 }
 
 NodeDecision NodeRequests::judge(const shmem::NodeRequest& request) const {
   const bool chooses = chooses_writable(cluster_.view(), request);
-  const bool takes_away = request.action == NodeAction::Detach ||
-                          request.action == NodeAction::DetachGracefully ||
-                          request.action == NodeAction::Drain || chooses;
+  const bool takes_away = detaches(request) || request.action == NodeAction::Drain || chooses;
   if (takes_away && change_.state().runs_command())
     return {false, "another node is being promoted; try again when that has finished", false};
   if (const std::string why = lone_objection(request); !why.empty()) return {false, why, false};
@@ -146,11 +146,7 @@ void NodeRequests::change_primary(const shmem::NodeRequest& request, const Answe
     return cluster_.coordinator->forward(request, on_outcome);
   }
   if (chooses) return choose_primary(request, answer);
-  switch (request.action) {
-  case NodeAction::Detach:
-  case NodeAction::DetachGracefully: return detach_primary(request, answer);
-  default: return change_.run(request, answer);
-  }
+  detaches(request) ? detach_primary(request, answer) : change_.run(request, answer);
 }
 
 // Detaching the primary is a switchover to the best standby.
