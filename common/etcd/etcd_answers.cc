@@ -123,27 +123,18 @@ ListedMember read_member(const Fields& fields, std::string_view id) {
           fields.texts("peerURLs"), fields.texts("clientURLs")};
 }
 
-void read_range(const Fields& fields, const char*& problem, EtcdAnswer& answer) {
-  fields.each("kvs", [&](const json::value& item) {
-    answer.keys.push_back(read_key({&item, problem}));
-  });
-  answer.more = answer.more || fields.flag("more");
-}
-
 EtcdAnswer read_fields(const Fields& fields, const char*& problem) {
   EtcdAnswer answer;
   const Fields header = fields.object("header");
   answer.cluster = header.number<std::uint64_t>("cluster_id");
   answer.member = header.number<std::uint64_t>("member_id");
   answer.revision = header.number<std::int64_t>("revision");
-  read_range(fields, problem, answer);
-  fields.each("responses", [&](const json::value& item) {
-    read_range(Fields(&item, problem).object("response_range"), problem, answer);
+  fields.each("kvs", [&](const json::value& item) {
+    answer.keys.push_back(read_key({&item, problem}));
   });
   answer.succeeded = fields.flag("succeeded");
   answer.lease = fields.number<std::int64_t>("ID");
   answer.ttl = fields.number<std::int64_t>("TTL");
-  answer.created = fields.flag("created");
   answer.cancelled = fields.flag("canceled");
   answer.compacted = fields.number<std::int64_t>("compact_revision");
   fields.each("events", [&](const json::value& item) {

@@ -30,16 +30,14 @@ struct EtcdAnswer {
   std::uint64_t cluster = 0; // 0: not told
   std::uint64_t member = 0;  // the one that answers
   Revision revision = 0;
-  // of a range, or of the only range of a transaction
+  // of a range
   std::vector<KeyValue> keys;
-  bool more = false;
   // of a transaction
   bool succeeded = false;
   // of leases
   LeaseId lease = 0;
   std::int64_t ttl = 0; // seconds; 0: there is no such lease
   // of a watch
-  bool created = false;
   bool cancelled = false;
   Revision compacted = 0; // what is older than this revision cannot be had any more
   std::vector<Change> changes;
