@@ -13,11 +13,9 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-#include <algorithm>
 #include <array>
 
 #include "common/base/address.h"
-#include "common/base/ascii.h"
 #include "common/base/io/inet_address.h"
 #include "common/base/random.h"
 #include "common/base/sqlstate.h"
@@ -149,14 +147,6 @@ Certificate authority_certificate(EVP_PKEY* key) {
   return done ? std::move(certificate) : nullptr;
 }
 
-// Names come from the configuration: one with a comma in it must not become two.
-bool is_plain(const std::string& name) {
-  return !name.empty() && name.size() < 256 && std::ranges::all_of(name, [](char c) {
-    return is_letter(c) || is_digit(c) ||
-           std::string_view("-._:").find(c) != std::string_view::npos;
-  });
-}
-
 template <typename Write> std::string pem(Write write) {
   const Memory memory(BIO_new(BIO_s_mem()));
   return memory && write(memory.get()) == 1 ? text_of_bio(memory.get()) : "";
@@ -189,7 +179,7 @@ Result<Credentials> Authority::sign(const std::vector<std::string>& names) const
   const Certificate certificate = begin_certificate(key.get(), "pgweir");
   std::string alternatives;
   for (const std::string& name : names) {
-    if (!is_plain(name))
+    if (!is_host(name)) // one with a comma in it would become two
       return invalid_setting(fmt::format("\"{}\" is not a valid host name", name));
     alternatives += fmt::format("{}{}:{}", alternatives.empty() ? "" : ",",
                                 is_ip_literal(name) ? "IP" : "DNS", name);
