@@ -3,14 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <fstream>
-#include <sstream>
 #include <tuple>
 #include <utility>
 
 #include "common/base/address.h"
-#include "common/base/number.h"
-#include "common/base/sqlstate.h"
+#include "common/base/io/files.h"
 #include "common/config/topology.h"
 #include "watchdog/vip/vip.h"
 
@@ -130,8 +127,22 @@ SurroundingsSettings surroundings_settings(const config::Config& config) {
           config.wd_monitoring_interfaces_list};
 }
 
-Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts) {
-  EtcdClientSettings made;
+Result<EtcdClientSettings> read_external_store(const config::Config& config) {
+  EtcdClientSettings made{.endpoints = {},
+                          .check_names = true,
+                          .user = config.wd_etcd_user,
+                          .password = config.wd_etcd_password};
+  Credentials& texts = made.credentials;
+  for (const auto& [name, file, text] :
+       {std::tuple("wd_etcd_ca_file", &config.wd_etcd_ca_file, &texts.authority),
+        std::tuple("wd_etcd_cert_file", &config.wd_etcd_cert_file, &texts.certificate),
+        std::tuple("wd_etcd_key_file", &config.wd_etcd_key_file, &texts.key)}) {
+    if (file->empty()) continue;
+    const std::string path = config.resolve_path(*file);
+    *text = read_text(path);
+    if (text->empty())
+      return invalid_setting(fmt::format("{} \"{}\" cannot be read or is empty", name, path));
+  }
   for (const std::string& text : config.wd_etcd_endpoints) {
     auto endpoint = parse_endpoint(text, !texts.authority.empty());
     if (!endpoint)
@@ -139,28 +150,7 @@ Result<EtcdClientSettings> external_store(const config::Config& config, Credenti
                              endpoint.error().hint);
     made.endpoints.push_back(*std::move(endpoint));
   }
-  made.credentials = std::move(texts);
-  made.check_names = true;
-  made.user = config.wd_etcd_user;
-  made.password = config.wd_etcd_password;
   return made;
-}
-
-Result<EtcdClientSettings> read_external_store(const config::Config& config) {
-  Credentials texts;
-  for (const auto& [name, file, text] :
-       {std::tuple("wd_etcd_ca_file", &config.wd_etcd_ca_file, &texts.authority),
-        std::tuple("wd_etcd_cert_file", &config.wd_etcd_cert_file, &texts.certificate),
-        std::tuple("wd_etcd_key_file", &config.wd_etcd_key_file, &texts.key)}) {
-    if (file->empty()) continue;
-    const std::string path = config.resolve_path(*file);
-    std::ostringstream content;
-    content << std::ifstream(path).rdbuf(); // unlike an iterator, does not throw for a directory
-    *text = content.str();
-    if (text->empty())
-      return invalid_setting(fmt::format("{} \"{}\" cannot be read or is empty", name, path));
-  }
-  return external_store(config, std::move(texts));
 }
 
 Result<EtcdClientSettings> client_settings(const config::Config& config, int self) {

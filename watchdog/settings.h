@@ -27,9 +27,7 @@ VipSettings vip_settings(const config::Config& config);
 // See vip/vip.h.
 std::string vip_obstacle(const config::Config& config);
 SurroundingsSettings surroundings_settings(const config::Config& config);
-// Of an external etcd. TEXTS: those of the three files, in PEM.
-Result<EtcdClientSettings> external_store(const config::Config& config, Credentials texts);
-// The same, with the texts read from wd_etcd_ca_file, wd_etcd_cert_file and wd_etcd_key_file.
+// Of an external etcd. Reads wd_etcd_ca_file, wd_etcd_cert_file and wd_etcd_key_file.
 Result<EtcdClientSettings> read_external_store(const config::Config& config);
 // For another process than the watchdog: the managed members, or else the external etcd.
 Result<EtcdClientSettings> client_settings(const config::Config& config, int self);

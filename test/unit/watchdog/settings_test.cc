@@ -51,7 +51,7 @@ TEST(settings, somebody_elses_store) {
   const auto config = load(
       "use_watchdog = on\nhostname0 = a\nwd_etcd = external\nwd_etcd_endpoints = 'e1:2379,https://e2:2379'\nwd_etcd_prefix = /mine\n");
   ASSERT_NE(config, nullptr);
-  const auto store = external_store(*config, {});
+  const auto store = read_external_store(*config);
   ASSERT_TRUE(store);
   EXPECT_EQ(store->endpoints.size(), 2U);
   EXPECT_FALSE(store->endpoints[0].tls);
