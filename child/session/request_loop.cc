@@ -112,9 +112,7 @@ void RequestLoop::hold(std::unique_ptr<Backend> backend) {
                                                        const RoutePlan& plan) {
   if (client_.standby_only && recovery.leave_former_standby()) return Step::Restart;
   if (pooling.has_other_defaults(backend)) [[unlikely]] {
-    Step step = pooling.avoid_other_defaults(backend, batch);
-    if (step == Step::Refuse) return routing.end_in_conflict(std::move(*step.error));
-    if (step != Step::Next) return step;
+    if (Step step = pooling.avoid_other_defaults(backend, batch); step != Step::Next) return step;
   }
   if (Step step = setup.check(backend, reads.active()); step != Step::Next) return step;
   return reads.active() ? reads.prepare(backend, batch) : setup.prepare(backend, batch, plan);

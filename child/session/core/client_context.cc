@@ -54,12 +54,6 @@ std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
 
 } // namespace
 
-Error as_broken_connection(Error error) {
-  error.severity = Severity::Fatal;
-  error.sqlstate = sqlstate::kConnectionFailure;
-  return error;
-}
-
 std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
   if (const std::size_t before = std::exchange(checked_memory, bytes); bytes > before)
     services.host.on_state_growth(bytes - before);

@@ -18,10 +18,6 @@ namespace weir::child {
 
 using config::PoolMode;
 
-// The FATAL form of an error that a lost server has caused. Drivers take class 08 as a broken
-// connection.
-Error as_broken_connection(Error error);
-
 struct ClientContext {
   ClientContext(const SessionServices& shared, std::uint64_t session_number)
       : services(shared), number(session_number) {}
@@ -111,9 +107,6 @@ struct ClientContext {
   config::TransactionRouting transaction_routing() const {
     return overrides.transaction_routing().value_or(route().client.transaction_routing);
   }
-  // The client gets an error that a lost server has caused as FATAL (rule 68). The caller must
-  // disconnect.
-  Error as_server_loss(Error error) const { return as_broken_connection(std::move(error)); }
   // By primary_routing_query_pattern_list or allow_sql_comments.
   bool keeps_on_primary(std::string_view sql) const {
     return policy().matches_primary_pattern(sql) ||

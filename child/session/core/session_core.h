@@ -75,8 +75,6 @@ struct SessionCore {
   ServerTimeouts server_timeouts() const {
     return child::server_timeouts(state, client.login->timeouts);
   }
-  // Like ClientContext::as_server_loss(), if the open transaction is lost with all its work.
-  Error as_transaction_loss(Error error) const { return client.as_server_loss(std::move(error)); }
   // These two are of the current batch.
   bool has_waited(Milliseconds limit) const { return timers.query_age() >= limit; }
   Monotonic wait_deadline() {

@@ -40,7 +40,8 @@ std::optional<Error> LocalTransaction::fatal_loss(const Batch& batch) const {
     using enum parser::StatementKind;
     return is_one_of(one.kind, Savepoint, Release, RollbackTo);
   });
-  return uses_savepoint ? std::optional(as_broken_connection(*loss)) : std::nullopt;
+  if (!uses_savepoint) return std::nullopt;
+  return make_fatal(sqlstate::kConnectionFailure, loss->message, loss->detail, loss->hint);
 }
 
 LocalReply LocalTransaction::execute(const Batch& batch, std::string& out) {

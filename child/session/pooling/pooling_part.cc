@@ -170,10 +170,10 @@ Step PoolingPart::avoid_other_defaults(const Backend& backend, const Batch& batc
     core_.attempt.choose_again();
     return routing_.replay_wait.sleep(client_.now_us() + kPollUs);
   }
-  return Step::refuse(core_.as_transaction_loss(make_error(
-      sqlstate::kSerializationFailure, "the transaction cannot continue on another server",
+  return Step::disconnect(make_fatal(
+      sqlstate::kConnectionFailure, "the transaction cannot continue on another server",
       "It began on a standby, and meanwhile ALTER ROLE or ALTER DATABASE has changed its settings.",
-      "Nothing was committed. Retry the transaction.")));
+      "Nothing was committed. Retry the transaction."));
 }
 
 void PoolingPart::replace_outdated() {

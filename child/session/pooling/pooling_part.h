@@ -47,7 +47,7 @@ public:
     const Backend* primary = core_.connections.primary();
     return primary != nullptr && defaults_differ(backend.defaults, primary->defaults);
   }
-  // For such a connection. Restart: the batch avoids it. Refuse: the transaction cannot continue.
+  // For such a connection. Restart: the batch avoids it. Disconnect: the transaction cannot go on.
   Step avoid_other_defaults(const Backend& backend, const Batch& batch);
   // After that, replaces the outdated connections whose loss the session would not notice.
   bool has_mixed_defaults() const { return has_mixed_defaults_; }

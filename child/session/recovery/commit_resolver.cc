@@ -66,11 +66,10 @@ std::optional<Error> CommitResolver::answer(std::string_view status) {
                     "outcome of transaction {}, which was committing when node {} was lost: {}",
                     std::exchange(commit_.xid, 0), lost->node, status.empty() ? "unknown" : status);
   if (status == "aborted")
-    return as_broken_connection(
-        make_error(sqlstate::kConnectionFailure,
-                   "server connection was lost; the transaction was not committed",
-                   lost->unknown.detail, "Retry the transaction."));
-  if (status != "committed") return as_broken_connection(std::move(lost->unknown));
+    return make_fatal(sqlstate::kConnectionFailure,
+                      "server connection was lost; the transaction was not committed",
+                      lost->unknown.detail, "Retry the transaction.");
+  if (status != "committed") return std::move(lost->unknown);
   std::string out;
   for (const Sent message : lost->unanswered) encode_empty_reply(out, message, "COMMIT");
   wire::encode_ready_for_query(out, 'I');

@@ -37,14 +37,15 @@ std::string title_of(const Backend& backend) {
   return name;
 }
 
+// Drivers take class 08 as a broken connection (rule 68).
 Error lost_error(bool is_in_doubt, const Backend& backend, const Error& error) {
   const std::string detail =
       fmt::format("{}: {}.", title_of(backend), cause_of_loss(backend, error));
   if (!is_in_doubt)
-    return make_error(sqlstate::kConnectionFailure,
+    return make_fatal(sqlstate::kConnectionFailure,
                       "server connection was lost; the request had no effect", detail,
                       "Retry the transaction.");
-  return make_error(sqlstate::kConnectionFailure,
+  return make_fatal(sqlstate::kConnectionFailure,
                     "server connection was lost; the outcome of the request is unknown", detail,
                     "Check whether the changes were committed before you retry.");
 }
@@ -164,11 +165,10 @@ Recovery::Verdict Recovery::on_lost_idle(const Backend& backend, const Error& er
   client_.write_log(log::Level::Log,
                     "a transaction was aborted because its connection to node {} was lost: {}",
                     backend.node(), error.one_line());
-  return {Action::Disconnect,
-          as_broken_connection(make_error(sqlstate::kConnectionFailure,
-                                          "server connection was lost; the transaction was aborted",
-                                          fmt::format("{}: {}.", title_of(backend), error.message),
-                                          "Nothing was committed. Retry the transaction."))};
+  return {Action::Disconnect, make_fatal(sqlstate::kConnectionFailure,
+                                         "server connection was lost; the transaction was aborted",
+                                         fmt::format("{}: {}.", title_of(backend), error.message),
+                                         "Nothing was committed. Retry the transaction.")};
 }
 
 // A pooled connection may also have been terminated while it was idle, just before the read was
@@ -266,10 +266,6 @@ Recovery::Verdict Recovery::restart(const Backend& backend, const Error& error) 
   return {Action::Retry};
 }
 
-Error Recovery::termination_error() const {
-  return as_broken_connection(termination_->error());
-}
-
 Recovery::Verdict Recovery::disconnect(const Backend& backend, const Error& error) const {
   if (is_deliberate(error)) return {Action::Disconnect, error};
   const Pin pin = effects_.pins().lasting();
@@ -298,10 +294,10 @@ Recovery::Verdict Recovery::answer_lost_read(const Backend& backend, const Error
   if (complete_lost_read()) return {Action::Completed};
   client_.write_log(log::Level::Log, "connection to node {} was lost during a read: {}",
                     backend.node(), error.one_line());
-  Error lost =
-      make_error(sqlstate::kConnectionFailure, "server connection was lost during a read",
-                 fmt::format("{}: {}.", title_of(backend), error.message), "Retry the statement.");
-  return {Action::Disconnect, as_broken_connection(std::move(lost))};
+  return {Action::Disconnect,
+          make_fatal(sqlstate::kConnectionFailure, "server connection was lost during a read",
+                     fmt::format("{}: {}.", title_of(backend), error.message),
+                     "Retry the statement.")};
 }
 
 void Recovery::add_possible_work(const FactsPtr& facts, LostExchange& lost) const {
@@ -369,8 +365,7 @@ Recovery::Verdict Recovery::answer_lost_exchanges(const Backend& backend, const 
   Error lost = lost_error(is_in_doubt, backend, error);
   if (single && is_in_doubt && !core_.transaction.idle() && commit_.begin(backend.node(), lost))
     return {Action::ResolveCommit};
-  if (answer.reply == Reply::Disconnect)
-    return {Action::Disconnect, as_broken_connection(std::move(lost))};
+  if (answer.reply == Reply::Disconnect) return {Action::Disconnect, std::move(lost)};
   std::string out;
   if (answer.reply == Reply::InFailedTransaction) wire::encode_error(out, in_failed_transaction());
   if (answer.reply == Reply::Rollback) {
@@ -499,8 +494,7 @@ Recovery::Verdict Recovery::refuse(Error error, bool on_server) {
   log_refusal(error);
   // PgBouncer has no error for a statement that is shed, so that keeps its SQLSTATE.
   const bool no_connection =
-      !core_.attempt.is_shed() &&
-      is_one_of(error.sqlstate, sqlstate::kTooManyConnections, sqlstate::kCannotConnectNow);
+      !core_.attempt.is_shed() && error.sqlstate == sqlstate::kTooManyConnections;
   core_.output.error(
       no_connection && client_.services.runtime.pgbouncer_errors() ? as_pgbouncer(error) : error);
   batch.ends_exchange() ? core_.output.ready(core_.transaction.status())

@@ -53,7 +53,6 @@ public:
   // Set after Action::Retry for a read that an administrator may have terminated. The batch must
   // not be sent again before the check has ruled that out.
   const TerminationCheck* termination() const { return termination_.get(); }
-  Error termination_error() const;
   void forget_termination() { termination_.reset(); }
 
   // If this connection to a standby were lost now, its request would run again without an error.

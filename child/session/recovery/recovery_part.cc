@@ -8,7 +8,7 @@ Step RecoveryPart::await_termination_cause() {
   const TerminationCheck& check = *failures.termination();
   switch (check.cause()) {
   case TerminationCheck::Cause::Unknown: return Step::park(ClientState::AwaitServerCheck);
-  case TerminationCheck::Cause::Administrator: return core_.reject(failures.termination_error());
+  case TerminationCheck::Cause::Administrator: return core_.reject(check.error());
   case TerminationCheck::Cause::Shutdown: break;
   }
   return Step::Next;

@@ -45,7 +45,7 @@ void TerminationCheck::conclude(Cause cause) {
 }
 
 Error TerminationCheck::error() const {
-  return make_error(sqlstate::kAdminShutdown, "statement was terminated by an administrator",
+  return make_fatal(sqlstate::kConnectionFailure, "statement was terminated by an administrator",
                     fmt::format("Its server process on node {} was terminated, and the server is "
                                 "still running. The statement was not run again.",
                                 node_));

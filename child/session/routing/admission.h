@@ -59,11 +59,11 @@ inline Step hold_after_crash(SessionCore& core, bool is_final) {
     client.services.waiters.wake_within(kPoll);
     return Step::park(ClientState::AwaitServerCheck);
   }
-  return core.reject(client.as_server_loss(make_error(
-      sqlstate::kSerializationFailure, "server connection was lost; the request had no effect",
+  return core.reject(make_fatal(
+      sqlstate::kConnectionFailure, "server connection was lost; the request had no effect",
       "A server crashed while it ran the statement. The statement may be the cause, so it was not "
       "run again.",
-      "See the server's log.")));
+      "See the server's log."));
 }
 
 // For a client that waits for a primary: the setting with which standbys would serve its reads.

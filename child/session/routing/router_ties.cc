@@ -20,7 +20,7 @@ bool awaits_lookup(const RoutePlan& plan) {
 }
 
 Error lost_standby() {
-  return make_error(sqlstate::kSerializationFailure,
+  return make_fatal(sqlstate::kConnectionFailure,
                     "the transaction lost the connection to its standby",
                     "The statement needs a cursor, timestamp or snapshot that existed only there.",
                     "Retry the transaction.");
@@ -74,7 +74,7 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
   const StandbyTies& ties = core_.transaction.ties();
   const Backend* standby = core_.connections.at(ties.node());
   if (standby == nullptr || client_.is_writable(*standby) || standby->status != 'T')
-    return {.error = client_.as_server_loss(lost_standby())};
+    return {.error = lost_standby()};
 
   std::optional<Reason> cause = core_.attempt.target().cause;
   if (core_.transaction.on_primary())
@@ -96,7 +96,7 @@ Router::TieVerdict Router::read_on_tied_standby(const Batch& batch, const RouteP
 // No other node has the snapshot, so the standby gets every statement and refuses what it cannot
 // do.
 Router::TieVerdict Router::follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays) {
-  if (!core_.transaction.on_standby()) return {.error = client_.as_server_loss(lost_standby())};
+  if (!core_.transaction.on_standby()) return {.error = lost_standby()};
   lb::Target target = on_tied_standby();
   target.stands_in = stays && core_.attempt.target().stands_in;
   core_.attempt.set_target(target);

@@ -11,23 +11,15 @@ Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
   const bool stands_alone =
       client_.shares_connections() && core_.transaction.idle() && batch.complete();
   note_custom_settings(plan, stands_alone, core_.connections.custom_settings());
-  if (auto error = split.conflict(batch, plan)) return end_in_conflict(std::move(*error));
+  if (auto error = split.conflict(batch, plan))
+    return core_.exchange.at_sync_point() ? Step::disconnect(std::move(*error))
+                                          : core_.reach_sync_point();
   const bool has_verdict = verdict.catch_up.waits() || core_.transaction.ties().any();
   if (Step step = has_verdict ? follow_ties(verdict) : Step::Next; step != Step::Next) return step;
   if (auto error = causal.check_settings(plan);
       error && core_.transaction.status() != 'E' && !core_.exchange.replies().unsynced())
     return core_.exchange.idle() ? core_.reject(std::move(*error)) : core_.await_replies();
   return tracking_.check(batch, plan);
-}
-
-Step RoutingPart::end_in_conflict(Error error) {
-  if (!core_.exchange.at_sync_point()) return core_.reach_sync_point();
-  if (error.severity == Severity::Fatal) return Step::disconnect(std::move(error));
-  client_.write_log(log::Level::Log, "a transaction was aborted: {}", error.one_line());
-  core_.transaction.on_lost(std::move(error));
-  core_.attempt.choose_again();
-  tracking_.on_lost();
-  return Step::Restart;
 }
 
 Step RoutingPart::follow_ties(Router::TieVerdict& verdict) {

@@ -33,8 +33,6 @@ public:
   }
   // Fills the empty plan and sets the attempt's target.
   Step route(const Batch& batch, RoutePlan& plan);
-  // Rolls the transaction back on all servers, and answers the batch as after a lost one.
-  Step end_in_conflict(Error error);
   void on_sent(const Backend& backend, Monotonic sent_at) {
     if (core_.attempt.take_replay_wait())
       client_.traffic.waited_for_replay(monotonic_microseconds(sent_at) -

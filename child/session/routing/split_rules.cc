@@ -54,8 +54,8 @@ bool may_use_standby(const lb::Target& target) {
 }
 
 Error began_without_primary() {
-  return make_error(
-      sqlstate::kSerializationFailure, "the transaction cannot continue on the primary",
+  return make_fatal(
+      sqlstate::kConnectionFailure, "the transaction cannot continue on the primary",
       "It has read on a standby, and meanwhile the primary was lost or replaced, or there was none "
       "for longer than transaction_outage_timeout.",
       "Nothing was committed. Retry the transaction.");
@@ -171,7 +171,7 @@ std::optional<Error> SplitRules::conflict(const Batch& batch, const RoutePlan& p
   // What follows the end of the transaction is no part of it.
   if (!lacks_anchor || has_read_only_mode() || begins_with_end(batch)) return std::nullopt;
   if (!may_write(batch, plan) && !uses_transaction_time(batch, plan)) return std::nullopt;
-  return core_.as_transaction_loss(began_without_primary());
+  return began_without_primary();
 }
 
 void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {

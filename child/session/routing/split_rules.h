@@ -32,7 +32,7 @@ public:
                                       const lb::Target& target) const;
   // The transaction is on the primary, but has done nothing there that a standby would miss.
   bool allows_reads_aside() const;
-  // The error that ends the transaction instead of the batch.
+  // The error that ends the session instead of the batch.
   std::optional<Error> conflict(const Batch& batch, const RoutePlan& plan) const;
 
   void on_routed(const Batch& batch, const lb::Target& target);
