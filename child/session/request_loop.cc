@@ -171,7 +171,7 @@ std::size_t RequestLoop::on_backend_bytes(Backend& backend, Bytes bytes) {
 std::size_t RequestLoop::hold_reply(Backend& backend, Bytes bytes) {
   if (bytes.size() > Runtime::kReadSize / 2) backend.pause_reading();
   reads.on_reply_held(backend, bytes);
-  routing.early.on_reply_held();
+  routing.load.on_answered(); // the standby's time ends here, and not with the wait
   return 0;
 }
 
@@ -216,7 +216,10 @@ std::size_t RequestLoop::relay_replies(Backend& backend, Bytes bytes) {
     case Event::NeedMore: return taken;
     case Event::Ready: on_ready(backend); break;
     case Event::RestoreStartup:
-      start(relay.restore_startup(backend, [this, &backend] { on_ready(backend); }));
+      start(tracking.sync.restore_startup(backend, [this, &backend] {
+        core.output.ready(backend.status);
+        on_ready(backend);
+      }));
       return taken;
     case Event::Lost:
       lose(backend, relay.replies.take_error(), relay.replies.loss_cause());

@@ -154,13 +154,13 @@ void RequestLoop::start(SetupQueryPtr query) {
 }
 
 void RequestLoop::roll_back_abandoned() {
-  setup.connection.end_unused_anchor();
+  setup.connection.anchor.end_unused();
   while (auto rollback = setup.connection.roll_back_abandoned()) start(std::move(rollback));
 }
 
 void RequestLoop::on_setup_done(SetupQuery& query, InternalResult& result) {
   setup.on_result(query.backend, result);
-  statistics.on_setup_done(query);
+  statistics.meter.on_own_query(query.backend, query.sent_at);
   if (!query.handler) {
     if (query.listener) query.listener(result);
     const bool is_unusable = query.listener ? result.lost : result.error.has_value();
@@ -252,7 +252,8 @@ void RequestLoop::resolve_commit() {
 }
 
 void RequestLoop::answer_commit(std::string_view status) {
-  if (auto fatal = recovery.answer_commit(status)) return fail(std::move(*fatal));
+  tracking.writes.on_transaction_end();
+  if (auto fatal = recovery.commit.answer(status)) return fail(std::move(*fatal));
   finish(Outcome::Lost);
 }
 

@@ -4,10 +4,12 @@
 
 namespace weir::child {
 
+// The exchange, and any transaction, has ended with an unknown outcome.
 void SessionParts::on_lost() {
   reads.next_batch();
-  setup.on_lost();
-  tracking.on_lost();
+  setup.signal.reset();
+  tracking.effects.on_exchange_lost();
+  tracking.writes.on_transaction_end();
 }
 
 void SessionParts::follow_defaults() {
@@ -34,7 +36,7 @@ void SessionParts::on_config_changed() {
 void SessionParts::on_end() {
   tracking.on_end();
   recovery.on_end();
-  setup.on_lost();
+  setup.signal.reset();
   routing.limits.release();
 }
 
@@ -64,8 +66,10 @@ bool SessionParts::save(SessionSnapshot& snapshot) const {
   constexpr std::size_t kMaxMemory = 8U << 20U;
   if (relay.replies.session_memory() > kMaxMemory || !core.save(snapshot)) return false;
   client_.save(snapshot);
-  tracking.save(snapshot);
-  routing.save(snapshot);
+  tracking.writes.save(snapshot);
+  tracking.effects.save(snapshot);
+  routing.balancer.save(snapshot);
+  routing.causal.save(snapshot);
   prepared.statements.save(snapshot);
   return true;
 }
@@ -75,8 +79,11 @@ void SessionParts::restore(SessionSnapshot& snapshot, Monotonic active_at) {
   client_.restore(snapshot);
   core.restrict_messages();
   core.restore(snapshot);
-  tracking.restore(snapshot);
-  routing.restore(snapshot, active_at);
+  tracking.writes.restore(snapshot);
+  tracking.effects.restore(snapshot);
+  tracking.effects.on_settings_changed();
+  routing.balancer.restore(snapshot, active_at);
+  routing.causal.restore(snapshot);
   prepared.statements.restore(snapshot);
   core.timers.on_activity(active_at);
   core.timers.schedule();

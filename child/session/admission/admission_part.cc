@@ -16,7 +16,8 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
   // The primary's connection comes before the choice of a node. Otherwise the wait for it would
   // count only against the reads that stay there, and the primary would seem slow.
   const bool needs_anchor = !is_plain && routing_.split.needs_primary_first(batch, plan);
-  if (auto error = setup_.connection.take_lock_error()) return core_.reject(std::move(*error));
+  if (auto error = setup_.connection.anchor.take_lock_error())
+    return core_.reject(std::move(*error));
   if (needs_anchor && core_.attempt.is_read() &&
       core_.connections.at(client_.nodes().primary) == nullptr)
     return open_anchor(batch, plan, core_.attempt.drawn());

@@ -52,7 +52,7 @@ bool SharedReader::fits(const Backend& backend) const {
   if (core_.connections.has_foreign_setting(backend)) return false;
   if (read.calls_user_functions() && client_.is_writable(backend)) return false;
   if (!routing_.causal.admits(backend) || backend.predates_outside_ddl()) return false;
-  return !setup_.may_check_definitions(backend, read.facts());
+  return !setup_.definitions.may_be_due(backend, read.facts());
 }
 
 // A statement that may not share now often may again before its turn. Without a place in the line,

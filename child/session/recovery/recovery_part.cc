@@ -91,11 +91,6 @@ SetupQueryPtr RecoveryPart::finish_aside(bool failed, const std::function<void(O
   return query;
 }
 
-std::optional<Error> RecoveryPart::answer_commit(std::string_view status) {
-  tracking_.writes.on_transaction_end();
-  return commit.answer(status);
-}
-
 bool RecoveryPart::on_nodes_changed(bool grown) {
   balancer_.on_nodes_changed(grown);
   // A batch that has chosen a drained node, but has not started there, chooses again.

@@ -42,9 +42,6 @@ public:
   // Ends a read aside and calls `finish`: at once, or after the returned query.
   SetupQueryPtr finish_aside(bool failed, const std::function<void(Outcome)>& finish);
 
-  // See CommitResolver.
-  [[nodiscard]] std::optional<Error> answer_commit(std::string_view status);
-
   // True if the batch has left the queue of a drained node.
   bool on_nodes_changed(bool grown);
   // Gives up the connections that the nodes' new states forbid. False if it must be called again.

@@ -127,13 +127,6 @@ bool RelayPart::on_prelude_done() {
          (pipelined && core_.exchange.retention() == Retention::UnlessPipelined);
 }
 
-SetupQueryPtr RelayPart::restore_startup(Backend& backend, std::function<void()> done) {
-  return tracking_.sync.restore_startup(backend, [this, &backend, done = std::move(done)] {
-    core_.output.ready(backend.status);
-    done();
-  });
-}
-
 Outcome RelayPart::on_ready(Backend& backend) {
   backend.running = 0;
   for (const auto& held : core_.connections.all()) {

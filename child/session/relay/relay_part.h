@@ -49,8 +49,6 @@ public:
     routing_.balancer.on_reply(backend.node());
     return replies.feed(backend, bytes);
   }
-  // Sets the client's startup values again, writes ReadyForQuery and calls `done`.
-  SetupQueryPtr restore_startup(Backend& backend, std::function<void()> done);
   // At ReadyForQuery. Relayed or Retry.
   Outcome on_ready(Backend& backend);
   // After all that one read of the socket has brought.

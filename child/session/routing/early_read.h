@@ -5,7 +5,6 @@
 #pragma once
 
 #include "child/session/routing/causal_reads.h"
-#include "child/session/routing/load_meter.h"
 
 namespace weir::child {
 
@@ -15,8 +14,8 @@ public:
       "SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn() END, "
       "pg_catalog.txid_snapshot_xmin(pg_catalog.txid_current_snapshot())";
 
-  EarlyRead(SessionCore& core, const CausalReads& causal, LoadMeter& load, WaitingRead& session)
-      : core_(core), client_(core.client), causal_(causal), load_(load), session_(session) {}
+  EarlyRead(SessionCore& core, const CausalReads& causal, WaitingRead& session)
+      : core_(core), client_(core.client), causal_(causal), session_(session) {}
 
   // For a batch whose attempt is_early(). Notes the standby's position, and requests the sample.
   void before_send(const Backend& backend);
@@ -27,8 +26,6 @@ public:
   // True while its reply must not be read. The session is resumed when that may have changed.
   // A read that fails its test leaves its exchange discarding.
   bool holds_reply(const Backend& backend);
-  // The standby's time for the read ends here, and not with the wait.
-  void on_reply_held() { load_.on_answered(); }
   // The server may have finished the read, so a cancel request must also apply to its next run.
   void on_cancel();
   bool take_cancel() { return std::exchange(is_canceled_, false); }
@@ -43,7 +40,6 @@ private:
   SessionCore& core_;
   const ClientContext& client_;
   const CausalReads& causal_;
-  LoadMeter& load_;
   WaitingRead& session_;
   ProbedReplay known_;   // of the standby, before the read was sent
   ProbedReplay queried_; // the same, or the result of kPositionQuery

@@ -47,14 +47,4 @@ void RoutingPart::on_answered(Outcome outcome) {
   if (early.take_cancel() && outcome == Outcome::Retry) core_.cancel.set_postponed(true);
 }
 
-void RoutingPart::save(SessionSnapshot& snapshot) const {
-  balancer.save(snapshot);
-  causal.save(snapshot);
-}
-
-void RoutingPart::restore(const SessionSnapshot& snapshot, Monotonic active_at) {
-  balancer.restore(snapshot, active_at);
-  causal.restore(snapshot);
-}
-
 } // namespace weir::child

@@ -16,7 +16,7 @@ public:
   RoutingPart(SessionCore& core, TrackingPart& tracking, PreparedPart& prepared,
               WaitingRead& session)
       : causal(core, tracking.writes), balancer(core, causal), load(core.client, core.attempt),
-        replay_wait(core, causal, load, session), early(core, causal, load, session),
+        replay_wait(core, causal, load, session), early(core, causal, session),
         replay_check(core.client, causal, core.attempt, balancer.placer(), replay_wait),
         split(core, tracking.writes),
         router(core, tracking.listen, tracking.effects, tracking.writes, causal,
@@ -44,9 +44,6 @@ public:
     return core_.attempt.is_early() && early.holds_reply(backend);
   }
   void on_answered(Outcome outcome);
-
-  void save(SessionSnapshot& snapshot) const;
-  void restore(const SessionSnapshot& snapshot, Monotonic active_at);
 
   CausalReads causal;
   ReadBalancer balancer;

@@ -42,10 +42,10 @@ std::vector<std::string> settings_of_block(const std::vector<std::string>& block
 SetupQueryPtr ConnectionSetup::next_query(Backend& backend, const Batch& batch,
                                           const RoutePlan& plan) {
   // A guard would come after the BEGIN, and rule out SET TRANSACTION.
-  if (core_.transaction.deferred() && !opens_with_batch(batch)) definitions_.forgo_guard();
+  if (core_.transaction.deferred() && !opens_with_batch(batch)) definitions.forgo_guard();
   SetupQueryPtr query = next_round_trip(backend, batch, plan);
   if (query == nullptr && core_.attempt.node() == backend.node())
-    definitions_.add_guard(backend, batch, plan);
+    definitions.add_guard(backend, batch, plan);
   return query;
 }
 
@@ -56,10 +56,10 @@ SetupQueryPtr ConnectionSetup::next_round_trip(Backend& backend, const Batch& ba
     if (!core_.transaction.idle()) return move_transaction(backend, batch);
     core_.transaction.start_over(); // the batch has its own BEGIN
   }
-  if (auto query = anchor_.adjust_idle_timeout(backend, batch)) return query;
+  if (auto query = anchor.adjust_idle_timeout(backend, batch)) return query;
   // A transaction that has its snapshot cannot move, so a check could change nothing.
   if (!core_.transaction.ties().has_snapshot()) {
-    if (auto query = definitions_.next_query(backend, batch, plan);
+    if (auto query = definitions.next_query(backend, batch, plan);
         query || core_.attempt.node() < 0)
       return query;
   }
@@ -85,7 +85,7 @@ SetupQueryPtr ConnectionSetup::open_anchor(Backend& primary, const Batch& batch,
     if (auto query = check_role(primary)) return query;
     if (auto query = sync_.replay(primary, batch)) return query;
   }
-  return anchor_.open(primary, batch, plan);
+  return anchor.open(primary, batch, plan);
 }
 
 SetupQueryPtr ConnectionSetup::move_transaction(Backend& backend, const Batch& batch) {
@@ -203,7 +203,7 @@ SetupQueryPtr ConnectionSetup::open_transaction(Backend& backend, const Batch& b
     wire::encode_query(messages, sql);
     ++count;
   };
-  std::ranges::for_each(&backend == core_.anchor() ? anchor_.continuation() : core_.state.block(),
+  std::ranges::for_each(&backend == core_.anchor() ? anchor.continuation() : core_.state.block(),
                         add);
   if (lifts_idle_timeout()) add(kLiftIdleTimeout);
   if (failed) add("ROLLBACK TO SAVEPOINT \"this one does not exist\"");
@@ -237,7 +237,7 @@ void ConnectionSetup::on_opened(Backend& backend) {
     tied->applied = core_.state.block_version();
     tied_settings_ = settings_of_block(core_.state.block());
   }
-  if (&backend == core_.anchor()) anchor_.on_continued();
+  if (&backend == core_.anchor()) anchor.on_continued();
   core_.transaction.open_on(backend.node(), client_.is_home(backend));
   core_.parameters.report_all(backend);
 }

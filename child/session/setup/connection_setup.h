@@ -17,33 +17,23 @@ class ConnectionSetup {
 public:
   ConnectionSetup(SessionCore& core, const SideEffectTracker& effects, ListenState& listen,
                   StateSync& sync, StatementSetup& preparer, VisibilityWait& visibility)
-      : core_(core), client_(core.client), effects_(effects), listen_(listen), sync_(sync),
-        preparer_(preparer), visibility_(visibility), definitions_(core, sync), anchor_(core) {}
+      : definitions(core, sync), anchor(core), core_(core), client_(core.client), effects_(effects),
+        listen_(listen), sync_(sync), preparer_(preparer), visibility_(visibility) {}
 
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The same for a batch that depends only on the settings and the catalog.
   SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
-    if (auto query = definitions_.next_query(backend, batch, kNoPlan);
+    if (auto query = definitions.next_query(backend, batch, kNoPlan);
         query || core_.attempt.node() < 0)
       return query;
     if (!sync_.is_current(backend)) plan_prelude(backend, batch, kNoPlan);
     if (auto query = sync_.replay(backend, batch)) return query;
-    definitions_.add_guard(backend, batch, kNoPlan);
+    definitions.add_guard(backend, batch, kNoPlan);
     return nullptr;
-  }
-  // Whether the batch, which is the connection's next message, can get a guard.
-  bool can_guard(const Backend& backend, const Batch& batch) const {
-    return definitions_.can_guard(backend, batch);
-  }
-  // next_settings_query() might check the catalog before this statement.
-  bool may_check_definitions(const Backend& backend, const FactsPtr& facts) const {
-    return definitions_.may_be_due(backend, facts);
   }
   // The next round trip, while SplitRules::needs_primary_first(). See AnchorSetup.
   SetupQueryPtr open_anchor(Backend& primary, const Batch& batch, const RoutePlan& plan);
-  std::optional<Error> take_lock_error() { return anchor_.take_lock_error(); }
-  void end_unused_anchor() { anchor_.end_unused(); }
   // Rolls back a transaction that the session has left on a connection: on a standby, in the
   // background.
   SetupQueryPtr roll_back_abandoned() const;
@@ -53,12 +43,15 @@ public:
   bool can_pipeline(const Backend& backend, const Batch& batch, const RoutePlan& plan) const;
   void next_batch() {
     plans_discarded_on_ = 0;
-    anchor_.take_lock_error();
-    definitions_.next_batch();
+    anchor.take_lock_error();
+    definitions.next_batch();
     sync_.next_batch();
     visibility_.next_batch();
     preparer_.next_batch();
   }
+
+  DefinitionCheck definitions;
+  AnchorSetup anchor;
 
 private:
   SetupQueryPtr next_round_trip(Backend& backend, const Batch& batch, const RoutePlan& plan);
@@ -83,8 +76,6 @@ private:
   StateSync& sync_;
   StatementSetup& preparer_;
   VisibilityWait& visibility_;
-  DefinitionCheck definitions_;
-  AnchorSetup anchor_;
   std::vector<std::string> tied_settings_; // of the transaction, that its tied standby has run
   std::uint64_t plans_discarded_on_ = 0;   // the connection's serial, for the current batch
 };

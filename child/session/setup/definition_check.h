@@ -27,6 +27,7 @@ public:
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // Call when the batch is the connection's next message. Adds what next_query() has left to it.
   void add_guard(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  // Whether the batch, which is the connection's next message, can get a guard.
   bool can_guard(const Backend& backend, const Batch& batch) const;
   // The current batch gets no guard.
   void forgo_guard() { needs_round_trip_ = true; }

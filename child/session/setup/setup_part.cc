@@ -126,7 +126,8 @@ Step SetupPart::await_visibility(Backend& primary) {
 
 void SetupPart::add_position_query(Backend& backend, const Batch& batch) {
   constexpr std::string_view kName = "pgweir_check";
-  if (!connection.can_guard(backend, batch) || !routing_.early.take_position_query()) return;
+  if (!connection.definitions.can_guard(backend, batch) || !routing_.early.take_position_query())
+    return;
   StateSync::Guard guard;
   const auto add = [&](std::string_view sql) {
     encode_named_run(guard.messages, kName, sql);

@@ -32,7 +32,6 @@ public:
   void on_result(const Backend& backend, const InternalResult& result);
   // Next if the connections can be released, a Query that must run first, or Wait.
   Step before_release(Waiter& session);
-  void on_lost() { signal.reset(); }
   void next_batch() {
     signal.reset();
     connection.next_batch();

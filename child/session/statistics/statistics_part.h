@@ -16,7 +16,6 @@ public:
   void on_answered(Outcome outcome) {
     outcome == Outcome::Retry ? meter.on_retry() : meter.on_answered();
   }
-  void on_setup_done(const SetupQuery& query) { meter.on_own_query(query.backend, query.sent_at); }
   void on_end() {
     meter.on_lost();
     if (core_.waits() && core_.reader.has_batch()) meter.on_refused(core_.reader.batch());

@@ -37,11 +37,6 @@ Step TrackingPart::check(const Batch& batch, const RoutePlan& plan) {
   return Step::Next;
 }
 
-void TrackingPart::on_lost() {
-  effects.on_exchange_lost();
-  writes.on_transaction_end();
-}
-
 void TrackingPart::on_end() {
   listen.stop();
   effects.publish();
@@ -67,17 +62,6 @@ std::optional<Error> TrackingPart::fatal_error() const {
     return make_fatal(sqlstate::kAdminShutdown, "database configuration changed",
                       "The database has another server now, on which the session does not listen.");
   return std::nullopt;
-}
-
-void TrackingPart::save(SessionSnapshot& snapshot) const {
-  writes.save(snapshot);
-  effects.save(snapshot);
-}
-
-void TrackingPart::restore(const SessionSnapshot& snapshot) {
-  writes.restore(snapshot);
-  effects.restore(snapshot);
-  effects.on_settings_changed();
 }
 
 } // namespace weir::child

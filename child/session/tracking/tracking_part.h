@@ -18,8 +18,6 @@ public:
   Step await_lookups() const;
   // Whether the session's state lets the planned batch go on.
   Step check(const Batch& batch, const RoutePlan& plan);
-  // The exchange, and any transaction, has ended with an unknown outcome.
-  void on_lost();
   void on_end();
 
   // Writes the notifications that are due. True if the connections can be released now.
@@ -34,8 +32,6 @@ public:
   bool can_save() const {
     return !listen.active() && effects.idle() && !effects.used_sql_prepare() && writes.idle();
   }
-  void save(SessionSnapshot& snapshot) const;
-  void restore(const SessionSnapshot& snapshot);
 
   ListenState listen;
   SideEffectTracker effects;
