@@ -17,19 +17,13 @@ bool Batch::leaves_portal() const {
 }
 
 bool Batch::leaves_block_open() const {
-  using parser::StatementKind;
+  using enum parser::StatementKind;
   bool open = false;
-  for (const BatchItem& item : items) {
-    if (item.what != Sent::Query && item.what != Sent::Execute) continue;
-    const parser::Entry* entry =
-        item.statement != nullptr ? item.statement->facts.get() : item.facts.get();
-    if (entry == nullptr) continue;
-    for (const parser::Statement& statement : entry->facts.statements) {
-      if (statement.kind == StatementKind::Begin) open = true;
-      if (statement.kind == StatementKind::Commit || statement.kind == StatementKind::Rollback)
-        open = open && statement.transaction.chain;
-    }
-  }
+  any_executed([&](const parser::Statement& statement) {
+    if (statement.kind == Begin) open = true;
+    if (is_one_of(statement.kind, Commit, Rollback)) open = open && statement.transaction.chain;
+    return false;
+  });
   return open;
 }
 

@@ -49,6 +49,12 @@ Step SessionCore::reject(Error error) const {
                              }));
 }
 
+Step SessionCore::reject_after_replies(Error error) {
+  if (!exchange.idle()) return await_replies();
+  // A Sync would commit the earlier part of the request.
+  return exchange.at_sync_point() ? reject(std::move(error)) : Step::disconnect(std::move(error));
+}
+
 void SessionCore::on_login(LoginResult& login, std::string& out) {
   for (const auto& parameter : login.startup)
     connections.custom_settings().add({.set = parser::setting_bit(parameter.first)});

@@ -92,6 +92,8 @@ struct SessionCore {
   // Like Step::refuse(), for an error in the statement itself: an open transaction fails on its
   // server too.
   Step reject(Error error) const;
+  // The same once all replies have arrived. In the middle of a request, it disconnects the client.
+  Step reject_after_replies(Error error);
 
   void restrict_messages() {
     reader.restrict(client.config().max_packet_size, client.config().disable_pqexec);

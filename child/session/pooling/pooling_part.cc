@@ -38,14 +38,10 @@ bool PoolingPart::follow_route() {
 }
 
 Step PoolingPart::refuse_reset(std::string_view parameter) {
-  if (!core_.exchange.idle()) return core_.await_replies();
-  Error error = make_error(
+  return core_.reject_after_replies(make_error(
       sqlstate::kFeatureNotSupported,
-      fmt::format("cannot reset startup parameter \"{}\" in the middle of a request", parameter));
-  error.hint = "Send the RESET separately from the statements that follow it.";
-  if (core_.exchange.at_sync_point()) return core_.reject(std::move(error));
-  error.severity = Severity::Fatal; // a Sync would commit the earlier part of the request
-  return Step::disconnect(std::move(error));
+      fmt::format("cannot reset startup parameter \"{}\" in the middle of a request", parameter),
+      {}, "Send the RESET separately from the statements that follow it."));
 }
 
 // From now on the session uses connections that have its startup parameters in their own startup

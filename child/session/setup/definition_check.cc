@@ -54,23 +54,18 @@ bool DefinitionCheck::can_guard(const Backend& backend, const Batch& batch) cons
 }
 
 void DefinitionCheck::add_guard(Backend& backend, const Batch& batch, const RoutePlan& plan) {
-  constexpr std::string_view kName = "pgweir_check";
   constexpr std::string_view kChanged = "22P02";
   if (!is_strict_read(backend) || !can_guard(backend, batch)) return;
   CatalogWatch::Check check = take_strict_check(backend, batch, plan);
   if (check.empty()) return;
 
   StateSync::Guard guard;
-  const auto add = [&](std::string_view sql) {
-    encode_named_run(guard.messages, kName, sql);
-    guard.closes += 2;
-  };
   const bool in_transaction = backend.status != 'I';
-  add(in_transaction ? "SAVEPOINT pgweir_check" : "START TRANSACTION");
-  add(lb::version_settings());
-  add(check.assertion());
-  if (in_transaction) add("ROLLBACK TO pgweir_check");
-  add(in_transaction ? "RELEASE pgweir_check" : "END");
+  guard.add(in_transaction ? "SAVEPOINT pgweir_check" : "START TRANSACTION");
+  guard.add(lb::version_settings());
+  guard.add(check.assertion());
+  if (in_transaction) guard.add("ROLLBACK TO pgweir_check");
+  guard.add(in_transaction ? "RELEASE pgweir_check" : "END");
   guard.done = [this, &backend, kChanged, check = std::move(check)](const Error* error, Bytes) {
     if (error == nullptr) return client_.services.catalog_lookup.watch().confirm(check);
     // The retry finds out what has changed, in a round trip of its own.

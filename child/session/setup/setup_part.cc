@@ -125,19 +125,14 @@ Step SetupPart::await_visibility(Backend& primary) {
 }
 
 void SetupPart::add_position_query(Backend& backend, const Batch& batch) {
-  constexpr std::string_view kName = "pgweir_check";
   if (!connection.definitions.can_guard(backend, batch) || !routing_.early.take_position_query())
     return;
   StateSync::Guard guard;
-  const auto add = [&](std::string_view sql) {
-    encode_named_run(guard.messages, kName, sql);
-    guard.closes += 2;
-  };
   // The read must take a snapshot of its own, whatever the default isolation level is.
   const bool is_idle = backend.status == 'I';
-  if (is_idle) add("START TRANSACTION");
-  add(EarlyRead::kPositionQuery);
-  if (is_idle) add("END");
+  if (is_idle) guard.add("START TRANSACTION");
+  guard.add(EarlyRead::kPositionQuery);
+  if (is_idle) guard.add("END");
   guard.done = [this, &backend](const Error*, Bytes row) {
     routing_.early.on_position(backend, row);
   };

@@ -32,8 +32,7 @@ void add_functions(const parser::StatementFacts& facts, std::vector<parser::Name
 
 std::string_view text_to_run(const Batch& batch, const BatchItem& item) {
   if (item.what == Sent::Bind && item.statement != nullptr) return item.statement->text();
-  return item.what == Sent::Query && !batch.is_oversize(item) ? batch.query(item)
-                                                              : std::string_view();
+  return batch.query(item);
 }
 
 void MentionedSettings::Names::add(std::string name) {

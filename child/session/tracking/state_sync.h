@@ -36,6 +36,11 @@ public:
     // Gets the server's error or null, and PreludeAnswers::first_row(). Not called after a cancel
     // request or a lost connection.
     std::function<void(const Error*, Bytes)> done;
+
+    void add(std::string_view sql) {
+      encode_named_run(messages, "pgweir_check", sql);
+      closes += 2;
+    }
   };
   // The batch must be the connection's next message. The guard goes before any other.
   void add_guard(Guard guard);

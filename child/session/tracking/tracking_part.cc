@@ -28,12 +28,8 @@ Step TrackingPart::check(const Batch& batch, const RoutePlan& plan) {
         "cannot restore the settings that the session had before this transaction",
         "The server rejects those settings. Send COMMIT or ROLLBACK as a separate request, without AND CHAIN."));
   if (auto error = effects.check_lost_settings(batch, plan);
-      error && core_.transaction.status() != 'E') {
-    if (!core_.exchange.idle()) return core_.await_replies();
-    if (core_.exchange.at_sync_point()) return core_.reject(std::move(*error));
-    error->severity = Severity::Fatal; // a Sync would commit the earlier part of the request
-    return Step::disconnect(std::move(*error));
-  }
+      error && core_.transaction.status() != 'E')
+    return core_.reject_after_replies(std::move(*error));
   return Step::Next;
 }
 
