@@ -7,9 +7,8 @@
 
 #include "common/base/text_lines.h"
 #include "tools/deploy/commands.h"
-#include "tools/deploy/drop_in.h"
 #include "tools/deploy/hosts.h"
-#include "tools/deploy/rejoin_timer.h"
+#include "tools/deploy/units.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/local_server.h"
 #include "tools/rejoin/report.h"
@@ -134,14 +133,14 @@ Status activate(LocalServer& server, const Options& options, bool has_new_hints)
   return {};
 }
 
-Result<std::optional<RejoinTimer>> plan_timer(const Options& options, const LocalServer& server) {
-  if (!options.auto_rejoin) return std::nullopt;
+// Empty without --auto-rejoin.
+Result<std::string> plan_timer(const Options& options, const LocalServer& server) {
+  if (!options.auto_rejoin) return {};
   if (options.server.servers_file != rejoin::kDefaultServersFile)
     return rejoin::refusal("--auto-rejoin does not work with --servers-file");
-  auto timer = RejoinTimer::for_server(server.unit(), server.directory());
-  if (!timer) return fail(timer.error());
-  say("{:<8}{}", "enable", timer->unit);
-  return *std::move(timer);
+  auto timer = rejoin_timer_for(server.unit(), server.directory());
+  if (timer) say("{:<8}{}", "enable", *timer);
+  return timer;
 }
 
 Result<std::optional<DropIn>> plan_drop_in(const Options& options, LocalServer& server) {
@@ -156,13 +155,13 @@ Result<std::optional<DropIn>> plan_drop_in(const Options& options, LocalServer& 
   return *std::move(drop_in);
 }
 
-Status install_units(const std::optional<DropIn>& drop_in,
-                     const std::optional<RejoinTimer>& timer) {
+Status install_units(const std::optional<DropIn>& drop_in, const std::string& timer) {
   if (drop_in) {
     WEIR_TRY(as_real_user([&] { drop_in->install(); }));
     WEIR_TRY(reload_units());
   }
-  return timer ? timer->enable() : Status{};
+  if (!timer.empty()) WEIR_TRY(systemctl({"enable", "--now", "--", timer}));
+  return {};
 }
 
 } // namespace

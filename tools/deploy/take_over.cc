@@ -2,10 +2,10 @@
 // a watchdog must all stop before the first one starts.
 #include <unistd.h>
 
+#include "common/base/io/files.h"
 #include "tools/deploy/commands.h"
-#include "tools/deploy/drop_in.h"
 #include "tools/deploy/unit_switch.h"
-#include "tools/rejoin/machine.h"
+#include "tools/deploy/units.h"
 #include "tools/rejoin/report.h"
 
 namespace weir::deploy {
@@ -27,10 +27,10 @@ Status add_drop_in(const std::string& unit, const fs::path& file) {
   if (fs::exists(file))
     return rejoin::refusal(fmt::format("{} exists already", file.string()),
                            "To write it again, first remove it with --undo.");
-  const rejoin::Finished shown = rejoin::run_program({.argv = {"systemctl", "cat", unit}});
-  if (!shown.ok) return rejoin::refusal("systemctl cat failed: " + shown.last_line());
+  const auto shown = systemctl({"cat", unit});
+  if (!shown) return fail(shown.error());
   const fs::path directory = aliases_directory();
-  Result<UnitSwitch> planned = switch_unit(shown.output, directory);
+  Result<UnitSwitch> planned = switch_unit(*shown, directory);
   if (!planned) return fail(planned.error());
   if (!fs::exists(directory / planned->program))
     return rejoin::refusal(fmt::format("{} is missing", (directory / planned->program).string()),

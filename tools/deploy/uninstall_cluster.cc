@@ -8,7 +8,7 @@
 #include "common/config/loader.h"
 #include "common/config/topology.h"
 #include "tools/deploy/commands.h"
-#include "tools/deploy/drop_in.h"
+#include "tools/deploy/units.h"
 #include "tools/init/init_servers.h"
 #include "tools/rejoin/formats.h"
 #include "tools/rejoin/report.h"

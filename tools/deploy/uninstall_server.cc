@@ -9,8 +9,7 @@
 #include "common/base/sql_literal.h"
 #include "common/base/text_lines.h"
 #include "tools/deploy/commands.h"
-#include "tools/deploy/drop_in.h"
-#include "tools/deploy/rejoin_timer.h"
+#include "tools/deploy/units.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/rejoin/local_server.h"
 #include "tools/rejoin/report.h"
@@ -106,16 +105,16 @@ void remove_files(const std::vector<fs::path>& files) {
 }
 
 // Like the drop-ins, they all read the default rejoin.conf.
-Result<std::vector<RejoinTimer>> timers_to_disable(const Options& options) {
+Result<std::vector<std::string>> timers_to_disable(const Options& options) {
   if (options.server.servers_file != rejoin::kDefaultServersFile) return {};
-  std::vector<RejoinTimer> timers = RejoinTimer::enabled();
+  std::vector<std::string> timers = enabled_rejoin_timers();
   if (!timers.empty() && ::getuid() != 0) return rejoin::refusal("disabling the timer needs root");
-  for (const RejoinTimer& timer : timers) rejoin::say("disable {}", timer.unit);
+  for (const std::string& timer : timers) rejoin::say("disable {}", timer);
   return timers;
 }
 
-Status disable_timers(const std::vector<RejoinTimer>& timers) {
-  for (const RejoinTimer& timer : timers) WEIR_TRY(timer.disable());
+Status disable_timers(const std::vector<std::string>& timers) {
+  for (const std::string& timer : timers) WEIR_TRY(systemctl({"disable", "--now", "--", timer}));
   return {};
 }
 

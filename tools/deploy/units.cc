@@ -1,4 +1,4 @@
-#include "tools/deploy/drop_in.h"
+#include "tools/deploy/units.h"
 
 #include <unistd.h>
 
@@ -10,17 +10,27 @@ namespace {
 
 constexpr const char* kDebianDropIn = "postgresql-rejoin.conf";
 constexpr const char* kPgdataDropIn = "postgresql-rejoin-pgdata.conf";
+constexpr const char* kTimerTemplate = "pgweir-rejoin@.timer";
 
 } // namespace
+
+Result<std::string> systemctl(std::vector<std::string> arguments) {
+  arguments.insert(arguments.begin(), "systemctl");
+  const rejoin::Finished done = rejoin::run_program({.argv = arguments, .as_root = true});
+  if (done.ok) return done.output;
+  return rejoin::failure(fmt::format("systemctl {} failed: {}", arguments.at(1), done.last_line()));
+}
+
+Status reload_units() {
+  if (fs::exists("/run/systemd/system")) WEIR_TRY(systemctl({"daemon-reload"}));
+  return {};
+}
 
 Result<DropIn> DropIn::for_unit(const std::string& unit) {
   if (unit.empty() || ::getuid() != 0)
     return rejoin::refusal("--rejoin-at-start needs root, and a server that systemd starts");
   const bool is_debian = unit.starts_with("postgresql@");
-  const std::string environment =
-      rejoin::run_program(
-          {.argv = {"systemctl", "show", "--property=Environment", unit}, .as_root = true})
-          .output;
+  const std::string environment = systemctl({"show", "--property=Environment", unit}).value_or("");
   if (!is_debian && environment.find("PGDATA=") == std::string::npos)
     return rejoin::refusal(
         fmt::format("--rejoin-at-start needs Environment=PGDATA=... in {}", unit));
@@ -58,13 +68,24 @@ std::string installed_drop_ins_sql() {
       kUnitDirectory, kDebianDropIn, kPgdataDropIn);
 }
 
-Status reload_units() {
-  if (!fs::exists("/run/systemd/system")) return {};
-  const rejoin::Finished reloaded =
-      rejoin::run_program({.argv = {"systemctl", "daemon-reload"}, .as_root = true});
-  if (!reloaded.ok)
-    return rejoin::failure("systemctl daemon-reload failed: " + reloaded.last_line());
-  return {};
+Result<std::string> rejoin_timer_for(const std::string& server_unit, const fs::path& directory) {
+  if (server_unit.empty() || ::getuid() != 0)
+    return rejoin::refusal("--auto-rejoin needs root, and a server that systemd starts");
+  if (!systemctl({"cat", kTimerTemplate}))
+    return rejoin::refusal("--auto-rejoin needs the pgweir package");
+  const rejoin::Finished name = rejoin::run_program(
+      {.argv = {"systemd-escape", "--path", "--template", kTimerTemplate, directory}});
+  if (!name.ok) return rejoin::failure("could not name the timer: " + name.last_line());
+  return name.last_line();
+}
+
+std::vector<std::string> enabled_rejoin_timers() {
+  std::vector<std::string> timers;
+  for (const fs::path& link :
+       rejoin::entries_of(fs::path(kUnitDirectory) / "timers.target.wants")) {
+    if (link.filename().string().starts_with("pgweir-rejoin@")) timers.push_back(link.filename());
+  }
+  return timers;
 }
 
 } // namespace weir::deploy
