@@ -1,10 +1,6 @@
 #include "tools/deploy/member_certificate.h"
 
-#include <arpa/inet.h>
 #include <openssl/pem.h>
-#include <openssl/x509v3.h>
-
-#include <array>
 
 #include "common/base/tls/x509.h"
 #include "common/etcd/trust.h"
@@ -24,23 +20,6 @@ X509Ptr first_certificate(const std::string& pem) {
 X509Ptr certificate_for_clients(const config::Config& config) {
   if (config.ssl_cert.empty()) return nullptr;
   return first_certificate(read_text(config.resolve_path(config.ssl_cert)));
-}
-
-std::vector<std::string> alternative_names(const X509* certificate) {
-  std::vector<std::string> names = certificate_names(certificate).dns_names;
-  const OpensslPtr<GENERAL_NAMES, GENERAL_NAMES_free> all(static_cast<GENERAL_NAMES*>(
-      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
-  for (int i = 0; i < sk_GENERAL_NAME_num(all.get()); ++i) {
-    int type = 0;
-    const auto* value = static_cast<const ASN1_STRING*>(
-        GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(all.get(), i), &type));
-    if (type != GEN_IPADD) continue;
-    std::array<char, INET6_ADDRSTRLEN> text{};
-    names.emplace_back(
-        ::inet_ntop(ASN1_STRING_length(value) == sizeof(in6_addr) ? AF_INET6 : AF_INET,
-                    ASN1_STRING_get0_data(value), text.data(), text.size()));
-  }
-  return names;
 }
 
 } // namespace
@@ -67,7 +46,8 @@ std::vector<FileChange> reissue_certificate(const config::Config& config,
   if (!sample ||
       X509_verify(present.get(), X509_get0_pubkey(first_certificate(sample->authority).get())) != 1)
     return {};
-  std::vector<std::string> names = alternative_names(present.get());
+  auto [names, addresses] = alternative_names(present.get());
+  names.insert(names.end(), addresses.begin(), addresses.end());
   std::erase(names, old_host);
   names.push_back(new_host);
   const auto issued = authority->sign(names);

@@ -3,10 +3,11 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <array>
-#include <vector>
 
 #include "common/base/address.h"
+#include "common/base/io/inet_address.h"
 
 namespace weir {
 namespace {
@@ -22,10 +23,14 @@ std::string x509_name_text(const ASN1_STRING* name) {
   return text;
 }
 
-struct AlternativeNames {
-  std::vector<std::string> dns;
-  bool has_address = false;
-};
+std::string x509_address_text(const ASN1_STRING* raw) {
+  const auto size = static_cast<std::size_t>(ASN1_STRING_length(raw));
+  InetAddress address{size == sizeof(in6_addr) ? AF_INET6 : AF_INET};
+  std::copy_n(ASN1_STRING_get0_data(raw), std::min(size, address.size()), address.bytes.begin());
+  return address.text();
+}
+
+} // namespace
 
 AlternativeNames alternative_names(const X509* certificate) {
   const OpensslPtr<GENERAL_NAMES, GENERAL_NAMES_free> names(static_cast<GENERAL_NAMES*>(
@@ -33,15 +38,13 @@ AlternativeNames alternative_names(const X509* certificate) {
   AlternativeNames found;
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
     const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type == GEN_IPADD) found.has_address = true;
+    if (name->type == GEN_IPADD) found.addresses.push_back(x509_address_text(name->d.iPAddress));
     if (name->type != GEN_DNS) continue;
     if (std::string text = x509_name_text(name->d.dNSName); !text.empty())
       found.dns.push_back(std::move(text));
   }
   return found;
 }
-
-} // namespace
 
 std::string take_openssl_error() {
   const char* reason = ERR_reason_error_string(ERR_peek_last_error());
@@ -85,8 +88,8 @@ bool certificate_matches_host(X509* certificate, const std::string& host) {
   if (is_ip_literal(host)) {
     if (X509_check_ip_asc(certificate, host.c_str(), 0) == 1) return true;
     // libpq also accepts an address written as a DNS name or as the common name.
-    flags = X509_CHECK_FLAG_NO_WILDCARDS |
-            (alternative_names(certificate).has_address ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT
+    const bool has_address = !alternative_names(certificate).addresses.empty();
+    flags = X509_CHECK_FLAG_NO_WILDCARDS | (has_address ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT
                                                         : X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT);
   }
   return X509_check_host(certificate, host.data(), host.size(), flags, nullptr) == 1;

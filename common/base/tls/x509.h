@@ -21,6 +21,11 @@ std::string take_openssl_error();
 // What has been written to a memory BIO.
 std::string text_of_bio(bio_st* memory);
 
+struct AlternativeNames {
+  std::vector<std::string> dns;
+  std::vector<std::string> addresses;
+};
+AlternativeNames alternative_names(const x509_st* certificate);
 PeerCertificate certificate_names(const x509_st* certificate);
 // RFC 5929, section 4.1. Empty if the signature algorithm has no digest.
 std::string certificate_end_point(x509_st* certificate);
