@@ -36,7 +36,8 @@ struct Show {
   std::string_view help;
 };
 constexpr Show kShows[] = {
-#define SHOW(enumerator, name, needs, help) {name, ConsoleShow::enumerator, Asked::needs, help},
+#define SHOW(enumerator, name, needs, rows, help)                                                  \
+  {name, ConsoleShow::enumerator, Asked::needs, help},
 #include "child/admin/console_commands.def"
 #undef SHOW
 };

@@ -1,5 +1,7 @@
 #include "child/admin/console_show.h"
 
+#include <fmt/format.h>
+
 #include <memory>
 #include <set>
 
@@ -58,6 +60,10 @@ Rowset show_state(const shmem::PoolerState* state) {
            Row{"suspended", word(suspended)}}};
 }
 
+Rowset show_program_version(const config::Config& config) {
+  return {{{"version"}}, {Row{program_version(config)}}};
+}
+
 Rowset show_warnings(const shmem::ProblemList* problems) {
   Rowset out{{{"level"}, {"code"}, {"message"}}, {}};
   if (problems == nullptr) return out;
@@ -98,43 +104,11 @@ std::vector<Column> console_columns(ConsoleShow show) {
 
 Rowset console_rows(ConsoleShow show, const ConsoleView& view) {
   switch (show) {
-  case ConsoleShow::Clients: return show_sockets(view.census.clients, true);
-  case ConsoleShow::Servers: return show_sockets(view.census.servers, false);
-  case ConsoleShow::Pools: return show_console_pools(view);
-  case ConsoleShow::Databases: return show_databases(view);
-  case ConsoleShow::Users: return show_users(view);
-  case ConsoleShow::Lists: return show_lists(view);
-  case ConsoleShow::Leases: return show_leases(view);
-  case ConsoleShow::Limits: return show_limits(view);
-  case ConsoleShow::Stats: return show_stats(view, StatsPart::Both);
-  case ConsoleShow::StatsTotals: return show_stats(view, StatsPart::Totals);
-  case ConsoleShow::StatsAverages: return show_stats(view, StatsPart::Averages);
-  case ConsoleShow::Totals: return show_totals(view);
-  case ConsoleShow::ClientState: return show_client_state(view);
-  case ConsoleShow::Routes: return show_routes(view);
-  case ConsoleShow::Statements: return show_statements(view.statements);
-  case ConsoleShow::Advice: return show_advice(view.statements);
-  case ConsoleShow::Gain: return show_gain(view.statements.users);
-  case ConsoleShow::Activity: return show_activity(view);
-  case ConsoleShow::StatementLimits: return show_statement_limits(view);
-  case ConsoleShow::Pins: return show_pins(view);
-  case ConsoleShow::Events: return show_events(view.events);
-  case ConsoleShow::Sockets: return show_all_sockets(view.census, false);
-  case ConsoleShow::ActiveSockets: return show_all_sockets(view.census, true);
-  case ConsoleShow::Budget: return show_budget(view);
-  case ConsoleShow::Tenants: return show_tenants(view);
-  case ConsoleShow::Fds: return show_fds(view.census);
-  case ConsoleShow::Peers: return show_peers(*view.config);
-  case ConsoleShow::PeerPools: return show_peer_pools(view);
-  case ConsoleShow::DnsHosts: return show_dns_hosts(view.census);
-  case ConsoleShow::DnsZones: return show_dns_zones();
-  case ConsoleShow::Mem: return show_mem(view.census);
-  case ConsoleShow::Config: return show_config(*view.config);
-  case ConsoleShow::State: return show_state(view.pooler);
-  case ConsoleShow::Warnings: return show_warnings(view.warnings.get());
-  case ConsoleShow::Version:
-    return {{{"version"}}, {Row{std::string(program_version(*view.config))}}};
-  case ConsoleShow::Help: break;
+#define SHOW(enumerator, name, needs, rows, help)                                                  \
+  case ConsoleShow::enumerator:                                                                    \
+    return rows;
+#include "child/admin/console_commands.def"
+#undef SHOW
   }
   return {};
 }
