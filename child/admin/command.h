@@ -17,6 +17,12 @@ enum class ShowCommand : std::uint8_t {
 
 // "pool_nodes", in lower case, and so on -> command; nothing for another name, which is the
 // server's to answer.
-std::optional<ShowCommand> show_command(std::string_view name);
+inline std::optional<ShowCommand> show_command(std::string_view name) {
+#define COMMAND(enumerator, known, help)                                                           \
+  if (name == (known)) return ShowCommand::enumerator;
+#include "child/admin/commands.def"
+#undef COMMAND
+  return std::nullopt;
+}
 
 } // namespace weir::admin
