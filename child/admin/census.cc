@@ -28,10 +28,7 @@ std::string_view socket_state_text(SocketState state) {
   case SocketState::Active: return "active";
   case SocketState::Idle: return "idle";
   case SocketState::Waiting: return "waiting";
-  case SocketState::ActiveCancelReq: return "active_cancel_req";
-  case SocketState::Used: return "used";
   case SocketState::Tested: return "tested";
-  case SocketState::New: return "new";
   case SocketState::Login: return "login";
   case SocketState::BeingCanceled: return "being_canceled";
   }

@@ -14,17 +14,7 @@
 namespace weir::admin {
 
 // PgBouncer's words, in lower case.
-enum class SocketState : std::uint8_t {
-  Active,
-  Idle,
-  Waiting,
-  ActiveCancelReq,
-  Used,
-  Tested,
-  New,
-  Login,
-  BeingCanceled
-};
+enum class SocketState : std::uint8_t { Active, Idle, Waiting, Tested, Login, BeingCanceled };
 std::string_view socket_state_text(SocketState state);
 
 // What a client is doing, for SHOW ACTIVITY.
