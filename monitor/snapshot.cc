@@ -52,28 +52,6 @@ bool refuses_clients(const shmem::WatchdogBoard& board) {
          board.passage == shmem::Passage::None;
 }
 
-// Connections that have not logged in do not count against max_client_conn.
-bool is_at_client_limit(const config::Config& config, shmem::Mapping& mapping) {
-  std::int64_t logged_in = mapping.total_clients();
-  for (int slot = 0; slot < mapping.children(); ++slot)
-    logged_in -= mapping.child_row(slot).unauthenticated;
-  return config.max_client_conn > 0 &&
-         logged_in >= config.max_client_conn - config.reserved_connections;
-}
-
-void add_descriptor_use(shmem::Mapping& mapping, Snapshot& out) {
-  out.client_capacity = mapping.status().client_capacity;
-  for (int slot = 0; slot < mapping.children(); ++slot) {
-    const shmem::ChildRow& row = mapping.child_row(slot);
-    const std::int64_t logged_in = std::int64_t{row.clients} - row.unauthenticated;
-    if (row.running() && out.client_capacity > 0 && logged_in >= out.client_capacity)
-      ++out.full_children;
-  }
-  const std::int64_t lacked_at = mapping.status().lacked_descriptors_at_ms;
-  out.lacks_descriptors = lacked_at != 0 && monotonic_milliseconds(monotonic_now()) - lacked_at <
-                                                1000 * std::int64_t{kWindowSeconds};
-}
-
 void add_pooler_state(const config::Config& config, shmem::Mapping& mapping, Snapshot& out) {
   const auto state = std::make_unique<shmem::PoolerState>();
   if (!mapping.pooler().read(*state)) return;
@@ -167,6 +145,30 @@ void add_last_check(const config::Config& config, const shmem::Node& node,
     state.check_login_error = seen.text.view();
 }
 
+// Needs `out.nodes`.
+void add_children(const config::Config& config, shmem::Mapping& mapping, Snapshot& out) {
+  out.client_capacity = mapping.status().client_capacity;
+  std::int64_t all_logged_in = 0; // other connections do not count against max_client_conn
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    const shmem::ChildRow& row = mapping.child_row(slot);
+    const std::int64_t logged_in = std::int64_t{row.clients} - row.unauthenticated;
+    all_logged_in += logged_in;
+    out.client_state_bytes += mapping.memory_row(slot).client_state;
+    if (row.running()) {
+      ++out.children;
+      if (out.client_capacity > 0 && logged_in >= out.client_capacity) ++out.full_children;
+    }
+    if (row.pid == 0) continue;
+    add_filling_statements(mapping.usage(slot), out.filling_statements);
+    add_refused_login(row, out);
+  }
+  out.at_client_limit = config.max_client_conn > 0 &&
+                        all_logged_in >= config.max_client_conn - config.reserved_connections;
+  const std::int64_t lacked_at = mapping.status().lacked_descriptors_at_ms;
+  out.lacks_descriptors = lacked_at != 0 && monotonic_milliseconds(monotonic_now()) - lacked_at <
+                                                1000 * std::int64_t{kWindowSeconds};
+}
+
 ReplayWaits count_replay_waits(shmem::Mapping& mapping) {
   shmem::BucketCounts counts{};
   std::uint64_t total_us = 0;
@@ -227,8 +229,6 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.limit_refusals = status.limit_refusals;
   out.replay_waits = count_replay_waits(mapping_);
   out.memory_disconnects = status.memory_disconnects;
-  for (int child = 0; child < mapping_.children(); ++child)
-    out.client_state_bytes += mapping_.memory_row(child).client_state;
   if (config::caches_results(config)) out.cache = mapping_.cache_totals();
   out.reloads = status.config_generation;
   out.clients = mapping_.total_clients();
@@ -236,14 +236,8 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.slot_warning_bytes = config.inactive_slot_warning_size;
   out.lag_limit_bytes = config.delay_threshold;
   out.lag_limit_us = config.delay_threshold_by_time * 1000;
-  for (int slot = 0; slot < mapping_.children(); ++slot)
-    out.children += mapping_.child_row(slot).running() ? 1U : 0U;
   add_nodes(config, out);
-  for (int slot = 0; slot < mapping_.children(); ++slot) {
-    if (mapping_.child_row(slot).pid == 0) continue;
-    add_filling_statements(mapping_.usage(slot), out.filling_statements);
-    add_refused_login(mapping_.child_row(slot), out);
-  }
+  add_children(config, mapping_, out);
   mapping_.watchdog().watchdog.read(watchdog_);
   if (config.use_watchdog) add_members(config, watchdog_, out);
   status.failover.read(out.failover);
@@ -256,8 +250,6 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.has_budget = config::plans_budget(config) || config.connection_budget != "auto";
   out.has_tenants = !config.settings.tenants.empty();
   add_pooler_state(config, mapping_, out);
-  out.at_client_limit = is_at_client_limit(config, mapping_);
-  add_descriptor_use(mapping_, out);
   const bool has_check_user = !config.sr_check_user.empty() || !config.health_check_user.empty();
   out.has_logged_in = status.has_logged_in || !has_check_user;
   out.requires_login = config.readiness_requires_login;
