@@ -22,8 +22,23 @@ std::string_view at(const admin::Row& row, std::size_t column) {
   return column < row.size() && row[column] ? std::string_view(*row[column]) : std::string_view();
 }
 
-std::string array_size_packet(Command command, std::size_t size) {
-  return text_packet(answer_letter(command), {"ArraySize", std::to_string(size)});
+// NULL becomes an empty text.
+std::vector<std::string_view> texts_of(const admin::Row& row) {
+  std::vector<std::string_view> texts;
+  for (std::size_t column = 0; column < row.size(); ++column) texts.push_back(at(row, column));
+  return texts;
+}
+
+// The number of rows, a packet for each that begins with `kind`, and the end.
+std::string list_answer(Command command, std::string_view kind,
+                        const std::vector<admin::Row>& rows) {
+  std::string out = text_packet(answer_letter(command), {"ArraySize", std::to_string(rows.size())});
+  for (const admin::Row& row : rows) {
+    std::vector<std::string_view> texts = texts_of(row);
+    texts.insert(texts.begin(), kind);
+    out += text_packet(answer_letter(command), texts);
+  }
+  return out + done_answer(command);
 }
 
 std::string_view status_number(std::string_view word) {
@@ -75,7 +90,7 @@ std::string node_info_answer(const shmem::NodeView& nodes, std::span<const admin
     total += nodes.nodes[static_cast<std::size_t>(id)].weight;
   const std::size_t first = question.id < 0 ? 0 : static_cast<std::size_t>(question.id);
   const std::size_t last = question.id < 0 ? shown.rows.size() : first + 1;
-  std::string out = array_size_packet(Command::NodeInfo, last - first);
+  std::vector<admin::Row> rows;
   for (std::size_t id = first; id < last; ++id) {
     const shmem::Node& node = nodes.nodes[id];
     const admin::Row& row = shown.rows[id];
@@ -85,38 +100,26 @@ std::string node_info_answer(const shmem::NodeView& nodes, std::span<const admin
     const std::int64_t delay =
         behind ? std::max<std::int64_t>(by_time ? known.delay.microseconds : known.delay.bytes, 0)
                : 0;
-    const std::string port = std::to_string(node.port);
     const std::string weight =
         fmt::format("{:.6f}", total > 0 ? kWholeWeight * node.weight / total : 0.0);
-    const std::string delay_text = std::to_string(delay);
-    const std::string changed = std::to_string(node.changed_at);
     // PCP has no field for a reason, and scripts rebuild the standbys that are down.
     const std::string_view status = node.stranded() ? "down" : at(row, kStatus);
-    std::vector<std::string_view> texts{"NodeInfo",
-                                        node.hostname.view(),
-                                        port,
-                                        status_number(status),
-                                        status == "quarantine" ? "1" : "0",
-                                        at(row, kPgStatus),
-                                        weight,
-                                        role_number(at(row, kRole)),
-                                        at(row, kPgRole)};
-    if (form.tells_delay_unit) texts.push_back(by_time ? "1" : "0");
-    texts.insert(texts.end(), {delay_text, known.observation.replication_state.view(),
-                               known.observation.sync_state.view(), changed});
-    out += text_packet(answer_letter(Command::NodeInfo), texts);
+    admin::Row& answer = rows.emplace_back(admin::to_row(
+        node.hostname.view(), node.port, status_number(status), status == "quarantine",
+        at(row, kPgStatus), weight, role_number(at(row, kRole)), at(row, kPgRole)));
+    if (form.tells_delay_unit) answer.push_back(admin::to_cell(by_time));
+    std::ranges::move(admin::to_row(delay, known.observation.replication_state.view(),
+                                    known.observation.sync_state.view(), node.changed_at),
+                      std::back_inserter(answer));
   }
-  return out + done_answer(Command::NodeInfo);
+  return list_answer(Command::NodeInfo, "NodeInfo", rows);
 }
 
 std::string health_check_answer(const admin::Rowset& rows, std::int32_t id) {
   if (id < 0 || static_cast<std::size_t>(id) >= rows.rows.size())
     return refusal_answer("informing health check stats info failed",
                           fmt::format("invalid node ID {}", id));
-  const admin::Row& row = rows.rows[static_cast<std::size_t>(id)];
-  std::vector<std::string_view> texts;
-  for (std::size_t column = 0; column < row.size(); ++column) texts.push_back(at(row, column));
-  return done_answer(Command::HealthCheckStats, texts);
+  return done_answer(Command::HealthCheckStats, texts_of(rows.rows[static_cast<std::size_t>(id)]));
 }
 
 std::string process_count_answer(std::span<const admin::ProcessFacts> processes) {
@@ -138,14 +141,8 @@ std::string process_info_answer(std::span<const admin::ProcessFacts> processes, 
   if (pid != 0 && rows.empty())
     return refusal_answer("informing process info failed",
                           fmt::format("invalid process ID : {}", pid));
-  std::string out = array_size_packet(Command::ProcessInfo, rows.size());
-  for (const admin::Row& row : rows) {
-    std::vector<std::string_view> texts{"ProcessInfo"};
-    for (std::size_t column = 0; column < form.process_columns; ++column)
-      texts.push_back(at(row, column));
-    out += text_packet(answer_letter(Command::ProcessInfo), texts);
-  }
-  return out + done_answer(Command::ProcessInfo);
+  for (admin::Row& row : rows) row.resize(form.process_columns);
+  return list_answer(Command::ProcessInfo, "ProcessInfo", rows);
 }
 
 std::string pool_status_answer(std::span<const admin::StatusItem> items) {
