@@ -1,6 +1,5 @@
 #include "pcp/pcp_main.h"
 
-#include <netdb.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "common/base/io/event.h"
+#include "common/base/io/inet_address.h"
 #include "common/base/log.h"
 #include "common/base/spaced_reports.h"
 #include "common/base/sqlstate.h"
@@ -30,13 +30,6 @@ constexpr std::ptrdiff_t kMostSessions = 64;
 constexpr std::ptrdiff_t kMostOfAddress = 32;
 constexpr std::chrono::milliseconds kExhaustedPause{200};
 constexpr std::chrono::seconds kReportPause{1};
-
-std::string address_text(const sockaddr_storage& address, socklen_t size) {
-  char text[NI_MAXHOST] = {};
-  const bool known = getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, text,
-                                 sizeof text, nullptr, 0, NI_NUMERICHOST) == 0;
-  return known ? text : "?";
-}
 
 class PcpServer {
 public:
@@ -80,8 +73,9 @@ private:
                           SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!fd.valid()) return refused(errno);
     if (!socket.is_unix) set_tcp_options(fd.get());
-    std::string peer =
-        socket.is_unix ? std::string(PcpSession::kLocal) : address_text(address, size);
+    std::string peer = socket.is_unix
+                           ? std::string(PcpSession::kLocal)
+                           : InetAddress::of(reinterpret_cast<sockaddr*>(&address)).text();
     if (!make_room(peer)) return refuse(fd.get());
     sessions_.push_back(
         std::make_unique<PcpSession>(loop_, std::move(fd), std::move(peer), commands_,
