@@ -2,10 +2,10 @@
 // at DIRECTORY (default: the current one).
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 #include <string>
 #include <utility>
 
+#include "common/base/io/files.h"
 #include "common/config/reference/describe.h"
 #include "tools/describe/column_reference.h"
 #include "tools/describe/reference_pages.h"
@@ -24,10 +24,7 @@ int main(int argc, char** argv) {
     const std::filesystem::path path = tree / name;
     std::error_code error;
     std::filesystem::create_directories(path.parent_path(), error);
-    std::ofstream file(path, std::ios::binary | std::ios::trunc);
-    file << text;
-    file.close();
-    if (!file) {
+    if (weir::replace_file(path, text, {.durable = false})) {
       std::fprintf(stderr, "weir_describe: cannot write %s\n", path.c_str());
       return 1;
     }
