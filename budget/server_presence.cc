@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <cstdlib>
 #include <sstream>
 
 #include "common/base/log.h"
@@ -28,11 +27,8 @@ constexpr const char* kLookQuery =
     "WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND backend_type IS DISTINCT FROM 'parallel worker') sessions";
 
 ServerSight read_sight(const SqlRow& row) {
-  const auto number = [](const auto& cell) {
-    return static_cast<std::int32_t>(std::strtol(cell.value_or("0").c_str(), nullptr, 10));
-  };
-  ServerSight sight{number(row[0]), number(row[1]), {}};
-  sight.service = number(row[4]) - sight.clients;
+  ServerSight sight{cell_number<std::int32_t>(row, 0), cell_number<std::int32_t>(row, 1), {}};
+  sight.service = cell_number<std::int32_t>(row, 4) - sight.clients;
   std::istringstream names(row[2].value_or(""));
   for (std::string address, name; names >> address >> std::ws && std::getline(names, name);) {
     auto presence = parse_presence(name);

@@ -5,7 +5,6 @@
 
 #include <chrono>
 #include <cstddef>
-#include <cstdlib>
 #include <utility>
 
 #include "cluster/scripts/command_log.h"
@@ -97,8 +96,8 @@ void Recovery::asked(const Result<SqlRows>& rows) {
     return end(fmt::format("could not check for the extension pgpool_recovery on node {}: {}",
                            order_.primary.id, rows.error().message));
   if (rows && !rows->empty() && rows->front().size() == 2) {
-    extension_.schema = rows->front()[0].value_or("");
-    extension_.arguments = std::atoi(rows->front()[1].value_or("0").c_str());
+    extension_.schema = first_row_text(rows);
+    extension_.arguments = cell_number<int>(rows->front(), 1);
     return step_ended({});
   }
   if (!std::exchange(asked_template_, true)) return ask();

@@ -24,8 +24,7 @@ void check_catalog(const std::string& label, const SetupConnection& server,
   const Status read = server.run(lookups);
   if (read) return;
   const std::string role = double_quoted(PQuser(server.get()));
-  const auto missing = server.rows(kUnreadableCatalogs, lookups.c_str());
-  const std::string tables = missing ? missing->at(0).at(0).value_or("") : "";
+  const std::string tables = first_row_text(server.rows(kUnreadableCatalogs, lookups.c_str()));
   DoctorReport::warn(fmt::format("{}: {} cannot read the catalog, so {}: {}", label, role,
                                  consequence, read.error().message),
                      tables.empty() ? "see the server's log, and the privileges of that role"

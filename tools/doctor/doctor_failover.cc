@@ -22,8 +22,7 @@ void check_switchover_grants(const SetupConnection& primary, const std::string& 
       {"has_parameter_privilege($1, 'default_transaction_read_only', 'ALTER SYSTEM')",
        "ALTER SYSTEM ON PARAMETER default_transaction_read_only"}};
   for (const auto& [test, grant] : kGrants) {
-    const auto granted = primary.rows(fmt::format("SELECT {}", test), admin.c_str());
-    if (granted && granted->at(0).at(0) == "f")
+    if (first_row_text(primary.rows(fmt::format("SELECT {}", test), admin.c_str())) == "f")
       DoctorReport::warn(fmt::format("{} lacks a privilege for a switchover", admin),
                          fmt::format("GRANT {} TO {};", grant, double_quoted(admin)));
   }

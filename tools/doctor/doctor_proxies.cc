@@ -60,10 +60,8 @@ void check_proxies(const config::Config& config, int node, const SetupConnection
                    std::int32_t slots, bool primary) {
   const auto rows = server.rows(count_query());
   if (!rows) return DoctorReport::not_checked(node, "its other proxies", rows.error());
-  const auto number = [&rows](std::size_t column) {
-    return std::stoi(rows->at(0).at(column).value_or("0"));
-  };
-  const Overcommit found = find_overcommit(config, {slots, number(0), number(1)}, primary);
+  const ProxyCount seen{slots, cell_number<int>(rows->at(0), 0), cell_number<int>(rows->at(0), 1)};
+  const Overcommit found = find_overcommit(config, seen, primary);
   if (!found.cause.empty())
     DoctorReport::warn(fmt::format("node {}: {}", node, found.cause), found.fix);
 }

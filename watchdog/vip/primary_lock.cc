@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "common/base/log.h"
-#include "common/base/number.h"
 #include "watchdog/agreement/lease_clock.h"
 
 namespace weir::watchdog {
@@ -95,7 +94,7 @@ void PrimaryLock::beat() {
 void PrimaryLock::answered(const Result<SqlRows>& rows, Monotonic sent) {
   LockHeartbeat heartbeat{node_, 0, false, sent};
   if (rows && rows->size() == 1 && rows->front().size() == 3) {
-    heartbeat.session = parse_number<int>(rows->front()[0].value_or("")).value_or(0);
+    heartbeat.session = cell_number<int>(rows->front());
     heartbeat.held = rows->front()[2] == "t";
   }
   failures_ = rows ? 0 : std::min(failures_ + 1, kFailuresWorthAWarning);
