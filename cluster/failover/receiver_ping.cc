@@ -47,19 +47,20 @@ void ReceiverPing::lower(const SqlRows& rows) {
   const Milliseconds half = from_reload ? kPingAfterReload : std::max(silence_, kLeastSilence);
   ping_within_ = from_reload ? half : half - silence_;
   const auto seconds = std::chrono::floor<std::chrono::seconds>(2 * half).count();
-  run(fmt::format("ALTER SYSTEM SET wal_receiver_timeout = {}{}", seconds, kLoweredMark),
-      [this](bool set) {
-        // A lost connection leaves open whether the file was written.
-        if (!set) return server_.server_version() == 0 ? restore_file() : finish(State::Failed);
-        run(kReloadConf, [this](bool reloaded) {
-          lowered_ = reloaded;
-          applied_.arm(kAppliedWithin);
-        });
-      });
+  const auto on_set = [this](const Result<SqlRows>& set) {
+    // A lost connection leaves open whether the file was written.
+    if (!set) return server_.server_version() == 0 ? restore_file() : finish(State::Failed);
+    server_.ask(kReloadConf, kPingStatementLimit, [this](const Result<SqlRows>& reloaded) {
+      lowered_ = reloaded.has_value();
+      applied_.arm(kAppliedWithin);
+    });
+  };
+  server_.ask(fmt::format("ALTER SYSTEM SET wal_receiver_timeout = {}{}", seconds, kLoweredMark),
+              kPingStatementLimit, on_set);
 }
 
 void ReceiverPing::restore_file() {
-  run(restore_, [this](bool restored) {
+  server_.ask(restore_, kPingStatementLimit, [this](const Result<SqlRows>& restored) {
     if (!restored)
       log::warning("could not restore wal_receiver_timeout on a standby: run \"{}\" there",
                    restore_);
@@ -68,12 +69,8 @@ void ReceiverPing::restore_file() {
 }
 
 void ReceiverPing::reload() {
-  run(kReloadConf, [this](bool) { finish(lowered_ ? State::Done : State::Failed); });
-}
-
-void ReceiverPing::run(const std::string& statement, std::function<void(bool)> then) {
-  server_.ask(statement, kPingStatementLimit,
-              [then = std::move(then)](const Result<SqlRows>& rows) { then(rows.has_value()); });
+  server_.ask(kReloadConf, kPingStatementLimit,
+              [this](const Result<SqlRows>&) { finish(lowered_ ? State::Done : State::Failed); });
 }
 
 void ReceiverPing::finish(State state) {

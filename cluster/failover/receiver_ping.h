@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "common/pgclient/server_query.h"
@@ -27,7 +26,6 @@ private:
   void lower(const SqlRows& rows);
   void restore_file();
   void reload();
-  void run(const std::string& statement, std::function<void(bool ok)> then);
   void finish(State state);
 
   ServerQuery server_;
