@@ -74,20 +74,21 @@ private:
     on_hup_.watch(loop_, SIGHUP, [this] { reload(); });
   }
 
-  // A new tls_ makes the probes reconnect, so it is replaced only if it differs.
+  // A new LibpqTls makes the probes reconnect, so it is replaced only if it differs.
   Status adopt(const std::shared_ptr<const security::Settings>& settings) {
-    if (security_ == nullptr || security::server_tls_differs(*security_, *settings)) {
+    const auto& before = credentials_.settings;
+    if (before == nullptr || security::server_tls_differs(*before, *settings)) {
       auto tls = security::LibpqTls::create(*settings);
       if (!tls) return fail(tls.error());
-      tls_ = *std::move(tls);
+      credentials_.tls = *std::move(tls);
       security::export_libpq_environment(*settings);
     }
-    security_ = settings;
+    credentials_.settings = settings;
     return {};
   }
 
   void reload() {
-    const auto reloaded = security::reload(*context_.reloads, *config_, *security_);
+    const auto reloaded = security::reload(*context_.reloads, *config_, *credentials_.settings);
     const Status adopted = reloaded ? adopt(reloaded->security) : fail(reloaded.error());
     if (!adopted) return log::error("reload failed: {}", adopted.error().one_line());
     config_ = reloaded->config;
@@ -167,15 +168,11 @@ private:
     return std::make_unique<NodeWatch>(loop_, context_, id, std::move(owner));
   }
 
-  security::ServiceCredentials credentials() const {
-    return {security_, tls_, security::TokenSource::of(context_)};
-  }
-
   std::optional<ServerLogin> sampler_login(const shmem::NodeView& view, int node) const {
     if (!config::knows_roles(*config_) || shmem::has_client_roles(view) ||
         std::cmp_greater_equal(node, config_->backends.size()))
       return std::nullopt;
-    return security::service_login(*config_, view, node, credentials(),
+    return security::service_login(*config_, view, node, credentials_,
                                    security::ServiceRole::Monitor);
   }
 
@@ -219,7 +216,7 @@ private:
   ProbeTarget target(const config::BackendConfig& backend, security::ServiceRole role) {
     ProbeTarget target;
     static_cast<security::ServiceLogin&>(target) =
-        security::service_login(*config_, backend, "", credentials(), role);
+        security::service_login(*config_, backend, "", credentials_, role);
     if (!target.password_error.empty() && !std::exchange(warned_secret_, true))
       log::warning("could not use the health check's password: {}", target.password_error);
     if (backend.connect_timeout > 0) target.connect_timeout = Milliseconds(backend.connect_timeout);
@@ -322,8 +319,7 @@ private:
   process::RoleContext& context_;
   EventLoop loop_;
   std::shared_ptr<const config::Config> config_;
-  std::shared_ptr<const security::Settings> security_;
-  std::shared_ptr<const security::LibpqTls> tls_;
+  security::ServiceCredentials credentials_{nullptr, nullptr, security::TokenSource::of(context_)};
   HostResolver resolver_;
   Replication replication_;
   Orphans orphans_;
