@@ -259,20 +259,14 @@ private:
       DoctorReport::not_checked(id, "the membership in pg_monitor", member.error());
       return false;
     }
+    const std::string lack = fmt::format("node {}: {} is not a member of pg_monitor", id, user);
+    const std::string fix = fmt::format("GRANT pg_monitor TO {};", double_quoted(user));
     if (*member == "t") {
       DoctorReport::ok(fmt::format("node {}: {} is a member of pg_monitor", id, user));
     } else if (config_.synchronous_mode != "off") {
-      report_.problem(
-          fmt::format(
-              "node {}: {} is not a member of pg_monitor, so there is no synchronous standby and no failover",
-              id, user),
-          fmt::format("GRANT pg_monitor TO {};", double_quoted(user)));
+      report_.problem(lack + ", so there is no synchronous standby and no failover", fix);
     } else {
-      DoctorReport::warn(
-          fmt::format(
-              "node {}: {} is not a member of pg_monitor, so pgweir cannot show the state of replication",
-              id, user),
-          fmt::format("GRANT pg_monitor TO {};", double_quoted(user)));
+      DoctorReport::warn(lack + ", so pgweir cannot show the state of replication", fix);
     }
     return *member == "t";
   }
