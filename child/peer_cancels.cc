@@ -17,9 +17,7 @@ constexpr Milliseconds kPeerLookAgain{10};
 } // namespace
 
 PeerCancels::PeerCancels(const BackendServices& services)
-    : services_(services), hosts_(services.runtime.loop()) {
-  timer_.set(services.runtime.loop(), [this] { dispatch(); });
-}
+    : services_(services), hosts_(services.runtime.loop()) {}
 
 std::size_t PeerCancels::limit(int peer) const {
   const auto line = services_.runtime.config().settings.peers.find(peer);

@@ -55,7 +55,7 @@ private:
   const BackendServices& services_;
   HostResolver hosts_;
   std::map<int, Peer> peers_;
-  Timer timer_;
+  Timer timer_{services_.runtime.loop(), [this] { dispatch(); }};
   std::list<std::unique_ptr<CancelRequest>> requests_;
 };
 

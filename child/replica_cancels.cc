@@ -10,7 +10,6 @@ ReplicaCancels::ReplicaCancels(const BackendServices& services)
   const config::Config& config = services.runtime.config();
   resolver_.set_resolv_conf(config.resolve_path(config.resolv_conf));
   resolver_.set_max_ttl(std::chrono::seconds(1)); // a rollout changes the addresses
-  timer_.set(services.runtime.loop(), [this] { advance(); });
 }
 
 void ReplicaCancels::forward(CancelKey key, std::function<void()> done) {

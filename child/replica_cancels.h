@@ -44,7 +44,7 @@ private:
   HostResolver resolver_;
   std::list<Request> requests_; // oldest first
   SpacedReports failures_{std::chrono::seconds(10)};
-  Timer timer_;
+  Timer timer_{services_.runtime.loop(), [this] { advance(); }};
 };
 
 } // namespace weir::child

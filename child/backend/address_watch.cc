@@ -47,9 +47,7 @@ Error other_server_error(const Backend& backend) {
 
 AddressWatch::AddressWatch(const BackendServices& services, ServiceClient& client,
                            std::function<void(bool)> on_change)
-    : services_(services), client_(client), on_change_(std::move(on_change)) {
-  timer_.set(services.runtime.loop(), [this] { tick(); });
-}
+    : services_(services), client_(client), on_change_(std::move(on_change)) {}
 
 void AddressWatch::add_unpooled(Backend& backend, std::weak_ptr<void> alive) {
   std::erase_if(unpooled_, [](const Unpooled& one) { return one.alive.expired(); });

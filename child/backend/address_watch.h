@@ -84,7 +84,7 @@ private:
   enum class News : std::uint8_t { None, Changed, Replaced };
   News news_ = News::None; // for on_change_
   bool warned_of_full_table_ = false;
-  Timer timer_;
+  Timer timer_{services_.runtime.loop(), [this] { tick(); }};
   CallbackGuard guard_;
 };
 

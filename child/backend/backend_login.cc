@@ -24,7 +24,6 @@ void BackendLogin::start() {
                               fmt::format("{} did not answer in time", backend_.name()), {},
                               "See connect_timeout.")});
   });
-  next_step_.set(services_.runtime.loop(), [this] { await_address(); });
   const BackendKey& key = backend_.key();
   if (!route_->server)
     return fail_later(

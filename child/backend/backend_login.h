@@ -94,7 +94,7 @@ private:
   Done done_;                             // null once it has finished
   const config::RoutePtr route_ = backend_.route();
   Timer deadline_;
-  Timer next_step_;
+  Timer next_step_{services_.runtime.loop(), [this] { await_address(); }};
   CallbackGuard guard_;
 };
 

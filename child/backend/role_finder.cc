@@ -35,9 +35,7 @@ std::string_view identity_cell(const QueryRows& rows, std::size_t column) {
 } // namespace
 
 RoleFinder::RoleFinder(const BackendServices& services, ServiceClient& client)
-    : services_(services), client_(client) {
-  timer_.set(services.runtime.loop(), [this] { query_due_nodes(); });
-}
+    : services_(services), client_(client) {}
 
 bool RoleFinder::must_identify(const Backend& backend) const {
   const Cluster& cluster = services_.cluster;

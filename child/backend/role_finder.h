@@ -38,7 +38,7 @@ private:
   NodeMask running_;
   std::map<int, Monotonic> retry_at_;    // of the nodes whose last query failed
   std::optional<Monotonic> rejected_at_; // when a server last rejected kIdentityQuery
-  Timer timer_;
+  Timer timer_{services_.runtime.loop(), [this] { query_due_nodes(); }};
   CallbackGuard guard_;
 };
 

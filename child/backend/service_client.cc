@@ -42,9 +42,7 @@ ServiceClient::ServiceClient(const BackendServices& services)
     : services_(services),
       budget_(
           services.runtime.context().mapping->service_rows(), services.runtime.context().slot,
-          [this] { schedule(); }, [this](int child) { services_.runtime.wake_child(child); }) {
-  timer_.set(services.runtime.loop(), [this] { update(); });
-}
+          [this] { schedule(); }, [this](int child) { services_.runtime.wake_child(child); }) {}
 
 void ServiceClient::run(ServiceQuery query, CallbackGuard& guard, Done done) {
   const bool needs_role_path =

@@ -93,7 +93,7 @@ private:
   void deliver(Request& request, Result<QueryRows> result);
 
   const BackendServices& services_;
-  Timer timer_;
+  Timer timer_{services_.runtime.loop(), [this] { update(); }};
   ledger::ServiceBudget budget_;
   std::list<Channel> channels_;
   // The database and SQL of each query that has run only with the search path of its role.

@@ -14,7 +14,6 @@ AccessCheck::AccessCheck(const LoginServices& services, BackendKey key,
       id_(services.access.id(key_, secret_)),
       began_(std::chrono::floor<std::chrono::microseconds>(services.runtime.loop().now())),
       done_(std::move(done)) {
-  poll_.set(services.runtime.loop(), [this] { poll(); });
   poll();
 }
 

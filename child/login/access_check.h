@@ -45,7 +45,7 @@ private:
   bool started_probe_ = false;
   std::optional<Monotonic> unanswered_since_;
   std::unique_ptr<PoolRequest> pooled_;
-  Timer poll_;
+  Timer poll_{services_.runtime.loop(), [this] { poll(); }};
   CallbackGuard guard_;
 };
 

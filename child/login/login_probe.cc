@@ -28,7 +28,6 @@ LoginProbe::LoginProbe(const LoginServices& services, BackendKey key,
                        std::optional<auth::Secret> secret, int node)
     : services_(services), key_(std::move(key)), secret_(std::move(secret)), node_(node),
       id_(services.access.id(key_, secret_)) {
-  poll_.set(services.runtime.loop(), [this] { poll(); });
   poll_.arm(Milliseconds(0));
 }
 

@@ -82,7 +82,7 @@ private:
   std::unique_ptr<UnpooledConnection> connection_;
   std::unique_ptr<PoolRequest> request_;
   std::unique_ptr<Backend> borrowed_;
-  Timer poll_;
+  Timer poll_{services_.runtime.loop(), [this] { poll(); }};
   CallbackGuard guard_;
 };
 

@@ -54,8 +54,6 @@ bool same_account(const config::Config& config, const std::string& user,
 
 LookupMonitor::LookupMonitor(const BackendServices& services, ServiceClient& client)
     : services_(services), client_(client) {
-  next_round_.set(services.runtime.loop(), [this] { start_round(); });
-  next_database_.set(services.runtime.loop(), [this] { try_next(); });
   if (services.runtime.config().http_port != 0) next_round_.arm(kEarlyRound);
 }
 

@@ -29,8 +29,8 @@ private:
 
   const BackendServices& services_;
   ServiceClient& client_;
-  Timer next_round_;
-  Timer next_database_;
+  Timer next_round_{services_.runtime.loop(), [this] { start_round(); }};
+  Timer next_database_{services_.runtime.loop(), [this] { try_next(); }};
   CallbackGuard guard_;
   std::optional<std::string> last_working_; // is tried first
   int failed_rounds_ = 0;

@@ -13,9 +13,7 @@ PoolRequest::PoolRequest(const LoginServices& services, const BackendKey& key,
     : services_(services), key_(key), secret_(secret), fresh_(fresh), done_(std::move(done)),
       timeout_(services.runtime.route(key.database, key.user)->client.query_wait_timeout),
       deadline_(services.runtime.loop().now() +
-                std::chrono::seconds(timeout_ > 0 ? timeout_ : 86400)) {
-  retry_.set(services.runtime.loop(), [this] { start(); });
-}
+                std::chrono::seconds(timeout_ > 0 ? timeout_ : 86400)) {}
 
 PoolRequest::~PoolRequest() {
   if (done_) services_.backends.withdraw(*this);

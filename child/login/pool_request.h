@@ -38,7 +38,7 @@ private:
   Done done_;
   const std::int64_t timeout_; // seconds; 0: none
   const Monotonic deadline_;
-  Timer retry_;
+  Timer retry_{services_.runtime.loop(), [this] { start(); }};
 };
 
 } // namespace weir::child

@@ -36,7 +36,6 @@ PrivilegeCheck::PrivilegeCheck(const LoginServices& services, BackendKey key,
     : services_(services), key_(std::move(key)), secret_(std::move(secret)),
       uses_password_(uses_password), done_(std::move(done)) {
   constexpr Milliseconds kPatience{250};
-  patience_.set(services.runtime.loop(), [this] { finish(false); });
   patience_.arm(kPatience);
   auto acquired = [this](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
     backend != nullptr ? ask(std::move(backend)) : finish(failure.is_refusal());

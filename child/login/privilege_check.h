@@ -31,7 +31,7 @@ private:
   const bool uses_password_;
   const Done done_;
   std::unique_ptr<PoolRequest> request_;
-  Timer patience_;
+  Timer patience_{services_.runtime.loop(), [this] { finish(false); }};
   CallbackGuard guard_;
 };
 

@@ -78,9 +78,7 @@ BackendCache::BackendCache(const PoolServices& services)
       hand_over_(std::make_unique<HandOver>(services, *this)),
       connector_(services, std::bind_front(&BackendCache::on_connector_done, this),
                  [this] { serve_later(); }),
-      idle_watch_(std::make_unique<IdleWatch>(*this)) {
-  deadline_timer_.set(services.runtime.loop(), [this] { check_deadlines(); });
-}
+      idle_watch_(std::make_unique<IdleWatch>(*this)) {}
 
 BackendCache::~BackendCache() = default;
 

@@ -198,7 +198,7 @@ private:
   Connector connector_;
   std::vector<std::unique_ptr<Backend>> resetting_;
   std::unique_ptr<IdleWatch> idle_watch_;
-  Timer deadline_timer_;
+  Timer deadline_timer_{services_.runtime.loop(), [this] { check_deadlines(); }};
   Monotonic deadline_at_{};
   std::size_t waiting_ = 0;
   bool serve_soon_ = false;

@@ -114,6 +114,8 @@ private:
 // One shot; arm again from the callback for a period.
 class Timer : public Event {
 public:
+  Timer() = default;
+  Timer(EventLoop& loop, std::function<void()> callback) { set(loop, std::move(callback)); }
   void set(EventLoop& loop, std::function<void()> callback) {
     assign(loop, -1, 0, [this, &loop, cb = std::move(callback)](short) {
       if (!loop.inbox().has_waiting()) return cb();
