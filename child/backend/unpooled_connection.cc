@@ -114,9 +114,7 @@ void UnpooledConnection::query(std::string_view sql, const std::vector<std::stri
 }
 
 void UnpooledConnection::query_qualified(std::string_view sql, InternalQuery::Done done) {
-  std::string messages;
-  wire::encode_query(messages, sql);
-  send(std::move(messages), std::move(done));
+  send(wire::query_message(sql), std::move(done));
 }
 
 void UnpooledConnection::send(std::string messages, InternalQuery::Done done, int ready_expected) {

@@ -170,8 +170,6 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
   if (backend_->applied != 0) return undo_settings();
   const bool first_time = info_->defaults_asked_at == Monotonic{};
   info_->defaults_asked_at = services_.runtime.loop().now();
-  std::string query;
-  wire::encode_query(query, defaults_query(identity_.key.user, scope));
   auto done = [this, scope, first_time,
                changes = services_.logins.changes()](InternalResult& result) {
     if (result.error && first_time) {
@@ -186,7 +184,7 @@ void LoginCompletion::ask_defaults(DefaultsScope scope) {
     if (!result.error && result.rows.size() == 1) on_defaults(result.rows[0], changes);
     proceed();
   };
-  run(std::move(query), 1, std::move(done));
+  run(wire::query_message(defaults_query(identity_.key.user, scope)), 1, std::move(done));
 }
 
 void LoginCompletion::on_defaults(const std::vector<std::optional<std::string>>& row,
@@ -223,9 +221,7 @@ void LoginCompletion::check_defaults() {
     return proceed();
   }
   if (backend_->applied != 0) return undo_settings();
-  std::string query;
-  wire::encode_query(query, ask_fingerprint(identity_.key.user));
-  run(std::move(query), 1,
+  run(wire::query_message(ask_fingerprint(identity_.key.user)), 1,
       [this, changes = services_.logins.changes(),
        role_settings = services_.logins.role_settings_changes()](InternalResult& result) {
         defaults_checked_ = true;

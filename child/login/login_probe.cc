@@ -144,9 +144,8 @@ void LoginProbe::ask_on_pooled_connection() {
     request_.reset();
     if (backend == nullptr) return finish(State::Unanswered);
     borrowed_ = std::move(backend);
-    std::string query;
-    wire::encode_query(query, with_safe_path(privilege_query()));
-    InternalQuery::start(services_, *borrowed_, std::move(query), 1,
+    InternalQuery::start(services_, *borrowed_,
+                         wire::query_message(with_safe_path(privilege_query())), 1,
                          [this](InternalResult& result) {
                            services_.backends.give_back(std::move(borrowed_));
                            result.error || result.rows.empty() ? finish(State::Unanswered)

@@ -48,8 +48,6 @@ PrivilegeCheck::PrivilegeCheck(const LoginServices& services, BackendKey key,
 // The query outlives the check, so that a slow server costs no connection.
 void PrivilegeCheck::ask(std::unique_ptr<Backend> backend) {
   const std::string_view database = database_of(backend->servers()->catalog());
-  std::string query;
-  wire::encode_query(query, with_safe_path(privilege_query(key_.user, database, uses_password_)));
   backend->prepared.erase(std::string());
   const auto borrowed = std::make_shared<std::unique_ptr<Backend>>(std::move(backend));
   auto answered = [&pool = services_.backends, borrowed,
@@ -58,7 +56,10 @@ void PrivilegeCheck::ask(std::unique_ptr<Backend> backend) {
     pool.give_back(std::move(*borrowed));
     report(!result.error && result.rows != QueryRows{{"t"}});
   };
-  InternalQuery::start(services_, **borrowed, std::move(query), 1, std::move(answered));
+  InternalQuery::start(
+      services_, **borrowed,
+      wire::query_message(with_safe_path(privilege_query(key_.user, database, uses_password_))), 1,
+      std::move(answered));
 }
 
 void PrivilegeCheck::finish(bool is_withdrawn) {

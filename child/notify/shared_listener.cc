@@ -214,9 +214,7 @@ private:
 
   void ask(std::string_view sql, Subscriptions::Changes changes, std::function<void()> done = {}) {
     asked_.push_back({services_.runtime.loop().now(), std::move(changes), std::move(done)});
-    std::string query;
-    wire::encode_query(query, sql);
-    connection_->backend().send(query);
+    connection_->backend().send(wire::query_message(sql));
   }
 
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override {

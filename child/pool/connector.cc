@@ -227,9 +227,7 @@ void Connector::check(Job job) {
 
 void Connector::query(Attempt& attempt, std::string_view sql, InternalQuery::Done then) {
   const Milliseconds limit(services_.cluster.connect_timeout(attempt.backend->node()));
-  std::string message;
-  wire::encode_query(message, sql);
-  InternalQuery::start(services_, *attempt.backend, std::move(message), 1, std::move(then),
+  InternalQuery::start(services_, *attempt.backend, wire::query_message(sql), 1, std::move(then),
                        limit.count() > 0 ? limit : BackendLogin::kDefaultTimeout);
 }
 

@@ -37,12 +37,6 @@ constexpr std::string_view kLimit = "statement_timeout";
 constexpr std::string_view kLift =
     "SELECT 'lifted', 'statement_timeout', pg_catalog.current_setting('statement_timeout'), pg_catalog.set_config('statement_timeout', '0', true)";
 
-std::string as_query_message(std::string_view sql) {
-  std::string out;
-  wire::encode_query(out, sql);
-  return out;
-}
-
 std::string findings_query(std::span<const std::string> parameters, std::string_view user,
                            bool settings, bool replays_as_login = true) {
   std::vector<std::string> names;
@@ -60,11 +54,11 @@ std::string findings_query(std::span<const std::string> parameters, std::string_
 } // namespace
 
 std::string ask_pins(std::string_view user) {
-  return as_query_message(findings_query({}, user, false));
+  return wire::query_message(findings_query({}, user, false));
 }
 
 std::string ask_baseline(std::span<const std::string> parameters, std::string_view user) {
-  return as_query_message(findings_query(parameters, user, true, false));
+  return wire::query_message(findings_query(parameters, user, true, false));
 }
 
 std::string ask_setting_names() {
@@ -75,13 +69,13 @@ std::string ask_setting_names() {
 }
 
 std::string ask_temp_objects() {
-  return as_query_message(std::string(kTag).append(kTempQuestion));
+  return wire::query_message(std::string(kTag).append(kTempQuestion));
 }
 
 std::string ask_findings(std::span<const std::string> parameters, std::string_view user,
                          Limit limit) {
   const std::string text = findings_query(parameters, user, true);
-  if (limit == Limit::AsItIs) return as_query_message(text);
+  if (limit == Limit::AsItIs) return wire::query_message(text);
   std::string out;
   for (const std::string_view sql : {kLift, std::string_view(text)}) wire::encode_run(out, sql);
   return wire::end_runs(std::move(out));

@@ -69,6 +69,12 @@ void encode_query(std::string& out, std::string_view sql) {
   message(out, 'Q', [&](ByteWriter& writer) { writer.cstring(sql); });
 }
 
+std::string query_message(std::string_view sql) {
+  std::string out;
+  encode_query(out, sql);
+  return out;
+}
+
 void encode_parse(std::string& out, std::string_view name, std::string_view sql) {
   message(out, 'P', [&](ByteWriter& writer) { writer.cstring(name).cstring(sql).i16(0); });
 }

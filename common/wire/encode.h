@@ -24,6 +24,7 @@ void encode_startup(std::string& out,
 void encode_ssl_request(std::string& out);
 void encode_cancel_request(std::string& out, std::int32_t pid, Bytes key);
 void encode_query(std::string& out, std::string_view sql);
+std::string query_message(std::string_view sql);
 void encode_parse(std::string& out, std::string_view name, std::string_view sql);
 // All parameters and results as text.
 void encode_bind(std::string& out, std::string_view portal, std::string_view statement,
