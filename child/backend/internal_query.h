@@ -20,12 +20,19 @@
 
 namespace weir::child {
 
+using QueryRows = std::vector<std::vector<std::optional<std::string>>>;
+
+// Empty unless there is one row of one column that is not null.
+inline std::string only_value(const QueryRows& rows) {
+  return rows.size() == 1 && rows[0].size() == 1 ? rows[0][0].value_or("") : "";
+}
+
 struct InternalResult {
   std::optional<Error> error; // the first one
   bool lost = false;          // the connection ended; the backend is closed
   bool timed_out = false;     // lost because the time limit was reached
   char status = 'I';
-  std::vector<std::vector<std::optional<std::string>>> rows;
+  QueryRows rows;
   std::vector<std::pair<std::string, std::string>> parameters; // ParameterStatus that came with it
   std::vector<std::string> notifications; // ... and whole NotificationResponses
 };

@@ -11,8 +11,6 @@
 
 namespace weir::child {
 
-using QueryRows = decltype(InternalResult::rows);
-
 // Replaces the node and the password that ServiceClient would choose.
 struct ClientLoginUse {
   int node = -1; // -1: nothing is replaced

@@ -226,9 +226,7 @@ void LoginCompletion::check_defaults() {
        role_settings = services_.logins.role_settings_changes()](InternalResult& result) {
         defaults_checked_ = true;
         info_->checked_role_settings = role_settings;
-        const bool answered =
-            !result.error && result.rows.size() == 1 && result.rows[0].size() == 1;
-        const std::string found = answered ? result.rows[0][0].value_or("") : "";
+        const std::string found = result.error ? "" : only_value(result.rows);
         const bool is_same = identity_.key.is_default()
                                  ? found == info_->fingerprint
                                  : role_part(found) == role_part(info_->fingerprint);

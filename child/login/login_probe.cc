@@ -104,8 +104,7 @@ void LoginProbe::compare_defaults() {
   const bool has_pool_settings = key_.is_default() && route_->connect_query.empty();
   auto compare = [this, has_pool_settings,
                   known = info->fingerprint](const InternalResult& result) {
-    const bool is_answered = result.rows.size() == 1 && result.rows[0].size() == 1;
-    const std::string found = is_answered ? result.rows[0][0].value_or("") : "";
+    const std::string found = only_value(result.rows);
     const bool is_same = has_pool_settings ? found == known : role_part(found) == role_part(known);
     if (!result.error && !is_same) services_.logins.invalidate();
     close();

@@ -165,9 +165,7 @@ void Connector::compare_defaults(Attempt& attempt) {
     if (result.lost) return query_lost(attempt, result, "the query for its default settings");
     LoginInfo& info = services_.logins.entry(attempt.backend->key().target());
     if (result.error && !is_transient(result.error->sqlstate)) info.fingerprint_unreadable = true;
-    const bool is_answered = result.rows.size() == 1 && result.rows[0].size() == 1;
-    const std::string found = is_answered ? result.rows[0][0].value_or("") : "";
-    finish(attempt, judge_defaults(*attempt.backend, info, found));
+    finish(attempt, judge_defaults(*attempt.backend, info, only_value(result.rows)));
   };
   // A standby would reject a serializable default.
   query(attempt,

@@ -341,9 +341,9 @@ void CatalogLookup::compared(Database& database, const Result<QueryRows>& rows) 
   const Monotonic::duration took = now - database.sent_at;
   const Monotonic::duration cost = std::min(took, std::exchange(database.compare_time, took));
   database.compare_at = now + std::max<Monotonic::duration>(kCompareEvery, kCompareShare * cost);
-  const bool told = rows && rows->size() == 1 && rows->front().size() == 1 &&
-                    !rows->front().front().value_or("").empty();
-  std::string fingerprint = told ? *rows->front().front() : "not told";
+  const std::string found = rows ? only_value(*rows) : "";
+  const bool told = !found.empty();
+  std::string fingerprint = told ? found : "not told";
   if (database.checks_suspicion && (!told || database.fingerprint != fingerprint)) {
     log::info(
         "the catalog of database \"{}\" may have changed; discarding cached catalog information",
