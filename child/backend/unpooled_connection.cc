@@ -24,33 +24,30 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
                                        std::optional<auth::Secret> secret,
                                        std::optional<ServiceSettings> settings,
                                        BackendLogin::Done logged_in, ServerAddress server)
-    : services_(services), session_(settings.value_or(ServiceSettings{}).search_path) {
+    : services_(services), session_(settings.value_or(ServiceSettings{}).search_path),
+      logged_in_(std::move(logged_in)) {
   key.fixed.emplace_back("application_name", "pgweir service");
   backend_ = std::make_unique<Backend>(services, node, std::move(key));
   backend_->server = std::move(server);
-  auto done = [this, settings, secret,
-               logged_in = std::move(logged_in)](const LoginFailure* failure) {
+  auto done = [this, settings, secret](const LoginFailure* failure) {
     backend_->set_user(this);
     services_.runtime.loop().destroy_later(std::move(login_));
     if (failure == nullptr) backend_->set_state(BackendState::Busy);
-    if (failure != nullptr || !settings) return logged_in(failure);
-    apply(*settings, [this, secret, logged_in](const LoginFailure* failed) {
-      failed != nullptr ? logged_in(failed) : identify(secret, logged_in);
-    });
+    if (failure != nullptr || !settings) return end_login(failure);
+    apply(*settings, secret);
   };
   login_ = std::make_unique<BackendLogin>(services, *backend_, std::move(secret),
                                           guard_.wrap(std::move(done)));
   login_->start();
 }
 
-void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done) {
+void UnpooledConnection::apply(ServiceSettings settings,
+                               const std::optional<auth::Secret>& secret) {
   settings.server_version = major_version_of(*backend_);
-  auto applied = [done = std::move(done)](InternalResult& result) {
-    if (!result.error) return done(nullptr);
-    const LoginFailure failure{.kind = result.lost ? LoginFailure::Kind::Unreachable
-                                                   : LoginFailure::Kind::Refused,
-                               .error = *result.error};
-    done(&failure);
+  auto applied = [this, secret](InternalResult& result) {
+    if (!result.error) return identify(secret);
+    fail_login(result.lost ? LoginFailure::Kind::Unreachable : LoginFailure::Kind::Refused,
+               *result.error);
   };
   query_qualified(ServiceSession::kOpeningQuery, [this, settings, applied](InternalResult& result) {
     if (result.error) return applied(result);
@@ -64,24 +61,23 @@ void UnpooledConnection::apply(ServiceSettings settings, BackendLogin::Done done
 }
 
 // A WAL sample or a notification from a replaced primary would be wrong without any error.
-void UnpooledConnection::identify(const std::optional<auth::Secret>& secret,
-                                  BackendLogin::Done done) {
+void UnpooledConnection::identify(const std::optional<auth::Secret>& secret) {
   services_.addresses.add_unpooled(*backend_, guard_.token());
   // A health check reports a move to every child, and also if the pools are empty.
   const std::string_view sql =
       backend_->endpoint()->by_health ? "" : services_.addresses.query_for(*backend_);
-  if (sql.empty()) return done(nullptr);
-  query(sql, {}, [this, sql, secret, done = std::move(done)](InternalResult& result) {
-    if (result.lost) {
-      const LoginFailure failure{.kind = LoginFailure::Kind::Unreachable, .error = *result.error};
-      return done(&failure);
-    }
+  if (sql.empty()) return end_login(nullptr);
+  query(sql, {}, [this, sql, secret](InternalResult& result) {
+    if (result.lost) return fail_login(LoginFailure::Kind::Unreachable, *result.error);
     services_.addresses.on_answer(*backend_, sql, result, secret);
-    if (backend_->standing() == Standing::Current) return done(nullptr);
-    const LoginFailure failure{.kind = LoginFailure::Kind::NotUsable,
-                               .error = other_server_error(*backend_)};
-    done(&failure);
+    if (backend_->standing() == Standing::Current) return end_login(nullptr);
+    fail_login(LoginFailure::Kind::NotUsable, other_server_error(*backend_));
   });
+}
+
+void UnpooledConnection::fail_login(LoginFailure::Kind kind, Error error) {
+  const LoginFailure failure{.kind = kind, .error = std::move(error)};
+  end_login(&failure);
 }
 
 UnpooledConnection::~UnpooledConnection() {

@@ -41,13 +41,16 @@ public:
 
 private:
   void send(std::string messages, InternalQuery::Done done, int ready_expected = 1);
-  void apply(ServiceSettings settings, BackendLogin::Done done);
-  void identify(const std::optional<auth::Secret>& secret, BackendLogin::Done done);
+  void apply(ServiceSettings settings, const std::optional<auth::Secret>& secret);
+  void identify(const std::optional<auth::Secret>& secret);
+  void end_login(const LoginFailure* failure) { std::exchange(logged_in_, nullptr)(failure); }
+  void fail_login(LoginFailure::Kind kind, Error error);
   std::size_t on_backend_bytes(Backend&, Bytes bytes) override { return bytes.size(); }
   void on_backend_lost(Backend&, const Error&) override;
 
   const BackendServices& services_;
   ServiceSession session_;
+  BackendLogin::Done logged_in_;
   std::unique_ptr<Backend> backend_;
   std::unique_ptr<BackendLogin> login_;
   InternalQuery* query_ = nullptr;
