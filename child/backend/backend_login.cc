@@ -14,9 +14,7 @@ namespace weir::child {
 BackendLogin::BackendLogin(const BackendServices& services, Backend& backend,
                            std::optional<auth::Secret> secret, Done done)
     : services_(services), backend_(backend), secret_(std::move(secret)),
-      token_(services.runtime.loop()), done_(std::move(done)) {}
-
-void BackendLogin::start() {
+      token_(services.runtime.loop()), done_(std::move(done)) {
   backend_.set_user(this);
   deadline_.set(services_.runtime.loop(), [this] {
     fail({.kind = LoginFailure::Kind::Timeout,
@@ -25,16 +23,17 @@ void BackendLogin::start() {
                               "See connect_timeout.")});
   });
   const BackendKey& key = backend_.key();
-  if (!route_->server)
-    return fail_later(
-        make_fatal(sqlstate::kInvalidCatalogName, "no such database: " + key.database),
-        LoginFailure::Kind::Refused);
-  if (!backend_.servers()->contains(backend_.node()))
-    return fail_later(make_error(sqlstate::kConnectionFailure, "database configuration changed"),
-                      LoginFailure::Kind::Refused);
-  if (backend_.server.address.empty())
-    backend_.server = backend_.servers()->next_server(*route_, backend_.node());
-  secret_ && secret_->is_token() ? fetch_token() : begin_connection();
+  if (!route_->server) {
+    fail_later(make_fatal(sqlstate::kInvalidCatalogName, "no such database: " + key.database),
+               LoginFailure::Kind::Refused);
+  } else if (!backend_.servers()->contains(backend_.node())) {
+    fail_later(make_error(sqlstate::kConnectionFailure, "database configuration changed"),
+               LoginFailure::Kind::Refused);
+  } else {
+    if (backend_.server.address.empty())
+      backend_.server = backend_.servers()->next_server(*route_, backend_.node());
+    secret_ && secret_->is_token() ? fetch_token() : begin_connection();
+  }
 }
 
 void BackendLogin::fetch_token() {

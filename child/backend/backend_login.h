@@ -60,10 +60,9 @@ public:
   using Done = std::function<void(const LoginFailure* failure)>;
   static constexpr Milliseconds kDefaultTimeout{10000}; // if connect_timeout is 0
 
+  // Starts the connect to the node's address.
   BackendLogin(const BackendServices& services, Backend& backend,
                std::optional<auth::Secret> secret, Done done);
-  // Starts the connect to the node's address.
-  void start();
   auth::AskedMethod method() const { return auth_ ? auth_->asked() : auth::AskedMethod::Unknown; }
 
 private:

@@ -38,7 +38,6 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
   };
   login_ = std::make_unique<BackendLogin>(services, *backend_, std::move(secret),
                                           guard_.wrap(std::move(done)));
-  login_->start();
 }
 
 void UnpooledConnection::apply(ServiceSettings settings,

@@ -114,8 +114,7 @@ void AccessCheck::ask_pool() {
     if (verdict) return finish(*verdict);
     if (decides) finish(fail(login_needs_primary()));
   };
-  pooled_ = std::make_unique<PoolRequest>(services_, key_, secret_, true, done);
-  pooled_->limit_evictions(1);
+  pooled_ = std::make_unique<PoolRequest>(services_, key_, secret_, true, done, /*evictions=*/1);
   pooled_->start();
 }
 

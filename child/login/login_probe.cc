@@ -151,8 +151,7 @@ void LoginProbe::ask_on_pooled_connection() {
                                                                : on_privileges(result.rows);
                          });
   };
-  request_ = std::make_unique<PoolRequest>(services_, key_, secret_, false, ask);
-  request_->limit_evictions(0);
+  request_ = std::make_unique<PoolRequest>(services_, key_, secret_, false, ask, /*evictions=*/0);
   request_->start();
 }
 

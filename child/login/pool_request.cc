@@ -9,8 +9,10 @@
 namespace weir::child {
 
 PoolRequest::PoolRequest(const LoginServices& services, const BackendKey& key,
-                         const std::optional<auth::Secret>& secret, bool fresh, Done done)
-    : services_(services), key_(key), secret_(secret), fresh_(fresh), done_(std::move(done)),
+                         const std::optional<auth::Secret>& secret, bool fresh, Done done,
+                         std::optional<std::uint8_t> evictions)
+    : services_(services), key_(key), secret_(secret), fresh_(fresh), evictions_(evictions),
+      done_(std::move(done)),
       timeout_(services.runtime.route(key.database, key.user)->client.query_wait_timeout),
       deadline_(services.runtime.loop().now() +
                 std::chrono::seconds(timeout_ > 0 ? timeout_ : 86400)) {}

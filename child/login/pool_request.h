@@ -13,14 +13,14 @@ public:
   using Done = std::function<void(std::unique_ptr<Backend>, const LoginFailure&)>;
 
   // `key` and `secret` must outlive the request. With `fresh` it logs in with exactly that secret.
+  // A login check limits `evictions`: see AcquireRequest.
   PoolRequest(const LoginServices& services, const BackendKey& key,
-              const std::optional<auth::Secret>& secret, bool fresh, Done done);
+              const std::optional<auth::Secret>& secret, bool fresh, Done done,
+              std::optional<std::uint8_t> evictions = {});
   ~PoolRequest();
   PoolRequest(const PoolRequest&) = delete;
   PoolRequest& operator=(const PoolRequest&) = delete;
 
-  // For a login check, before start(): see AcquireRequest::evictions.
-  void limit_evictions(std::uint8_t count) { evictions_ = count; }
   void start();
 
 private:
@@ -34,7 +34,7 @@ private:
   const std::optional<auth::Secret>& secret_;
   const bool fresh_;
   bool has_waited_ = false;
-  std::optional<std::uint8_t> evictions_;
+  const std::optional<std::uint8_t> evictions_;
   Done done_;
   const std::int64_t timeout_; // seconds; 0: none
   const Monotonic deadline_;

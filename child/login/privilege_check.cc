@@ -40,8 +40,8 @@ PrivilegeCheck::PrivilegeCheck(const LoginServices& services, BackendKey key,
   auto acquired = [this](std::unique_ptr<Backend> backend, const LoginFailure& failure) {
     backend != nullptr ? ask(std::move(backend)) : finish(failure.is_refusal());
   };
-  request_ = std::make_unique<PoolRequest>(services_, key_, secret_, false, acquired);
-  request_->limit_evictions(0);
+  request_ =
+      std::make_unique<PoolRequest>(services_, key_, secret_, false, acquired, /*evictions=*/0);
   request_->start();
 }
 

@@ -42,13 +42,12 @@ void Connector::open(Job job) {
   if (const auto failing = gates_.find(server_of(attempt.backend->home->key));
       failing != gates_.end())
     failing->second.begun(now());
-  attempt.login = std::make_unique<BackendLogin>(
-      services_, *attempt.backend, attempt.waiting.secret,
-      [this, &attempt](const LoginFailure* failure) { on_login(attempt, failure); });
   attempt.overdue = std::make_unique<Timer>();
   attempt.overdue->set(services_.runtime.loop(), on_capacity_);
   attempt.overdue->arm(kSlowLogin);
-  attempt.login->start();
+  attempt.login = std::make_unique<BackendLogin>(
+      services_, *attempt.backend, attempt.waiting.secret,
+      [this, &attempt](const LoginFailure* failure) { on_login(attempt, failure); });
 }
 
 void Connector::on_login(Attempt& attempt, const LoginFailure* failure) {
