@@ -105,8 +105,9 @@ private:
   UsageCounts usage_{*context_.mapping, context_.slot, runtime_.loop()};
   StatementLimits statement_limits_{usage_};
   PoolerView control_{*context_.mapping};
-  const BackendServices backend_services_{runtime_,          cluster_, credentials_, backend_rows_,
-                                          detached_cancels_, groups_,  control_,     addresses_};
+  const BackendServices backend_services_{runtime_,      cluster_,          credentials_,
+                                          backend_rows_, detached_cancels_, groups_,
+                                          control_,      addresses_,        service_client_};
 
   AccessCache access_{runtime_, cluster_};
   DetachedCancels detached_cancels_{backend_services_, [this] { maybe_exit(); }};
@@ -115,20 +116,19 @@ private:
   BackendCache backends_{pool_services_};
 
   ServiceClient service_client_{backend_services_};
-  RoleFinder roles_{backend_services_, service_client_};
-  AddressWatch addresses_{backend_services_, service_client_,
-                          [this](bool replaced) { on_address_moved(replaced); }};
-  ClientSampler client_sampler_{backend_services_, service_client_};
-  LookupMonitor lookup_monitor_{backend_services_, service_client_};
+  RoleFinder roles_{backend_services_};
+  AddressWatch addresses_{backend_services_, [this](bool replaced) { on_address_moved(replaced); }};
+  ClientSampler client_sampler_{backend_services_};
+  LookupMonitor lookup_monitor_{backend_services_};
   AuthThreads auth_threads_{ThreadPool(loop()), ThreadPool(loop()), ThreadPool(loop())};
   PendingLogins pending_logins_{rows_};
   HbaHosts hba_hosts_{runtime_};
-  const LoginServices login_services_{pool_services_,  backends_, service_client_, auth_threads_,
-                                      pending_logins_, probes_,   hba_hosts_,      *this};
+  const LoginServices login_services_{pool_services_, backends_,  auth_threads_, pending_logins_,
+                                      probes_,        hba_hosts_, *this};
 
   LoginProbes probes_;
 
-  CatalogLookup catalog_lookup_{backend_services_, service_client_, waiters_};
+  CatalogLookup catalog_lookup_{backend_services_, waiters_};
   Resolver resolver_{runtime_, catalog_lookup_};
   RecentTables recent_tables_{runtime_, cluster_};
   WriteMarks write_marks_{runtime_, resolver_, recent_tables_, backends_.leases()};

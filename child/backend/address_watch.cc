@@ -45,9 +45,8 @@ Error other_server_error(const Backend& backend) {
                                 describe(backend.endpoint()->server)));
 }
 
-AddressWatch::AddressWatch(const BackendServices& services, ServiceClient& client,
-                           std::function<void(bool)> on_change)
-    : services_(services), client_(client), on_change_(std::move(on_change)) {}
+AddressWatch::AddressWatch(const BackendServices& services, std::function<void(bool)> on_change)
+    : services_(services), on_change_(std::move(on_change)) {}
 
 void AddressWatch::add_unpooled(Backend& backend, std::weak_ptr<void> alive) {
   std::erase_if(unpooled_, [](const Unpooled& one) { return one.alive.expired(); });
@@ -251,10 +250,11 @@ void AddressWatch::check(Watched& watched) {
                      .server = watched.server,
                      .one_query = true};
   query.still_needed = [this, key] { return watched_.contains(key); };
-  client_.run(std::move(query), guard_, [this, key, sql](const Result<QueryRows>& rows) {
-    if (const auto found = watched_.find(key); found != watched_.end())
-      on_checked(found->second, sql, rows);
-  });
+  services_.service_client.run(std::move(query), guard_,
+                               [this, key, sql](const Result<QueryRows>& rows) {
+                                 if (const auto found = watched_.find(key); found != watched_.end())
+                                   on_checked(found->second, sql, rows);
+                               });
 }
 
 void AddressWatch::on_checked(Watched& watched, std::string_view query,

@@ -25,8 +25,7 @@ class AddressWatch {
 public:
   // `on_change` is called from the loop when the standing of some connections may have changed.
   // `replaced`: a writable server has taken the place of one with another history.
-  AddressWatch(const BackendServices& services, ServiceClient& client,
-               std::function<void(bool replaced)> on_change);
+  AddressWatch(const BackendServices& services, std::function<void(bool replaced)> on_change);
 
   // What a new connection must run; empty if nothing. It extends kIdentityQuery, and stays valid.
   std::string_view query_for(const Backend& backend);
@@ -77,7 +76,6 @@ private:
   std::int64_t now_ms() const { return monotonic_milliseconds(services_.runtime.loop().now()); }
 
   const BackendServices& services_;
-  ServiceClient& client_;
   std::function<void(bool)> on_change_;
   std::map<const KnownEndpoint*, Watched> watched_;
   std::vector<Unpooled> unpooled_;

@@ -12,6 +12,7 @@ namespace weir::child {
 
 class AddressWatch;
 class DetachedCancels;
+class ServiceClient;
 
 struct BackendServices {
   Runtime& runtime;
@@ -22,6 +23,7 @@ struct BackendServices {
   ServerGroups& groups;
   const PoolerView& control;
   AddressWatch& addresses;
+  ServiceClient& service_client;
 };
 
 } // namespace weir::child

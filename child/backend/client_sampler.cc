@@ -36,8 +36,8 @@ std::optional<shmem::PrimarySample> sample_in(const QueryRows& rows, std::int64_
 
 } // namespace
 
-ClientSampler::ClientSampler(const BackendServices& services, ServiceClient& client)
-    : services_(services), client_(client),
+ClientSampler::ClientSampler(const BackendServices& services)
+    : services_(services),
       samples_(services.runtime.context().mapping->wal_positions().primary_samples()) {
   resign(); // for an earlier child in this slot
 }
@@ -85,7 +85,7 @@ void ClientSampler::serve_requests() {
   query_->as_client.node = primary;
   running_ = true;
   sent_at_us_ = monotonic_microseconds(monotonic_now());
-  client_.run(*query_, guard_, [this, primary](const Result<QueryRows>& rows) {
+  services_.service_client.run(*query_, guard_, [this, primary](const Result<QueryRows>& rows) {
     running_ = false;
     if (primary == services_.cluster.nodes().primary) on_answer(rows);
     serve_requests();

@@ -9,7 +9,7 @@ namespace weir::child {
 
 class ClientSampler {
 public:
-  ClientSampler(const BackendServices& services, ServiceClient& client);
+  explicit ClientSampler(const BackendServices& services);
 
   // Soon: no read waits for it, so it may be dropped if there has been a recent one.
   enum class Urgency : std::uint8_t { Now, Soon };
@@ -25,7 +25,6 @@ private:
   void on_failure(std::string_view cause);
 
   const BackendServices& services_;
-  ServiceClient& client_;
   shmem::PrimarySamples& samples_;
   shmem::CommitFinder commits_;
   std::optional<ServiceQuery> query_; // while this child samples

@@ -34,9 +34,6 @@ std::string_view identity_cell(const QueryRows& rows, std::size_t column) {
 
 } // namespace
 
-RoleFinder::RoleFinder(const BackendServices& services, ServiceClient& client)
-    : services_(services), client_(client) {}
-
 bool RoleFinder::must_identify(const Backend& backend) const {
   const Cluster& cluster = services_.cluster;
   if (!backend.key().replication.empty() || !backend.servers()->knows_roles()) return false;
@@ -98,10 +95,11 @@ void RoleFinder::query(int node) {
   query.as_client = {node, services_.credentials.for_server(login_->key.target(), login_->secret)};
   // An open connection would stay with its server when the address moves.
   query.as_client.one_query = services_.cluster.endpoints().of(node)->forwarded;
-  client_.run(std::move(query), guard_,
-              [this, node, asked_at = monotonic_now()](const Result<QueryRows>& rows) {
-                on_answer(node, rows, asked_at);
-              });
+  services_.service_client.run(
+      std::move(query), guard_,
+      [this, node, asked_at = monotonic_now()](const Result<QueryRows>& rows) {
+        on_answer(node, rows, asked_at);
+      });
 }
 
 void RoleFinder::on_answer(int node, const Result<QueryRows>& rows, Monotonic asked_at) {

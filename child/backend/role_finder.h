@@ -11,7 +11,7 @@ namespace weir::child {
 
 class RoleFinder {
 public:
-  RoleFinder(const BackendServices& services, ServiceClient& client);
+  explicit RoleFinder(const BackendServices& services) : services_(services) {}
 
   // Whether a new pooled connection must run kIdentityQuery.
   bool must_identify(const Backend& backend) const;
@@ -33,7 +33,6 @@ private:
   void report(int node, ServerId server, bool in_recovery, Monotonic asked_at);
 
   const BackendServices& services_;
-  ServiceClient& client_;
   std::optional<Login> login_;
   NodeMask running_;
   std::map<int, Monotonic> retry_at_;    // of the nodes whose last query failed

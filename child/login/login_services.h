@@ -21,7 +21,6 @@ struct AuthThreads {
 
 struct LoginServices : PoolServices {
   BackendCache& backends;
-  ServiceClient& service_client;
   AuthThreads& threads;
   PendingLogins& pending_logins;
   LoginProbes& probes;

@@ -52,8 +52,7 @@ bool same_account(const config::Config& config, const std::string& user,
 
 } // namespace
 
-LookupMonitor::LookupMonitor(const BackendServices& services, ServiceClient& client)
-    : services_(services), client_(client) {
+LookupMonitor::LookupMonitor(const BackendServices& services) : services_(services) {
   if (services.runtime.config().http_port != 0) next_round_.arm(kEarlyRound);
 }
 
@@ -146,7 +145,7 @@ void LookupMonitor::run(ServiceQuery query, ServiceClient::Done done) {
   // A startup packet that differs from the clients' lookups gets its own connection. Theirs can
   // stay open long after the role has lost the right to log in.
   query.login.fixed.emplace_back("application_name", "pgweir service");
-  client_.run(std::move(query), guard_, std::move(done));
+  services_.service_client.run(std::move(query), guard_, std::move(done));
 }
 
 void LookupMonitor::note_failure(const std::string& user, const std::string& database,

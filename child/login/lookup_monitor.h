@@ -16,7 +16,7 @@ namespace weir::child {
 
 class LookupMonitor {
 public:
-  LookupMonitor(const BackendServices& services, ServiceClient& client);
+  explicit LookupMonitor(const BackendServices& services);
 
 private:
   bool is_responsible() const;
@@ -28,7 +28,6 @@ private:
   void end_round(const std::string& problem);
 
   const BackendServices& services_;
-  ServiceClient& client_;
   Timer next_round_{services_.runtime.loop(), [this] { start_round(); }};
   Timer next_database_{services_.runtime.loop(), [this] { try_next(); }};
   CallbackGuard guard_;

@@ -63,9 +63,8 @@ void extend_suspicion(std::atomic<std::int64_t>& until, Monotonic check_at) {
 
 } // namespace
 
-CatalogLookup::CatalogLookup(const BackendServices& services, ServiceClient& client,
-                             WaitQueue& waiters)
-    : services_(services), client_(client), waiters_(waiters),
+CatalogLookup::CatalogLookup(const BackendServices& services, WaitQueue& waiters)
+    : services_(services), waiters_(waiters),
       facts_(shmem::CatalogFacts::attach(services.runtime.context().mapping->catalog_region())),
       watch_(facts_, &services.runtime.context().mapping->status().outside_ddl) {}
 
@@ -302,7 +301,7 @@ void CatalogLookup::send(Database& database, ServiceQuery query, ServiceClient::
     waiters_.wake_soon();
   };
   database.busy = true;
-  client_.run(std::move(query), guard_, finished);
+  services_.service_client.run(std::move(query), guard_, finished);
 }
 
 bool CatalogLookup::is_known(const Database& database, const lb::Missing& name) const {
@@ -438,7 +437,7 @@ void CatalogLookup::check_versions(Monotonic now) {
                      database.name, rows ? "unexpected rows" : rows.error().one_line());
     };
     const std::string sql = check.query();
-    client_.run(prepared_lookup(database, sql, sql), guard_, done);
+    services_.service_client.run(prepared_lookup(database, sql, sql), guard_, done);
   }
 }
 
@@ -450,13 +449,14 @@ void CatalogLookup::retry_service(Database& database, Monotonic now) {
   if (!is_due || services_.credentials.service_user().empty()) return;
   if (services_.control.state().paused(database.name)) return;
   database.sent_at = now;
-  client_.run(lookup(database, "SELECT 1"), guard_, [&database](const Result<QueryRows>& rows) {
-    // A dropped database is not tried again until a client uses it.
-    if (!rows && rows.error().sqlstate == sqlstate::kInvalidCatalogName)
-      database.has_answered = false;
-    if (rows && std::exchange(database.failing, false))
-      log::warning("the catalog of database \"{}\" can be read again", database.name);
-  });
+  services_.service_client.run(
+      lookup(database, "SELECT 1"), guard_, [&database](const Result<QueryRows>& rows) {
+        // A dropped database is not tried again until a client uses it.
+        if (!rows && rows.error().sqlstate == sqlstate::kInvalidCatalogName)
+          database.has_answered = false;
+        if (rows && std::exchange(database.failing, false))
+          log::warning("the catalog of database \"{}\" can be read again", database.name);
+      });
 }
 
 void CatalogLookup::sweep(Monotonic now) {

@@ -23,7 +23,7 @@ inline std::uint32_t fact_time(Monotonic now) {
 
 class CatalogLookup {
 public:
-  CatalogLookup(const BackendServices& services, ServiceClient& client, WaitQueue& waiters);
+  CatalogLookup(const BackendServices& services, WaitQueue& waiters);
 
   // Asks for NAMES of DATABASE, each once; never waits. At once where a read waits for the answer
   // to leave the primary, or a lent connection to be given back; else, since a question holds back
@@ -115,7 +115,6 @@ private:
   void give_up(Database& database, std::string_view cause);
 
   const BackendServices& services_;
-  ServiceClient& client_;
   WaitQueue& waiters_;
   const shmem::CatalogFacts facts_;
   CatalogWatch watch_;

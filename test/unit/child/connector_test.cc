@@ -107,12 +107,12 @@ struct ConnectorTest : SessionFixture, BackendWaiter {
   BackendRows backend_rows{context};
   AccessCache access{runtime, cluster};
   PoolerView control{*context.mapping};
-  const BackendServices backend_services{runtime, cluster, credentials, backend_rows,
-                                         cancels, groups,  control,     addresses};
+  const BackendServices backend_services{runtime, cluster, credentials, backend_rows,  cancels,
+                                         groups,  control, addresses,   service_client};
   DetachedCancels cancels{backend_services, [] {}};
   ServiceClient service_client{backend_services};
-  RoleFinder roles{backend_services, service_client};
-  AddressWatch addresses{backend_services, service_client, [](bool) {}};
+  RoleFinder roles{backend_services};
+  AddressWatch addresses{backend_services, [](bool) {}};
   UsageCounts usage{*runtime.context().mapping, 0, runtime.loop()};
   const PoolServices services{backend_services, rows, logins, access, siblings, roles, usage};
 
