@@ -13,9 +13,9 @@ namespace weir::child {
 
 ProxyPreamble::ProxyPreamble(EventLoop& loop, ClientConnection& connection,
                              ClientIdentity& identity)
-    : connection_(connection), identity_(identity) {
-  timeout_.set(loop,
-               [this] { refuse(fmt::format("was not complete after {} s", kTimeout.count())); });
+    : connection_(connection), identity_(identity), timeout_(loop, [this] {
+        refuse(fmt::format("was not complete after {} s", kTimeout.count()));
+      }) {
   timeout_.arm(kTimeout);
 }
 

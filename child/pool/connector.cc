@@ -42,8 +42,7 @@ void Connector::open(Job job) {
   if (const auto failing = gates_.find(server_of(attempt.backend->home->key));
       failing != gates_.end())
     failing->second.begun(now());
-  attempt.overdue = std::make_unique<Timer>();
-  attempt.overdue->set(services_.runtime.loop(), on_capacity_);
+  attempt.overdue = std::make_unique<Timer>(services_.runtime.loop(), on_capacity_);
   attempt.overdue->arm(kSlowLogin);
   attempt.login = std::make_unique<BackendLogin>(
       services_, *attempt.backend, attempt.waiting.secret,

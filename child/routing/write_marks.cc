@@ -27,7 +27,6 @@ WriteMarks::WriteMarks(Runtime& runtime, Resolver& resolver, const RecentTables&
                        const Leases& leases)
     : runtime_(runtime), resolver_(resolver), recent_(recent), leases_(leases),
       table_(runtime.context().mapping->pending_writes()), counts_(shmem::PendingWrites::kBuckets) {
-  timer_.set(runtime.loop(), [this] { sweep(); });
 }
 
 void WriteMarks::hold(std::uint64_t key, shmem::Cue cue) {

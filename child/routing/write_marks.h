@@ -76,7 +76,7 @@ private:
   std::vector<Id> free_;
   // For each bucket and cue, how many keys of marks_ it has.
   std::vector<std::array<std::uint32_t, 2>> counts_;
-  Timer timer_;
+  Timer timer_{runtime_.loop(), [this] { sweep(); }};
   bool sweep_is_due_ = false;
 };
 

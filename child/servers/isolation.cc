@@ -36,9 +36,7 @@ void let_through(shmem::NodeView& view, Passage passage) {
 }
 
 Isolation::Isolation(EventLoop& loop, shmem::Mapping& mapping, std::function<void()> changed)
-    : mapping_(mapping), changed_(std::move(changed)) {
-  end_.set(loop, [this] { look(); });
-}
+    : mapping_(mapping), changed_(std::move(changed)), end_(loop, [this] { look(); }) {}
 
 void Isolation::look() {
   const shmem::WatchdogBoard& board = mapping_.watchdog();
