@@ -129,16 +129,5 @@ TEST_F(CacheSettingsTest, a_read_with_a_short_timeout_does_not_wait_for_anothers
   direct_.must("COMMIT");
 }
 
-TEST_F(CacheSettingsTest, a_bad_pattern_affects_only_its_list) {
-  for (const std::string kind : {"safe", "unsafe"}) {
-    const std::string list = "cache_" + kind + "_memqcache_table_list";
-    start({{list, "'a[b'"}, {"database_redirect_preference_list", "'app:primary'"}});
-    EXPECT_TRUE(weir_->logged(list + ": invalid regular expression"));
-    Connection client = connect();
-    EXPECT_EQ(contains(verdict(client, "TABLE t"), "can be cached"), kind == "safe");
-    EXPECT_EQ(weir_->node_of(client, "SELECT 1"), 0);
-  }
-}
-
 } // namespace
 } // namespace weir::test

@@ -209,13 +209,17 @@ TEST(loader, patterns_and_redirects_that_cannot_be_read) {
                    "port = 6000\nbackend_hostname0 = h\nread_only_function_list = 'fine,(open'\n"
                    "database_redirect_preference_list = 'a:1'\n"
                    "database_redirect_preference_list = 'a:primary(0.5),b:master, ,c'\n"
-                   "app_name_redirect_preference_list = 'psql'\n"}},
+                   "app_name_redirect_preference_list = 'psql'\n"
+                   "cache_safe_memqcache_table_list = '(safe'\n"
+                   "cache_unsafe_memqcache_table_list = '(unsafe'\n"}},
                  request);
   EXPECT_EQ(outcome.config, nullptr);
   const std::string text = errors_of(outcome);
   const char* const lines[] = {
       "/c/main.conf:3: read_only_function_list: \"(open\" is not a valid regular expression",
       "command line:0: write_function_list: \"[a\" is not a valid regular expression",
+      "/c/main.conf:7: cache_safe_memqcache_table_list: \"(safe\" is not a valid regular",
+      "/c/main.conf:8: cache_unsafe_memqcache_table_list: \"(unsafe\" is not a valid regular",
       "/c/main.conf:6: app_name_redirect_preference_list: \"psql\" has no colon",
       "/c/main.conf:5: database_redirect_preference_list: \"master\" in \"b:master\" is not a valid node",
       "/c/main.conf:5: database_redirect_preference_list: \"c\" has no colon",
