@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "common/base/check.h"
+#include "common/config/effective.h"
+
 namespace weir::lb {
 namespace {
 
@@ -12,24 +15,28 @@ bool has_name(const Patterns& list, std::string_view schema, std::string_view na
 
 } // namespace
 
-void compile_into(Patterns& patterns, const std::vector<std::string>& texts, const char* parameter,
-                  std::string& problems) {
+Patterns compile_patterns(const std::vector<std::string>& texts) {
+  Patterns patterns;
   for (const std::string& text : texts) {
-    if (text.empty()) continue;
-    auto pattern = config::Pattern::compile(text);
-    if (pattern) {
-      patterns.push_back(std::move(*pattern));
-      continue;
-    }
-    if (!problems.empty()) problems += "; ";
-    problems += std::string(parameter) + " \"" + text + "\": " + pattern.error().message;
+    Result<config::Pattern> pattern = config::Pattern::compile(text);
+    WEIR_CHECK(pattern.has_value());
+    patterns.push_back(std::move(*pattern));
   }
+  return patterns;
 }
 
 bool any_matches(const Patterns& patterns, std::string_view text) {
   return std::any_of(patterns.begin(), patterns.end(),
                      [&](const config::Pattern& pattern) { return pattern.matches(text); });
 }
+
+ObjectLists::ObjectLists(const config::Config& config, ObjectRelations relations)
+    : read_only_functions_(compile_patterns(config.read_only_function_list)),
+      write_functions_(compile_patterns(config.write_function_list)),
+      safe_functions_(compile_patterns(config.session_safe_function_list)),
+      cache_safe_tables_(compile_patterns(config.cache_safe_memqcache_table_list)),
+      cache_unsafe_tables_(compile_patterns(config.cache_unsafe_memqcache_table_list)),
+      relations_(std::move(relations)), caches_results_(config::caches_results(config)) {}
 
 FunctionListing ObjectLists::function_listing(std::string_view schema,
                                               std::string_view name) const {
@@ -56,19 +63,6 @@ CacheListing ObjectLists::cache_listing(std::string_view schema, std::string_vie
   if (!caches_results_) return CacheListing::Unlisted;
   if (has_name(cache_unsafe_tables_, schema, name)) return CacheListing::Unsafe;
   return has_name(cache_safe_tables_, schema, name) ? CacheListing::Safe : CacheListing::Unlisted;
-}
-
-void ObjectLists::compile_lists(const ObjectListSettings& settings, std::string& problems) {
-  compile_into(read_only_functions_, settings.read_only_function_list, "read_only_function_list",
-               problems);
-  compile_into(write_functions_, settings.write_function_list, "write_function_list", problems);
-  compile_into(safe_functions_, settings.session_safe_function_list, "session_safe_function_list",
-               problems);
-  compile_into(cache_safe_tables_, settings.cache_safe_tables, "cache_safe_memqcache_table_list",
-               problems);
-  compile_into(cache_unsafe_tables_, settings.cache_unsafe_tables,
-               "cache_unsafe_memqcache_table_list", problems);
-  caches_results_ = settings.caches_results;
 }
 
 } // namespace weir::lb

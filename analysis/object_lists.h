@@ -6,18 +6,10 @@
 #include <vector>
 
 #include "analysis/object_relations.h"
+#include "common/config/config.h"
 #include "common/config/syntax/pattern.h"
 
 namespace weir::lb {
-
-struct ObjectListSettings {
-  std::vector<std::string> read_only_function_list;
-  std::vector<std::string> write_function_list;
-  std::vector<std::string> session_safe_function_list;
-  bool caches_results = false;
-  std::vector<std::string> cache_safe_tables;
-  std::vector<std::string> cache_unsafe_tables;
-};
 
 // What the two function lists say of one function. Unlisted: nothing, the catalogue decides.
 enum class FunctionListing { Unlisted, ReadOnly, Write };
@@ -26,13 +18,15 @@ enum class FunctionListing { Unlisted, ReadOnly, Write };
 enum class CacheListing : std::uint8_t { Unlisted, Safe, Unsafe };
 
 using Patterns = std::vector<config::Pattern>;
-// Adds each invalid text to `problems`, under the name `parameter`.
-void compile_into(Patterns& patterns, const std::vector<std::string>& texts, const char* parameter,
-                  std::string& problems);
+// The loader has checked the texts.
+Patterns compile_patterns(const std::vector<std::string>& texts);
 bool any_matches(const Patterns& patterns, std::string_view text);
 
 class ObjectLists {
 public:
+  ObjectLists() = default;
+  ObjectLists(const config::Config& config, ObjectRelations relations);
+
   // With read_only_function_list, every function not in it is a write and write_function_list is
   // without effect. A call qualified by a schema is looked for as "schema.name"; for writes, and in
   // pg_catalog, as the bare name too.
@@ -47,10 +41,6 @@ public:
 
   // Empty except with dml_adaptive.
   const ObjectRelations& relations() const { return relations_; }
-
-protected:
-  void compile_lists(const ObjectListSettings& settings, std::string& problems);
-  void set_relations(ObjectRelations relations) { relations_ = std::move(relations); }
 
 private:
   Patterns read_only_functions_;

@@ -3,10 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/sqlstate.h"
 #include "common/base/text.h"
-#include "common/config/effective.h"
-#include "common/config/syntax/pattern.h"
 
 namespace weir::lb {
 namespace {
@@ -45,8 +42,16 @@ WriteKeeps write_keeps_of(std::string_view mode) {
 
 } // namespace
 
+Policy::Policy(const config::Config& config, ObjectRelations relations)
+    : ObjectLists(config, std::move(relations)),
+      load_balance_(config.load_balance_mode && config.backend_clustering_mode != "raw"),
+      ignores_leading_space_(config.ignore_leading_white_space),
+      write_keeps_(write_keeps_of(config.disable_load_balance_on_write)),
+      algorithm_(algorithm_of(config)), delay_limit_(delay_limit_of(config)), redirects_(config),
+      primary_queries_(compile_patterns(config.primary_routing_query_pattern_list)) {}
+
 bool Policy::matches_primary_pattern_slow(std::string_view text) const {
-  if (settings_.ignore_leading_white_space) text = skip_spaces(text);
+  if (ignores_leading_space_) text = skip_spaces(text);
   if (any_matches(primary_queries_, text)) return true;
   std::string_view trimmed = text;
   while (!trimmed.empty() && (is_space(trimmed.back()) || trimmed.back() == ';'))
@@ -54,42 +59,11 @@ bool Policy::matches_primary_pattern_slow(std::string_view text) const {
   return trimmed.size() != text.size() && any_matches(primary_queries_, trimmed);
 }
 
-Result<Policy> compile_policy(const PolicySettings& settings) {
-  Policy policy;
-  policy.settings_ = settings;
-  std::string problems;
-  policy.compile_lists(settings, problems);
-  compile_into(policy.primary_queries_, settings.primary_routing_query_pattern_list,
-               "primary_routing_query_pattern_list", problems);
-  if (!problems.empty()) {
-    return fail(make_error(sqlstate::kInvalidParameterValue, "invalid regular expression",
-                           std::move(problems)));
-  }
-  auto relations = ObjectRelations::compile(settings.object_relations);
-  if (!relations) return fail(relations.error());
-  if (settings.write_keeps == WriteKeeps::Tables) policy.set_relations(std::move(*relations));
-  return policy;
-}
-
 Result<Policy> compile_policy(const config::Config& config) {
-  PolicySettings settings;
-  settings.load_balance_mode = config.load_balance_mode && config.backend_clustering_mode != "raw";
-  settings.ignore_leading_white_space = config.ignore_leading_white_space;
-  settings.write_keeps = write_keeps_of(config.disable_load_balance_on_write);
-  settings.object_relations = config.dml_adaptive_object_relationship_list;
-  settings.read_only_function_list = config.read_only_function_list;
-  settings.write_function_list = config.write_function_list;
-  settings.session_safe_function_list = config.session_safe_function_list;
-  settings.primary_routing_query_pattern_list = config.primary_routing_query_pattern_list;
-  settings.caches_results = config::caches_results(config);
-  if (settings.caches_results) {
-    settings.cache_safe_tables = config.cache_safe_memqcache_table_list;
-    settings.cache_unsafe_tables = config.cache_unsafe_memqcache_table_list;
-  }
-  settings.delay_limit = delay_limit_of(config);
-  settings.algorithm = algorithm_of(config);
-  settings.redirects = RedirectLists(config);
-  return compile_policy(settings);
+  auto relations = ObjectRelations::compile(config.dml_adaptive_object_relationship_list);
+  if (!relations) return fail(relations.error());
+  const bool uses_them = write_keeps_of(config.disable_load_balance_on_write) == WriteKeeps::Tables;
+  return Policy(config, uses_them ? std::move(*relations) : ObjectRelations());
 }
 
 } // namespace weir::lb

@@ -3,9 +3,7 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <string_view>
-#include <vector>
 
 #include "analysis/object_lists.h"
 #include "common/base/result.h"
@@ -28,23 +26,14 @@ enum class WriteKeeps : std::uint8_t {
   RecentTables,
 };
 
-// The plain values that routing is configured by; names as in the configuration.
-struct PolicySettings : ObjectListSettings {
-  bool load_balance_mode = true;
-  bool ignore_leading_white_space = true;
-  WriteKeeps write_keeps = WriteKeeps::Transaction;
-  Algorithm algorithm = Algorithm::Weighted;
-  DelayLimit delay_limit;
-  std::vector<std::string> primary_routing_query_pattern_list;
-  RedirectLists redirects;
-  std::vector<std::string> object_relations; // dml_adaptive_object_relationship_list
-};
-
 // By default, balancing is on and there are no lists.
 class Policy : public ObjectLists {
 public:
-  bool load_balance() const { return settings_.load_balance_mode; }
-  WriteKeeps write_keeps() const { return settings_.write_keeps; }
+  Policy() = default;
+  Policy(const config::Config& config, ObjectRelations relations);
+
+  bool load_balance() const { return load_balance_; }
+  WriteKeeps write_keeps() const { return write_keeps_; }
 
   // True if TEXT must go to the primary by primary_routing_query_pattern_list. TEXT counts with and
   // without its blanks and semicolons at the end (and at the start, with
@@ -53,29 +42,29 @@ public:
     return !primary_queries_.empty() && matches_primary_pattern_slow(text);
   }
 
-  Algorithm algorithm() const { return settings_.algorithm; }
-  const DelayLimit& delay_limit() const { return settings_.delay_limit; }
+  Algorithm algorithm() const { return algorithm_; }
+  const DelayLimit& delay_limit() const { return delay_limit_; }
 
   // Where the redirect lists send the reads of such a session.
   Redirect redirect(std::string_view app_name, std::string_view database,
                     std::string_view user) const {
-    return settings_.redirects.find(app_name, database, user);
+    return redirects_.find(app_name, database, user);
   }
 
 private:
-  friend Result<Policy> compile_policy(const PolicySettings& settings);
-
   bool matches_primary_pattern_slow(std::string_view text) const;
 
-  PolicySettings settings_;
+  bool load_balance_ = true;
+  bool ignores_leading_space_ = true;
+  WriteKeeps write_keeps_ = WriteKeeps::Transaction;
+  Algorithm algorithm_ = Algorithm::Weighted;
+  DelayLimit delay_limit_;
+  RedirectLists redirects_;
   Patterns primary_queries_;
 };
 
-// Fails (22023) if a pattern is no valid regular expression, or a pair of objects
-// cannot be read; the detail names each such entry and its parameter. Empty entries do not count.
-Result<Policy> compile_policy(const PolicySettings& settings);
-
-// The same from a configuration. In the clustering mode raw nothing is balanced.
+// Fails (22023) if a pair of objects cannot be read. In the clustering mode raw nothing is
+// balanced.
 Result<Policy> compile_policy(const config::Config& config);
 
 } // namespace weir::lb

@@ -113,7 +113,7 @@ Status set_real(Config& config, const Parameter& parameter, std::string_view tex
   return {};
 }
 
-// Lists whose items routing compiles: a pattern that does not compile is an error of its line.
+// Their items must also compile without the anchors that Pattern adds, which make "*" valid.
 constexpr std::string_view kPatternLists[] = {"read_only_function_list", "write_function_list",
                                               "session_safe_function_list",
                                               "primary_routing_query_pattern_list"};

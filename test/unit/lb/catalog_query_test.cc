@@ -94,7 +94,7 @@ TEST(CatalogGraph, TrustsKnownLibrariesAndListedFunctions) {
     const CatalogFact fact = function_fact(catalog, name, policy);
     return parser::CodeEffects(fact.schemas.at(0).on_use.effects).has(Effect::OutlivesReset);
   };
-  PolicySettings settings;
+  config::Config settings;
   settings.session_safe_function_list = {"public\\.mine", "script"};
   const Policy listed = *compile_policy(settings);
   EXPECT_FALSE(outlives("stamp", {}));

@@ -5,14 +5,15 @@
 namespace weir::lb {
 namespace {
 
-Policy compiled(const PolicySettings& settings) {
+Policy compiled(const config::Config& settings) {
   auto policy = compile_policy(settings);
   EXPECT_TRUE(policy.has_value());
   return std::move(policy).value();
 }
 
 Policy with_patterns(std::vector<std::string> patterns) {
-  PolicySettings settings;
+  config::Config settings;
+  settings.ignore_leading_white_space = true;
   settings.primary_routing_query_pattern_list = std::move(patterns);
   return compiled(settings);
 }
@@ -25,7 +26,7 @@ TEST(Policy, TheDefaultBalancesAndListsNothing) {
 }
 
 TEST(Policy, SwitchesAreCarried) {
-  PolicySettings settings;
+  config::Config settings;
   settings.load_balance_mode = false;
   const Policy policy = compiled(settings);
   EXPECT_FALSE(policy.load_balance());
@@ -54,7 +55,7 @@ TEST(Policy, BlanksAndSemicolonsAtTheEndsDoNotHideAMatch) {
        {"SELECT 1", "SELECT 1;", "SELECT 1 ; ", "  \n\tSELECT 1", "SELECT 1\n"}) {
     EXPECT_TRUE(policy.matches_primary_pattern(text)) << text;
   }
-  PolicySettings settings;
+  config::Config settings;
   settings.primary_routing_query_pattern_list = {"SELECT 1"};
   settings.ignore_leading_white_space = false;
   EXPECT_FALSE(compiled(settings).matches_primary_pattern(" SELECT 1"));
@@ -75,7 +76,7 @@ TEST(Policy, OnePatternOfSeveralIsEnough) {
 }
 
 TEST(Policy, WriteFunctionList) {
-  PolicySettings settings;
+  config::Config settings;
   settings.write_function_list = {"nextval", "set_.*", "app\\.touch"};
   const Policy policy = compiled(settings);
   EXPECT_EQ(policy.function_listing("", "nextval"), FunctionListing::Write);
@@ -89,7 +90,7 @@ TEST(Policy, WriteFunctionList) {
 }
 
 TEST(Policy, ReadOnlyFunctionListRulesAlone) {
-  PolicySettings settings;
+  config::Config settings;
   settings.read_only_function_list = {"lower", "get_.*", "app\\.peek"};
   settings.write_function_list = {"get_write"};
   const Policy policy = compiled(settings);
@@ -101,35 +102,6 @@ TEST(Policy, ReadOnlyFunctionListRulesAlone) {
   // must be listed with its schema
   EXPECT_EQ(policy.function_listing("app", "get_x"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("app", "peek"), FunctionListing::ReadOnly);
-}
-
-TEST(Policy, EveryBadPatternIsNamed) {
-  PolicySettings settings;
-  settings.read_only_function_list = {"fine", "(open"};
-  settings.write_function_list = {"[a"};
-  settings.primary_routing_query_pattern_list = {"a{2,1}"};
-  settings.cache_safe_tables = {"(safe"};
-  settings.cache_unsafe_tables = {"(unsafe"};
-  const auto policy = compile_policy(settings);
-  ASSERT_FALSE(policy.has_value());
-  const std::string& detail = policy.error().detail;
-  for (const char* part :
-       {"read_only_function_list \"(open\"", "cache_safe_memqcache_table_list \"(safe\"",
-        "cache_unsafe_memqcache_table_list \"(unsafe\"", "write_function_list \"[a\"",
-        "primary_routing_query_pattern_list \"a{2,1}\""}) {
-    EXPECT_NE(detail.find(part), std::string::npos) << detail;
-  }
-  EXPECT_EQ(detail.find("fine"), std::string::npos);
-  EXPECT_EQ(policy.error().sqlstate, "22023");
-}
-
-TEST(Policy, EmptyPatternsDoNotCount) {
-  PolicySettings settings;
-  settings.read_only_function_list = {""};
-  settings.primary_routing_query_pattern_list = {""};
-  const Policy policy = compiled(settings);
-  EXPECT_EQ(policy.function_listing("", "f"), FunctionListing::Unlisted);
-  EXPECT_FALSE(policy.matches_primary_pattern(""));
 }
 
 TEST(Policy, OfAConfiguration) {
@@ -145,7 +117,7 @@ TEST(Policy, OfAConfiguration) {
   EXPECT_TRUE(policy->matches_primary_pattern("SELECT 1"));
   config.backend_clustering_mode = "raw";
   EXPECT_FALSE(compile_policy(config)->load_balance());
-  config.write_function_list = {"("};
+  config.dml_adaptive_object_relationship_list = {"():b"};
   EXPECT_FALSE(compile_policy(config).has_value());
 }
 

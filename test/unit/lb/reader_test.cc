@@ -107,8 +107,9 @@ TEST_F(Reader, NobodyIsNobody) {
 }
 
 TEST_F(Reader, TheAlgorithmDrawsAmongWhatTheRedirectLeaves) {
-  PolicySettings settings;
-  settings.algorithm = Algorithm::LeastConnections;
+  config::Config settings;
+  settings.load_balance_mode = true;
+  settings.load_balance_algorithm = "least_connections";
   policy_ = std::move(compile_policy(settings)).value();
   view_ = cluster({1, 1, 1});
   NodeLoads loads;
@@ -137,8 +138,13 @@ class ReaderAndDelay : public Reader {
 protected:
   ReaderAndDelay() { limit(100, 0, false); }
   void limit(std::int64_t bytes, std::int64_t milliseconds, bool prefer_lower) {
-    PolicySettings settings;
-    settings.delay_limit = {bytes, milliseconds, 30000, prefer_lower};
+    config::Config settings;
+    settings.load_balance_mode = true;
+    settings.backend_clustering_mode = "streaming_replication";
+    settings.sr_check_period = 10; // a measurement counts for 30 s
+    settings.delay_threshold = bytes;
+    settings.delay_threshold_by_time = milliseconds;
+    settings.prefer_lower_delay_standby = prefer_lower;
     policy_ = std::move(compile_policy(settings)).value();
   }
   // Delays of node 1 and 2, and what is chosen when the session's node is KEPT.

@@ -373,7 +373,7 @@ TEST_F(Resolve, FunctionsThatAreNotKnown) {
 }
 
 TEST_F(Resolve, WriteFunctionListIsDoubtAndNoMore) {
-  PolicySettings settings;
+  config::Config settings;
   settings.write_function_list = {"lower", "f"};
   policy_ = std::move(compile_policy(settings)).value();
   Resolved result = calling({"", "lower"});
@@ -386,7 +386,7 @@ TEST_F(Resolve, WriteFunctionListIsDoubtAndNoMore) {
 }
 
 TEST_F(Resolve, ReadOnlyFunctionListOverridesTheCatalogue) {
-  PolicySettings settings;
+  config::Config settings;
   settings.read_only_function_list = {"f", "never_asked"};
   policy_ = std::move(compile_policy(settings)).value();
   expect_plain(calling({"", "f"}));

@@ -85,7 +85,7 @@ class RouteSql : public testing::Test {
 protected:
   Target route_sql(const std::string& words, const std::string& sql) {
     SessionRouting session;
-    PolicySettings settings;
+    config::Config settings = balancing_config();
     for (const std::string& word : split(words, ' ')) apply_session_word(session, settings, word);
     const Policy policy = std::move(compile_policy(settings)).value();
     facts_ = parser::classify(sql);

@@ -217,7 +217,7 @@ Target route_texts(const std::vector<Text>& texts, const SessionRouting& session
 
 struct Case {
   SessionRouting session;
-  PolicySettings settings;
+  config::Config settings = balancing_config();
   std::vector<Text> texts;
 };
 

@@ -26,7 +26,14 @@ inline std::vector<std::string> split(const std::string& text, char separator) {
   return parts;
 }
 
-inline void apply_session_word(SessionRouting& session, PolicySettings& settings,
+// Balancing is on, and there are no lists.
+inline config::Config balancing_config() {
+  config::Config config;
+  config.load_balance_mode = true;
+  return config;
+}
+
+inline void apply_session_word(SessionRouting& session, config::Config& settings,
                                const std::string& word) {
   const std::map<std::string, std::function<void()>> words = {
       {"-", [] {}},

@@ -41,9 +41,9 @@ public:
   explicit Written(const std::vector<std::string>& list = {},
                    const FakeCatalog& catalog = database())
       : catalog_(catalog) {
-    PolicySettings settings;
-    settings.write_keeps = WriteKeeps::Tables;
-    settings.object_relations = list;
+    config::Config settings;
+    settings.disable_load_balance_on_write = "dml_adaptive";
+    settings.dml_adaptive_object_relationship_list = list;
     auto policy = compile_policy(settings);
     if (policy) policy_ = std::move(*policy);
   }
