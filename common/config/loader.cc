@@ -86,9 +86,6 @@ void add_notices(const Config& config, const EnvironmentSettings& variables, Loa
     if (!config.sources.contains(std::string(parameter.name))) continue;
     // Saying again what is the default asks for nothing that is missing.
     if (!differs(parameter, config, defaults)) continue;
-    if (parameter.effect == Effect::Later)
-      report.notice(
-          fmt::format("parameter {} is not implemented and has no effect", parameter.name));
     if (parameter.effect == Effect::Retired) {
       report.notice(
           fmt::format("parameter {} has no effect: {}", parameter.name, parameter.documentation));

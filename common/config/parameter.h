@@ -14,7 +14,7 @@ namespace weir::config {
 
 enum class Kind { BOOL, INT, REAL, TEXT, SECRET, OCTAL, ENUM, LIST, QUERIES };
 enum class Context { Startup, Reload, Session };
-enum class Effect { Now, Later, Retired };
+enum class Effect { Now, Retired };
 
 struct Parameter {
   std::string_view name;

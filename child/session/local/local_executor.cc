@@ -31,10 +31,8 @@ Result<const config::Parameter*> settable(std::string_view name) {
 // What must be said of a parameter that is set and does nothing.
 std::optional<Error> without_effect(const config::Parameter& parameter) {
   if (parameter.effect == config::Effect::Now) return std::nullopt;
-  const bool later = parameter.effect == config::Effect::Later;
   Error warning = make_error(sqlstate::kWarning,
-                             "parameter \"" + std::string(parameter.name) + "\" " +
-                                 (later ? "is not implemented and has no effect" : "has no effect"),
+                             "parameter \"" + std::string(parameter.name) + "\" has no effect",
                              std::string(parameter.documentation));
   warning.severity = Severity::Warning;
   return warning;
