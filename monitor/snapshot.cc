@@ -270,8 +270,7 @@ Snapshot SnapshotReader::read_all(const config::Config& config) {
   for (int slot = 0; slot < mapping_.children(); ++slot) add_databases(slot, out);
   for (auto& [key, pool] : out.pools) {
     out.waiting_clients += pool.waiting;
-    pool.route =
-        config::client_route_text(config::effective_client(config, key.first, key.second).route);
+    pool.route = config::enum_word(config::effective_client(config, key.first, key.second).route);
   }
   return out;
 }

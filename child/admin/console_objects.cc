@@ -35,7 +35,7 @@ const shmem::Node* shown_node(const shmem::NodeView& nodes) {
 }
 
 std::optional<std::string_view> own_pool_mode(const config::SectionSettings& line) {
-  return line.pool_mode ? std::optional(config::pool_mode_text(*line.pool_mode)) : std::nullopt;
+  return line.pool_mode ? std::optional(config::enum_word(*line.pool_mode)) : std::nullopt;
 }
 
 // The console itself among the databases.

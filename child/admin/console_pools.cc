@@ -71,7 +71,7 @@ Rowset show_routes(const ConsoleView& view) {
     if (is_console(pool.database)) continue;
     const config::EffectiveClient client =
         config::effective_client(*view.config, pool.database, pool.user);
-    out.add(pool.database, pool.user, config::client_route_text(client.route),
+    out.add(pool.database, pool.user, config::enum_word(client.route),
             client.standby_fallback ? "on" : "off");
   }
   return out;
@@ -88,7 +88,7 @@ Rowset show_console_pools(const ConsoleView& view) {
             pool.of(SvActiveCancel), pool.of(SvBeingCanceled), pool.of(SvIdle), pool.of(SvUsed),
             pool.of(SvTested), pool.of(SvLogin), pool.longest_wait_us / kMicroseconds,
             pool.longest_wait_us % kMicroseconds,
-            config::pool_mode_text(console ? config::PoolMode::Statement : limits.pool_mode),
+            config::enum_word(console ? config::PoolMode::Statement : limits.pool_mode),
             host_order(*view.config, pool.database), pool.of(SvClosing),
             leased(view, pool.database, pool.user), by_node(view, pool.database, pool.user),
             console ? 0 : shown_limit(limits.pool_size), console ? 0 : limits.min_pool_size,

@@ -32,7 +32,7 @@ void encode_pgbouncer_parameters(std::string& out, const config::Config& config,
   wire::encode_parameter_status(out, "pgbouncer.version", release.substr(release.find(' ') + 1));
   wire::encode_parameter_status(out, "pgbouncer.max_prepared_statements",
                                 std::to_string(config.max_prepared_statements));
-  wire::encode_parameter_status(out, "pgbouncer.pool_mode", config::pool_mode_text(mode));
+  wire::encode_parameter_status(out, "pgbouncer.pool_mode", config::enum_word(mode));
 }
 
 } // namespace

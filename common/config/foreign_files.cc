@@ -110,21 +110,6 @@ std::optional<std::string> closest_for_pgpool(const Parameter& parameter, std::s
   return rounded_number(parameter, text);
 }
 
-// A file that asks for one node for each session must not get the default, which moves sessions.
-void keep_sessions_on_one_node(Config& config) {
-  const auto asked = config.sources.find("statement_level_load_balance");
-  if (asked == config.sources.end() || config.statement_level_load_balance) return;
-  if (config.sources.emplace("load_balance_algorithm", asked->second).second)
-    config.load_balance_algorithm = "weighted";
-}
-
-// Applications of Pgpool-II put a comment before a read that must be current.
-void keep_pgpool_comment_rule(Config& config) {
-  if (is_pgpool_file(config) &&
-      config.sources.emplace("allow_sql_comments", "Pgpool-II's default").second)
-    config.allow_sql_comments = false;
-}
-
 } // namespace
 
 std::optional<StatedDialect> parse_dialect(std::string_view value) {
@@ -206,8 +191,15 @@ Config defaults_for(const Config& config) {
 }
 
 void keep_pgpool_meanings(Config& config) {
-  keep_sessions_on_one_node(config);
-  keep_pgpool_comment_rule(config);
+  // A file that asks for one node for each session must not get the default, which moves sessions.
+  const auto asked = config.sources.find("statement_level_load_balance");
+  const bool wants_one_node = asked != config.sources.end() && !config.statement_level_load_balance;
+  if (wants_one_node && config.sources.emplace("load_balance_algorithm", asked->second).second)
+    config.load_balance_algorithm = "weighted";
+  // Applications of Pgpool-II put a comment before a read that must be current.
+  if (is_pgpool_file(config) &&
+      config.sources.emplace("allow_sql_comments", "Pgpool-II's default").second)
+    config.allow_sql_comments = false;
 }
 
 bool limit_ssl_to_servers(Config& config) {

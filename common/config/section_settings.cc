@@ -129,11 +129,6 @@ std::string unknown_key(std::string_view section, std::string_view name) {
                      best.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", best));
 }
 
-template <typename Enum> std::string_view word_for(Enum value) {
-  const auto index = static_cast<std::size_t>(value);
-  return index < kEnumWords<Enum>.size() ? kEnumWords<Enum>[index] : "?";
-}
-
 std::optional<int> peer_id(std::string_view name) {
   return number_between(name, 1, 65535);
 }
@@ -187,14 +182,6 @@ void store(SectionTables& tables, unsigned section, const std::string& name,
 }
 
 } // namespace
-
-std::string_view client_route_text(ClientRoute route) {
-  return word_for(route);
-}
-
-std::string_view pool_mode_text(PoolMode mode) {
-  return word_for(mode);
-}
 
 std::vector<std::string_view> section_names(unsigned bits) {
   std::vector<std::string_view> names;

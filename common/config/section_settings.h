@@ -42,8 +42,10 @@ template <typename Enum> std::optional<Enum> parse_enum(std::string_view text) {
   return std::nullopt;
 }
 
-std::string_view pool_mode_text(PoolMode mode);
-std::string_view client_route_text(ClientRoute route);
+template <typename Enum> std::string_view enum_word(Enum value) {
+  const auto index = static_cast<std::size_t>(value);
+  return index < kEnumWords<Enum>.size() ? kEnumWords<Enum>[index] : "?";
+}
 
 namespace detail::section {
 using INT = std::int64_t; // times in seconds
