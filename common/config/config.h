@@ -91,6 +91,9 @@ struct Config {
   std::map<std::string, std::string> sources;
   std::map<std::string, std::string> overrides; // of the command line: a reload keeps them
 
+  std::string source_of(const std::string& name, const std::string& unset = "default") const {
+    return sources.contains(name) ? sources.at(name) : unset;
+  }
   // NAME relative to the configuration's directory; empty stays empty.
   std::string resolve_path(std::string_view name) const;
 };

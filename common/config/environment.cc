@@ -155,9 +155,8 @@ void weigh_listed_nodes_by_role(Config& config, const Variables& variables) {
   const auto list = variables.find(kBackendsVariable);
   if (list == variables.end() || split_list(list->second, ',').size() < 2) return;
   const auto has_own_weight = [&](std::size_t id) {
-    const auto source = config.sources.find(fmt::format("backend_weight{}", id));
     return variables.contains(fmt::format("PGWEIR_BACKEND_WEIGHT{}", id)) ||
-           (source != config.sources.end() && source->second != "environment");
+           config.source_of(fmt::format("backend_weight{}", id), "environment") != "environment";
   };
   if (config.backends.empty() || has_own_weight(0)) return;
   if (!config.sources.contains("primary_weight")) {

@@ -68,8 +68,7 @@ void settle_defaults(Config& config, const LoadRequest& request, LoadReport& rep
 // Reports each conflict at the place that its parameter has its value from.
 void reject(const Config& config, const std::vector<Conflict>& conflicts, LoadReport& report) {
   for (const auto& [name, message] : conflicts) {
-    const auto source = config.sources.find(name);
-    const std::string place = source != config.sources.end() ? source->second : config.file;
+    const std::string place = config.source_of(name, config.file);
     const std::size_t colon = place.rfind(':');
     int line = 0;
     const char* end = place.data() + place.size();

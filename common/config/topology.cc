@@ -60,8 +60,7 @@ bool lacks_promotion_choice(const Config& config) {
 }
 
 bool implies_synchronous_mode(const Config& config) {
-  const auto source = config.sources.find("synchronous_mode");
-  return source != config.sources.end() && source->second == "auto_promote";
+  return config.source_of("synchronous_mode") == "auto_promote";
 }
 
 std::vector<std::string> sites_of(const Config& config) {

@@ -173,8 +173,7 @@ bool uses_hba(const Config& config) {
 }
 
 Error setting_error(const Config& config, const std::string& name, std::string_view cause) {
-  const auto source = config.sources.find(name);
-  const std::string& place = source != config.sources.end() ? source->second : config.file;
+  const std::string place = config.source_of(name, config.file);
   return make_error(sqlstate::kInvalidParameterValue,
                     fmt::format("{}: {}: {}", place, config::name_in_file(config, name), cause));
 }

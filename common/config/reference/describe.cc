@@ -12,11 +12,6 @@
 namespace weir::config {
 namespace {
 
-std::string source_of(const Config& config, const std::string& name) {
-  const auto it = config.sources.find(name);
-  return it == config.sources.end() ? "default" : it->second;
-}
-
 void describe_node(const Config& config, std::size_t id, std::string_view no_password,
                    std::vector<Description>& rows) {
   const BackendConfig& node = config.backends[id];
@@ -24,8 +19,7 @@ void describe_node(const Config& config, std::size_t id, std::string_view no_pas
                        std::string_view text) {
     std::string name = fmt::format("{}{}", base, id);
     // A node without a value of its own has that of the parameter without a number.
-    std::string source =
-        source_of(config, config.sources.contains(name) ? name : std::string(base));
+    std::string source = config.source_of(config.sources.contains(name) ? name : std::string(base));
     rows.push_back({std::move(name), std::move(value), std::string(unit), std::move(source),
                     std::string(text)});
   };
@@ -58,7 +52,7 @@ std::vector<Description> describe(const Config& config, std::string_view no_pass
   std::vector<Description> rows;
   for (const Parameter& parameter : parameters()) {
     std::string name(parameter.name);
-    std::string source = source_of(config, name);
+    std::string source = config.source_of(name);
     const std::string_view unit = parameter.kind == Kind::INT ? parameter.unit : std::string_view();
     rows.push_back({std::move(name), show_parameter(config, parameter), std::string(unit),
                     std::move(source), std::string(parameter.documentation)});

@@ -20,9 +20,7 @@ std::string config_listing(const Config& config) {
     if (member.hostname.empty()) continue;
     const auto add = [&](std::string_view base, const auto& value) {
       const std::string name = fmt::format("{}{}", base, id);
-      const auto source = config.sources.find(name);
-      out += fmt::format("{} = '{}'  # {}\n", name, value,
-                         source == config.sources.end() ? "default" : source->second);
+      out += fmt::format("{} = '{}'  # {}\n", name, value, config.source_of(name));
     };
     add("hostname", member.hostname);
     add("wd_port", member.wd_port);
