@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "lb/policy.h"
 #include "parser/classify.h"
 #include "test/unit/lb/support.h"
 

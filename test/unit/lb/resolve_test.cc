@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "analysis/catalog/catalog_graph.h"
+#include "lb/policy.h"
 #include "parser/classify.h"
 #include "test/unit/lb/support.h"
 

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "lb/policy.h"
 #include "parser/classify.h"
 #include "test/unit/lb/support.h"
 
