@@ -30,13 +30,16 @@ bool any_matches(const Patterns& patterns, std::string_view text) {
                      [&](const config::Pattern& pattern) { return pattern.matches(text); });
 }
 
-ObjectLists::ObjectLists(const config::Config& config, ObjectRelations relations)
+ObjectLists::ObjectLists(const config::Config& config)
     : read_only_functions_(compile_patterns(config.read_only_function_list)),
       write_functions_(compile_patterns(config.write_function_list)),
       safe_functions_(compile_patterns(config.session_safe_function_list)),
       cache_safe_tables_(compile_patterns(config.cache_safe_memqcache_table_list)),
       cache_unsafe_tables_(compile_patterns(config.cache_unsafe_memqcache_table_list)),
-      relations_(std::move(relations)), caches_results_(config::caches_results(config)) {}
+      caches_results_(config::caches_results(config)) {
+  if (config.disable_load_balance_on_write == "dml_adaptive")
+    relations_ = ObjectRelations(config.dml_adaptive_object_relationship_list);
+}
 
 FunctionListing ObjectLists::function_listing(std::string_view schema,
                                               std::string_view name) const {

@@ -25,7 +25,7 @@ bool any_matches(const Patterns& patterns, std::string_view text);
 class ObjectLists {
 public:
   ObjectLists() = default;
-  ObjectLists(const config::Config& config, ObjectRelations relations);
+  explicit ObjectLists(const config::Config& config);
 
   // With read_only_function_list, every function not in it is a write and write_function_list is
   // without effect. A call qualified by a schema is looked for as "schema.name"; for writes, and in

@@ -9,8 +9,6 @@
 #include <string_view>
 #include <vector>
 
-#include "common/base/result.h"
-
 namespace weir::lb {
 
 // A table's or function's name as the list and dml_adaptive speak of it: without its schema, ASCII
@@ -24,8 +22,9 @@ std::string adaptive_name(std::string_view name, bool function);
 // the left to write what it is listed with and nothing else.
 class ObjectRelations {
 public:
-  // Fails (22023) if an entry has no colon or an empty side; empty entries do not count.
-  static Result<ObjectRelations> compile(const std::vector<std::string>& entries);
+  ObjectRelations() = default;
+  // The loader has checked the entries.
+  explicit ObjectRelations(const std::vector<std::string>& entries);
 
   bool empty() const { return dependents_.empty(); }
   // NAME as adaptive_name gives it.

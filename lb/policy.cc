@@ -1,7 +1,6 @@
 #include "lb/policy.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "common/base/text.h"
 
@@ -42,8 +41,8 @@ WriteKeeps write_keeps_of(std::string_view mode) {
 
 } // namespace
 
-Policy::Policy(const config::Config& config, ObjectRelations relations)
-    : ObjectLists(config, std::move(relations)),
+Policy::Policy(const config::Config& config)
+    : ObjectLists(config),
       load_balance_(config.load_balance_mode && config.backend_clustering_mode != "raw"),
       ignores_leading_space_(config.ignore_leading_white_space),
       write_keeps_(write_keeps_of(config.disable_load_balance_on_write)),
@@ -57,13 +56,6 @@ bool Policy::matches_primary_pattern_slow(std::string_view text) const {
   while (!trimmed.empty() && (is_space(trimmed.back()) || trimmed.back() == ';'))
     trimmed.remove_suffix(1);
   return trimmed.size() != text.size() && any_matches(primary_queries_, trimmed);
-}
-
-Result<Policy> compile_policy(const config::Config& config) {
-  auto relations = ObjectRelations::compile(config.dml_adaptive_object_relationship_list);
-  if (!relations) return fail(relations.error());
-  const bool uses_them = write_keeps_of(config.disable_load_balance_on_write) == WriteKeeps::Tables;
-  return Policy(config, uses_them ? std::move(*relations) : ObjectRelations());
 }
 
 } // namespace weir::lb

@@ -30,7 +30,8 @@ enum class WriteKeeps : std::uint8_t {
 class Policy : public ObjectLists {
 public:
   Policy() = default;
-  Policy(const config::Config& config, ObjectRelations relations);
+  // In the clustering mode raw nothing is balanced.
+  explicit Policy(const config::Config& config);
 
   bool load_balance() const { return load_balance_; }
   WriteKeeps write_keeps() const { return write_keeps_; }
@@ -62,9 +63,5 @@ private:
   RedirectLists redirects_;
   Patterns primary_queries_;
 };
-
-// Fails (22023) if a pair of objects cannot be read. In the clustering mode raw nothing is
-// balanced.
-Result<Policy> compile_policy(const config::Config& config);
 
 } // namespace weir::lb

@@ -22,11 +22,7 @@ void Runtime::configure(std::shared_ptr<const config::Config> config,
   modes_ = config::modes_of(*config_);
   routes_ = config::RouteTable(config_);
   log::configure(config::log_settings(*config_));
-  if (auto policy = lb::compile_policy(*config_)) {
-    policy_ = std::move(*policy);
-  } else {
-    log::error("could not apply the routing settings: {}", policy.error().one_line());
-  }
+  policy_ = lb::Policy(*config_);
   lends_ = config::lends_connections(*config_);
   has_session_pools_ = config::has_session_pools(*config_);
   smallest_pool_ = config::smallest_pool(*config_);

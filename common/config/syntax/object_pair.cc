@@ -26,6 +26,11 @@ std::string read_side(std::string_view text, std::size_t& at) {
   return side;
 }
 
+bool has_name(std::string_view side) {
+  if (side.ends_with("()")) side.remove_suffix(2);
+  return !side.empty() && !side.ends_with('.');
+}
+
 } // namespace
 
 Result<std::pair<std::string, std::string>> parse_object_pair(std::string_view text) {
@@ -34,7 +39,7 @@ Result<std::pair<std::string, std::string>> parse_object_pair(std::string_view t
   const bool colon = at < text.size();
   if (colon) ++at;
   std::string dependent = read_side(text, at);
-  if (colon && at == text.size() && !object.empty() && !dependent.empty())
+  if (colon && at == text.size() && has_name(object) && has_name(dependent))
     return std::pair(std::move(object), std::move(dependent));
   return invalid_setting(fmt::format("\"{}\" is not of the form object:dependent", text));
 }

@@ -96,7 +96,7 @@ TEST(CatalogGraph, TrustsKnownLibrariesAndListedFunctions) {
   };
   config::Config settings;
   settings.session_safe_function_list = {"public\\.mine", "script"};
-  const Policy listed = *compile_policy(settings);
+  const Policy listed(settings);
   EXPECT_FALSE(outlives("stamp", {}));
   for (const char* name : {"mine", "script"}) {
     EXPECT_TRUE(outlives(name, {})) << name;

@@ -5,17 +5,11 @@
 namespace weir::lb {
 namespace {
 
-Policy compiled(const config::Config& settings) {
-  auto policy = compile_policy(settings);
-  EXPECT_TRUE(policy.has_value());
-  return std::move(policy).value();
-}
-
 Policy with_patterns(std::vector<std::string> patterns) {
   config::Config settings;
   settings.ignore_leading_white_space = true;
   settings.primary_routing_query_pattern_list = std::move(patterns);
-  return compiled(settings);
+  return Policy(settings);
 }
 
 TEST(Policy, TheDefaultBalancesAndListsNothing) {
@@ -28,7 +22,7 @@ TEST(Policy, TheDefaultBalancesAndListsNothing) {
 TEST(Policy, SwitchesAreCarried) {
   config::Config settings;
   settings.load_balance_mode = false;
-  const Policy policy = compiled(settings);
+  const Policy policy(settings);
   EXPECT_FALSE(policy.load_balance());
 }
 
@@ -58,8 +52,8 @@ TEST(Policy, BlanksAndSemicolonsAtTheEndsDoNotHideAMatch) {
   config::Config settings;
   settings.primary_routing_query_pattern_list = {"SELECT 1"};
   settings.ignore_leading_white_space = false;
-  EXPECT_FALSE(compiled(settings).matches_primary_pattern(" SELECT 1"));
-  EXPECT_TRUE(compiled(settings).matches_primary_pattern("SELECT 1;"));
+  EXPECT_FALSE(Policy(settings).matches_primary_pattern(" SELECT 1"));
+  EXPECT_TRUE(Policy(settings).matches_primary_pattern("SELECT 1;"));
 }
 
 TEST(Policy, AnyBytesCanBeMatched) {
@@ -78,7 +72,7 @@ TEST(Policy, OnePatternOfSeveralIsEnough) {
 TEST(Policy, WriteFunctionList) {
   config::Config settings;
   settings.write_function_list = {"nextval", "set_.*", "app\\.touch"};
-  const Policy policy = compiled(settings);
+  const Policy policy(settings);
   EXPECT_EQ(policy.function_listing("", "nextval"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("", "NEXTVAL"), FunctionListing::Write);
   EXPECT_EQ(policy.function_listing("", "set_it"), FunctionListing::Write);
@@ -93,7 +87,7 @@ TEST(Policy, ReadOnlyFunctionListRulesAlone) {
   config::Config settings;
   settings.read_only_function_list = {"lower", "get_.*", "app\\.peek"};
   settings.write_function_list = {"get_write"};
-  const Policy policy = compiled(settings);
+  const Policy policy(settings);
   EXPECT_EQ(policy.function_listing("", "lower"), FunctionListing::ReadOnly);
   // the other list is without effect
   EXPECT_EQ(policy.function_listing("", "get_write"), FunctionListing::ReadOnly);
@@ -110,15 +104,12 @@ TEST(Policy, OfAConfiguration) {
   config.write_function_list = {"f"};
   config.primary_routing_query_pattern_list = {"select 1"};
   config.backend_clustering_mode = "streaming_replication";
-  const auto policy = compile_policy(config);
-  ASSERT_TRUE(policy.has_value());
-  EXPECT_TRUE(policy->load_balance());
-  EXPECT_EQ(policy->function_listing("", "f"), FunctionListing::Write);
-  EXPECT_TRUE(policy->matches_primary_pattern("SELECT 1"));
+  const Policy policy(config);
+  EXPECT_TRUE(policy.load_balance());
+  EXPECT_EQ(policy.function_listing("", "f"), FunctionListing::Write);
+  EXPECT_TRUE(policy.matches_primary_pattern("SELECT 1"));
   config.backend_clustering_mode = "raw";
-  EXPECT_FALSE(compile_policy(config)->load_balance());
-  config.dml_adaptive_object_relationship_list = {"():b"};
-  EXPECT_FALSE(compile_policy(config).has_value());
+  EXPECT_FALSE(Policy(config).load_balance());
 }
 
 TEST(Policy, CanBeMovedAndReplaced) {

@@ -110,7 +110,7 @@ TEST_F(Reader, TheAlgorithmDrawsAmongWhatTheRedirectLeaves) {
   config::Config settings;
   settings.load_balance_mode = true;
   settings.load_balance_algorithm = "least_connections";
-  policy_ = std::move(compile_policy(settings)).value();
+  policy_ = Policy(settings);
   view_ = cluster({1, 1, 1});
   NodeLoads loads;
   loads.connections = {0, 5, 4};
@@ -130,7 +130,7 @@ TEST(Algorithm, OfAConfiguration) {
                                         std::pair{"least_connections", Algorithm::LeastConnections},
                                         std::pair{"least_latency", Algorithm::LeastLatency}}) {
     config.load_balance_algorithm = text;
-    EXPECT_EQ(compile_policy(config)->algorithm(), algorithm);
+    EXPECT_EQ(Policy(config).algorithm(), algorithm);
   }
 }
 
@@ -145,7 +145,7 @@ protected:
     settings.delay_threshold = bytes;
     settings.delay_threshold_by_time = milliseconds;
     settings.prefer_lower_delay_standby = prefer_lower;
-    policy_ = std::move(compile_policy(settings)).value();
+    policy_ = Policy(settings);
   }
   // Delays of node 1 and 2, and what is chosen when the session's node is KEPT.
   lb::Reader chosen(int kept, shmem::ReplicationDelay one, shmem::ReplicationDelay two,
@@ -263,14 +263,14 @@ TEST(DelayLimit, OfAConfiguration) {
   config.delay_threshold_by_time = 20;
   config.prefer_lower_delay_standby = true;
   config.sr_check_period = 10;
-  EXPECT_EQ(compile_policy(config)->delay_limit().bytes, 10);
-  EXPECT_EQ(compile_policy(config)->delay_limit().milliseconds, 20);
-  EXPECT_EQ(compile_policy(config)->delay_limit().stale_after, 30000);
-  EXPECT_TRUE(compile_policy(config)->delay_limit().prefer_lower);
+  EXPECT_EQ(Policy(config).delay_limit().bytes, 10);
+  EXPECT_EQ(Policy(config).delay_limit().milliseconds, 20);
+  EXPECT_EQ(Policy(config).delay_limit().stale_after, 30000);
+  EXPECT_TRUE(Policy(config).delay_limit().prefer_lower);
   config.sr_check_period = 1;
-  EXPECT_EQ(compile_policy(config)->delay_limit().stale_after, 5000);
+  EXPECT_EQ(Policy(config).delay_limit().stale_after, 5000);
   config.backend_clustering_mode = "logical_replication";
-  EXPECT_FALSE(compile_policy(config)->delay_limit().set());
+  EXPECT_FALSE(Policy(config).delay_limit().set());
 }
 
 } // namespace

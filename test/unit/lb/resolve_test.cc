@@ -376,7 +376,7 @@ TEST_F(Resolve, FunctionsThatAreNotKnown) {
 TEST_F(Resolve, WriteFunctionListIsDoubtAndNoMore) {
   config::Config settings;
   settings.write_function_list = {"lower", "f"};
-  policy_ = std::move(compile_policy(settings)).value();
+  policy_ = Policy(settings);
   Resolved result = calling({"", "lower"});
   expect_doubt(result, Reason::WriteFunctionList);
   EXPECT_FALSE(result.user_functions);
@@ -389,7 +389,7 @@ TEST_F(Resolve, WriteFunctionListIsDoubtAndNoMore) {
 TEST_F(Resolve, ReadOnlyFunctionListOverridesTheCatalogue) {
   config::Config settings;
   settings.read_only_function_list = {"f", "never_asked"};
-  policy_ = std::move(compile_policy(settings)).value();
+  policy_ = Policy(settings);
   expect_plain(calling({"", "f"}));
   // It may visibly set a parameter, which no list excuses.
   Resolved listed = calling({"", "never_asked"});

@@ -87,7 +87,7 @@ protected:
     SessionRouting session;
     config::Config settings = balancing_config();
     for (const std::string& word : split(words, ' ')) apply_session_word(session, settings, word);
-    const Policy policy = std::move(compile_policy(settings)).value();
+    const Policy policy(settings);
     facts_ = parser::classify(sql);
     resolved_ = resolve(facts_, {"db", path_, true, false}, policy, catalog_);
     const RouteItem item{&facts_, &resolved_, policy.matches_primary_pattern(sql)};

@@ -231,7 +231,7 @@ Case parse_case(const std::string& session, const std::string& exchange) {
 }
 
 Target route_case(const Case& one) {
-  return route_texts(one.texts, one.session, std::move(compile_policy(one.settings)).value());
+  return route_texts(one.texts, one.session, Policy(one.settings));
 }
 
 TEST(RouteTable, EveryRow) {
@@ -378,7 +378,7 @@ TEST(Route, OnlyBlocksThatAStandbyCouldGetAreHeld) {
                          Row{"kept", "begin:ro", true},
                          Row{"readskept", "begin:ro", false}}) {
     const Case one = parse_case(row.session, row.statement);
-    const Policy policy = std::move(compile_policy(one.settings)).value();
+    const Policy policy(one.settings);
     EXPECT_EQ(may_hold(one.texts[0].facts.statements[0], one.session, policy), row.held)
         << row.session << ": " << row.statement;
   }

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/config/syntax/object_pair.h"
 #include "lb/policy.h"
 #include "parser/classify.h"
 #include "test/unit/lb/support.h"
@@ -44,8 +45,7 @@ public:
     config::Config settings;
     settings.disable_load_balance_on_write = "dml_adaptive";
     settings.dml_adaptive_object_relationship_list = list;
-    auto policy = compile_policy(settings);
-    if (policy) policy_ = std::move(*policy);
+    policy_ = Policy(settings);
   }
   Written(Written&&) = default;
   Written& run(const char* sql, bool executed = false) & {
@@ -217,19 +217,16 @@ TEST(ObjectRelations, Entries) {
        {Row{"a:b", "a", "b"}, Row{" A : s.B ", "a", "b"}, Row{"f():b", "f()", "b"},
         Row{"a:s.f()", "a", "f()"}, Row{"a\\:x:b", "a:x", "b"}, Row{"a\\\\:b", "a\\", "b"},
         Row{"\\ a\\ :b c", " a ", "b c"}, Row{"\xC3\x84:b", "\xC3\x84", "b"}}) {
-    const auto relations = ObjectRelations::compile({"", " ", row.entry});
-    ASSERT_TRUE(relations.has_value()) << row.entry;
-    ASSERT_EQ(relations->dependents(row.object).size(), 1U) << row.entry;
-    EXPECT_EQ(relations->dependents(row.object)[0], row.dependent) << row.entry;
-    EXPECT_TRUE(relations->is_object(row.object) && relations->is_dependent(row.dependent))
+    const ObjectRelations relations(std::vector<std::string>{row.entry});
+    ASSERT_EQ(relations.dependents(row.object).size(), 1U) << row.entry;
+    EXPECT_EQ(relations.dependents(row.object)[0], row.dependent) << row.entry;
+    EXPECT_TRUE(relations.is_object(row.object) && relations.is_dependent(row.dependent))
         << row.entry;
-    EXPECT_FALSE(relations->is_object(row.dependent) || relations->is_dependent(row.object))
+    EXPECT_FALSE(relations.is_object(row.dependent) || relations.is_dependent(row.object))
         << row.entry;
   }
   for (const char* entry : {"a", ":", "a:", ":b", "a:b:c", "():b", "a\\:b", "s.:b"}) {
-    const auto relations = ObjectRelations::compile({"x:y", entry});
-    ASSERT_FALSE(relations.has_value()) << entry;
-    EXPECT_EQ(relations.error().sqlstate, "22023");
+    EXPECT_FALSE(config::parse_object_pair(entry).has_value()) << entry;
   }
 }
 
