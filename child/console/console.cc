@@ -72,12 +72,6 @@ std::vector<shmem::NodeTotals> node_totals(const ConsoleServices& services) {
   return totals;
 }
 
-template <typename T> T read_published(const shmem::Published<T>& source) {
-  T value;
-  source.read(value);
-  return value;
-}
-
 std::int64_t client_limit(const config::Config& config) {
   if (config.max_client_conn == 0) return config::kNoLimit;
   return config.max_client_conn - config.reserved_connections;
@@ -147,10 +141,8 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
   }
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:
-    return admin::show_watchdog(services.runtime.config(),
-                                read_published(mapping.watchdog().watchdog));
-  case admin::ShowCommand::Failover:
-    return admin::show_failover(read_published(mapping.status().failover));
+    return admin::show_watchdog(services.runtime.config(), mapping.watchdog().watchdog.get());
+  case admin::ShowCommand::Failover: return admin::show_failover(mapping.status().failover.get());
   case admin::ShowCommand::Cache:
     return admin::show_cache(services.runtime.config(), mapping.cache_totals());
   }

@@ -1,7 +1,6 @@
 #include "common/shmem/login_facts.h"
 
 #include <algorithm>
-#include <bit>
 #include <cstddef>
 #include <string_view>
 
@@ -29,10 +28,8 @@ std::optional<LoginFacts::Record> LoginFacts::find(Key key, Monotonic now) const
   for (std::size_t way = 0; way < kWays; ++way) {
     const Slot& slot = slots_[bucket][way];
     if (slot.tag != key[1] || slot.expires_ms <= monotonic_milliseconds(now)) continue;
-    std::array<std::uint64_t, kWords> words;
-    for (std::size_t i = 0; i < kWords; ++i)
-      words[i] = records_[bucket][way][i].load(std::memory_order_relaxed);
-    const auto image = std::bit_cast<LoginFactsImage>(words);
+    LoginFactsImage image;
+    load_words(records_[bucket][way], &image);
     if (image.key == key && image.size <= kMaxFactBytes && image.checksum == checksum_of(image))
       return Record{image.oldest_change, std::string(image.facts.data(), image.size)};
   }
@@ -51,9 +48,8 @@ void LoginFacts::store(Key key, const Record& record, Monotonic now) {
   for (std::size_t i = 1; i < kWays && slots[way].tag != key[1]; ++i) {
     if (slots[i].tag == key[1] || slots[i].expires_ms < slots[way].expires_ms) way = i;
   }
-  const auto words = std::bit_cast<std::array<std::uint64_t, kWords>>(image);
-  for (std::size_t i = 0; i < kWords; ++i)
-    records_[bucket][way][i].store(words[i], std::memory_order_relaxed);
+  static_assert(sizeof image == kWords * sizeof(Word));
+  store_words(records_[bucket][way], &image);
   slots[way].tag = key[1];
   slots[way].expires_ms = monotonic_milliseconds(now + kLifetime);
 }

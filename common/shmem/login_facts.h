@@ -10,6 +10,7 @@
 #include <string>
 
 #include "common/base/clock.h"
+#include "common/shmem/published.h"
 
 namespace weir::shmem {
 
@@ -41,7 +42,7 @@ private:
   };
 
   std::array<std::array<Slot, kWays>, kBuckets> slots_;
-  std::array<std::array<std::array<std::atomic<std::uint64_t>, kWords>, kWays>, kBuckets> records_;
+  std::array<std::array<std::array<Word, kWords>, kWays>, kBuckets> records_;
 };
 
 } // namespace weir::shmem

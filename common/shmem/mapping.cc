@@ -67,8 +67,8 @@ Mapping::Offsets Mapping::offsets_of(const MappingPlan& plan) {
       whole_pages(sizeof(SessionSlot) * static_cast<std::size_t>(plan.sessions_per_child));
   offsets.desk = offsets.backends + whole_pages(sizeof(BackendSlot) *
                                                 static_cast<std::size_t>(plan.backends_per_child));
-  offsets.desk_text = offsets.desk + whole_pages(sizeof(ReportDesk::Word) *
-                                                 static_cast<std::size_t>(plan.children));
+  offsets.desk_text =
+      offsets.desk + whole_pages(sizeof(Word) * static_cast<std::size_t>(plan.children));
   offsets.statements = offsets.desk_text + report_bytes(plan);
   offsets.child_size = offsets.statements + whole_pages(StatementTable::bytes_for(plan.statements));
   offsets.first_child = whole_pages(sizeof(Head));
@@ -151,7 +151,6 @@ std::span<BackendSlot> Mapping::used_backend_rows(int slot) {
 
 ReportDesk Mapping::report_desk(int slot) {
   ChildPart& part = child(slot);
-  using Word = ReportDesk::Word;
   return {part.report, array_in<Word>(part, offsets_.desk, plan_.children),
           array_in<Word>(part, offsets_.desk_text, report_bytes(plan_) / sizeof(Word))};
 }

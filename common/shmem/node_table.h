@@ -3,39 +3,55 @@
 // sees all nodes as they were at one moment.
 #pragma once
 
-#include <array>
-#include <atomic>
-#include <cstddef>
-#include <cstdint>
-#include <functional>
+#include <algorithm>
+#include <new>
+#include <vector>
 
+#include "common/shmem/published.h"
 #include "common/shmem/views/node_view.h"
 
 namespace weir::shmem {
 
-class NodeTable {
+// Copies only the slots in use, and not through the stack. MIDWAY as in published.h.
+class NodeTable : Published<NodeView> {
 public:
-  // Parent only. VIEW.epoch is set to the new epoch. MIDWAY runs when part of it is written, for
-  // tests.
-  void publish(NodeView& view, const std::function<void()>& midway = {});
+  // Parent only. VIEW.epoch is set to the new epoch.
+  void publish(NodeView& view, auto... midway) {
+    view.epoch = epoch() + 1;
+    write_copy([&](std::span<Word> copy) {
+      store_words(copy.first(words_for(view.count)), &view, midway...);
+    });
+  }
 
-  std::uint64_t epoch() const { return epoch_.load(std::memory_order_acquire); }
+  std::uint64_t epoch() const { return sequence(); }
 
   // True: VIEW is the newest. False: the parent was too quick every time; VIEW is untouched, so
-  // still the last good one, and its epoch tells that it is old. Copies only the slots in use;
-  // allocates, so it is for changes and not for each query.
-  bool read(NodeView& view, const std::function<void()>& midway = {}) const;
+  // still the last good one, and its epoch tells that it is old. Allocates, so it is for changes
+  // and not for each query.
+  bool read(NodeView& view, auto... midway) const {
+    std::vector<std::uint64_t> words;
+    const auto load = [&](std::span<const Word> copy) {
+      std::int32_t count[2]; // and the member that shares its word
+      load_words(copy.subspan(offsetof(NodeView, count) / 8, 1), count);
+      words.resize(words_for(count[0]));
+      load_words(copy.first(words.size()), words.data(), midway...);
+    };
+    if (!read_copy(load)) return false;
+    std::fill_n(view.nodes.begin(), view.size(), Node{});
+    std::memcpy(static_cast<void*>(&view), words.data(), words.size() * 8);
+    view.count = static_cast<std::int32_t>(view.size());
+    if (view.epoch == 0) new (&view) NodeView();
+    return true;
+  }
 
 private:
-  // The bytes of a NodeView, up to the end of its last slot in use.
-  struct Copy {
-    std::atomic<std::size_t> used;
-    std::array<std::atomic<std::uint64_t>, sizeof(NodeView) / 8> words;
-  };
+  static_assert(offsetof(NodeView, nodes) + sizeof(NodeView::nodes) == sizeof(NodeView) &&
+                offsetof(NodeView, count) % 8 == 0 && alignof(Node) == 8);
 
-  std::atomic<std::uint64_t> epoch_{0};   // of the newest whole copy; its lowest bit says which
-  std::atomic<std::uint64_t> writing_{0}; // epoch_, or one more while that is being written
-  std::array<Copy, 2> copies_{};
+  static std::size_t words_for(std::int32_t count) {
+    const auto slots = static_cast<std::size_t>(std::clamp(count, 0, kMaxNodes));
+    return (offsetof(NodeView, nodes) + slots * sizeof(Node)) / 8;
+  }
 };
 
 } // namespace weir::shmem

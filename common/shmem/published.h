@@ -12,67 +12,90 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <span>
 #include <type_traits>
 
 namespace weir::shmem {
 
-static_assert(std::atomic<std::uint64_t>::is_always_lock_free,
-              "shared memory needs atomics without locks");
+using Word = std::atomic<std::uint64_t>;
+static_assert(Word::is_always_lock_free, "shared memory needs atomics without locks");
+
+// These two copy as many bytes as WORDS has, and order nothing. MIDWAY runs when half of them are
+// copied: for tests, which kill or pause the process there.
+void store_words(std::span<Word> words, const void* from, auto... midway) {
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    if (i == words.size() / 2) (midway(), ...);
+    std::uint64_t word = 0;
+    std::memcpy(&word, static_cast<const char*>(from) + i * sizeof word, sizeof word);
+    words[i].store(word, std::memory_order_relaxed);
+  }
+}
+void load_words(std::span<const Word> words, void* into, auto... midway) {
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    if (i == words.size() / 2) (midway(), ...);
+    const std::uint64_t word = words[i].load(std::memory_order_relaxed);
+    std::memcpy(static_cast<char*>(into) + i * sizeof word, &word, sizeof word);
+  }
+}
 
 template <typename T> class Published {
   static_assert(std::is_trivially_copyable_v<T>);
   static constexpr std::size_t kWords = (sizeof(T) + 7) / 8;
   static constexpr int kTries = 100;
-  struct Nothing {
-    void operator()() const {}
-  };
 
 public:
-  // The writer only. MIDWAY runs when half of the value is written: for tests, which kill or pause
-  // the writer there.
-  template <typename Midway = Nothing> void publish(const T& value, Midway midway = {}) {
+  // The writer only.
+  void publish(const T& value, auto... midway) {
     std::uint64_t words[kWords];
     words[kWords - 1] = 0;
     std::memcpy(words, &value, sizeof(T));
+    write_copy([&](std::span<Word> copy) { store_words(copy, words, midway...); });
+  }
+
+  // Anybody. True: INTO is the newest value. False: the writer was too quick every time, INTO is
+  // untouched and so still the caller's last good copy.
+  bool read(T& into, auto... midway) const {
+    std::uint64_t words[kWords];
+    const auto load = [&](std::span<const Word> copy) { load_words(copy, words, midway...); };
+    if (!read_copy(load)) return false;
+    std::memcpy(static_cast<void*>(&into), words, sizeof(T));
+    return true;
+  }
+  // The newest value, or T{} if read() fails.
+  T get() const {
+    T value{};
+    read(value);
+    return value;
+  }
+
+protected:
+  std::uint64_t sequence() const { return sequence_.load(std::memory_order_acquire); }
+  void write_copy(auto store) {
     const std::uint64_t next = sequence_.load(std::memory_order_relaxed) + 1;
-    auto& copy = copies_[next & 1U];
     // Readers that still look at this older copy must learn that it is being written, before the
     // first word changes.
     writing_.store(next, std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_release);
-    for (std::size_t i = 0; i < kWords / 2; ++i) copy[i].store(words[i], std::memory_order_relaxed);
-    midway();
-    for (std::size_t i = kWords / 2; i < kWords; ++i)
-      copy[i].store(words[i], std::memory_order_relaxed);
+    store(copies_[next & 1U]);
     sequence_.store(next, std::memory_order_release);
   }
-
-  // Anybody. True: INTO is the newest value. False: the writer was too quick every time, INTO is
-  // untouched and so still the caller's last good copy. MIDWAY as above, of the reader.
-  template <typename Midway = Nothing> bool read(T& into, Midway midway = {}) const {
-    std::uint64_t words[kWords];
+  // True if the last call of LOAD has seen a whole value.
+  bool read_copy(auto load) const {
     for (int i = 0; i < kTries; ++i) {
-      const std::uint64_t sequence = sequence_.load(std::memory_order_acquire);
-      const auto& copy = copies_[sequence & 1U];
-      for (std::size_t w = 0; w < kWords / 2; ++w)
-        words[w] = copy[w].load(std::memory_order_relaxed);
-      midway();
-      for (std::size_t w = kWords / 2; w < kWords; ++w)
-        words[w] = copy[w].load(std::memory_order_relaxed);
+      const std::uint64_t newest = sequence();
+      load(copies_[newest & 1U]);
       std::atomic_thread_fence(std::memory_order_acquire);
       // This copy is written again two steps on, not one.
-      if (writing_.load(std::memory_order_relaxed) > sequence + 1) continue;
-      std::memcpy(static_cast<void*>(&into), words, sizeof(T));
-      return true;
+      if (writing_.load(std::memory_order_relaxed) <= newest + 1) return true;
     }
     return false;
   }
 
 private:
   // of the newest whole value; its lowest bit says which copy
-  std::atomic<std::uint64_t> sequence_{0};
-  std::atomic<std::uint64_t> writing_{0}; // sequence_, or one more while that is being written
-  std::atomic<std::uint64_t> copies_[2][kWords] = {};
+  Word sequence_{0};
+  Word writing_{0}; // sequence_, or one more while that is being written
+  Word copies_[2][kWords] = {};
 };
 
 } // namespace weir::shmem

@@ -69,10 +69,7 @@ bool ReportDesk::read(std::string& text, std::uint32_t& holds) const {
     const std::size_t size = std::min<std::size_t>(head_.size.load(kRelaxed), words_.size_bytes());
     holds = head_.holds.load(kRelaxed);
     text.resize(words_for(size) * sizeof(std::uint64_t));
-    for (std::size_t w = 0; w < words_for(size); ++w) {
-      const std::uint64_t word = words_[w].load(kRelaxed);
-      std::memcpy(text.data() + w * sizeof word, &word, sizeof word);
-    }
+    load_words(words_.first(words_for(size)), text.data());
     std::atomic_thread_fence(std::memory_order_acquire);
     if (head_.version.load(kRelaxed) != version) continue;
     text.resize(size);

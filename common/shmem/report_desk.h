@@ -20,6 +20,7 @@
 #include <string>
 
 #include "common/base/bytes.h"
+#include "common/shmem/published.h"
 
 namespace weir::shmem {
 
@@ -34,7 +35,6 @@ struct ReportHead {
 
 class ReportDesk {
 public:
-  using Word = std::atomic<std::uint64_t>;
   // ACKNOWLEDGED: one word a slot. WORDS: whole pages.
   ReportDesk(ReportHead& head, std::span<Word> acknowledged, std::span<Word> words)
       : head_(head), acknowledged_(acknowledged), words_(words) {}

@@ -33,9 +33,7 @@ std::uint64_t with_reason(std::uint64_t value, std::uint8_t reason) {
 Obstacle read_obstacle(const Published<Obstacle>& published) {
   // The caller has loaded the relaxed word which says that the value is of this statement.
   std::atomic_thread_fence(std::memory_order_acquire);
-  Obstacle obstacle;
-  published.read(obstacle);
-  return obstacle;
+  return published.get();
 }
 
 } // namespace

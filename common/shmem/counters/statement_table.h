@@ -128,7 +128,6 @@ public:
 
 private:
   friend class StatementTable;
-  using Word = std::atomic<std::uint64_t>;
   static constexpr std::size_t kNameWords = 144;
 
   void begin(std::uint64_t key, std::uint64_t fingerprint, std::span<const std::string_view> name);

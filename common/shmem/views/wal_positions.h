@@ -118,11 +118,7 @@ public:
   const PrimarySamples& primary_samples() const { return primary_samples_; }
 
   // One whole sample. If health overwrites it during every try, the result is an expired one.
-  Replay standby(int node) const {
-    Replay replay;
-    standbys_.at(static_cast<std::size_t>(node)).read(replay);
-    return replay;
-  }
+  Replay standby(int node) const { return standbys_.at(static_cast<std::size_t>(node)).get(); }
   // A position of the primary that includes the writes completed by `written_at`; 0 if none is
   // known yet.
   std::uint64_t primary_lsn_after(std::int64_t written_at) const {

@@ -16,7 +16,7 @@ constexpr std::size_t kWords = 8192;
 
 struct Place {
   ReportHead head;
-  std::array<ReportDesk::Word, 4> acknowledged;
+  std::array<Word, 4> acknowledged;
 };
 
 class ReportDeskTest : public testing::Test {
@@ -24,14 +24,14 @@ protected:
   ReportDeskTest() {
     void* memory =
         mmap(nullptr, kWords * 8, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    words_ = {static_cast<ReportDesk::Word*>(memory), kWords};
+    words_ = {static_cast<Word*>(memory), kWords};
   }
   ~ReportDeskTest() override { munmap(static_cast<void*>(words_.data()), words_.size_bytes()); }
   ReportDesk desk() { return {place_->head, place_->acknowledged, words_}; }
   static std::string text(std::size_t size, char c) { return std::string(size, c); }
 
   Shared<Place> place_;
-  std::span<ReportDesk::Word> words_;
+  std::span<Word> words_;
 };
 
 TEST_F(ReportDeskTest, zeros_are_an_empty_desk) {
