@@ -1,7 +1,5 @@
 #include "common/shmem/robust_mutex.h"
 
-#include <cerrno>
-
 #include "common/base/check.h"
 
 namespace weir::shmem {
@@ -15,22 +13,13 @@ RobustMutex::RobustMutex() {
   pthread_mutexattr_destroy(&attributes);
 }
 
-RobustMutex::Outcome RobustMutex::try_lock() {
-  const int result = pthread_mutex_trylock(&mutex_);
-  if (result == 0) return Outcome::Locked;
-  if (result == EOWNERDEAD) {
-    WEIR_CHECK(pthread_mutex_consistent(&mutex_) == 0);
-    return Outcome::OwnerDied;
-  }
-  return Outcome::Busy;
+RobustLock::RobustLock(RobustMutex& mutex, int tries) : mutex_(mutex.mutex_) {
+  for (int i = 0; i < tries && !held(); ++i) result_ = pthread_mutex_trylock(&mutex_);
+  if (owner_died()) WEIR_CHECK(pthread_mutex_consistent(&mutex_) == 0);
 }
 
-RobustLock::RobustLock(RobustMutex& mutex, int tries) : mutex_(mutex) {
-  for (int i = 0; i < tries && !held(); ++i) outcome_ = mutex_.try_lock();
-}
-
-void RobustMutex::unlock() {
-  WEIR_CHECK(pthread_mutex_unlock(&mutex_) == 0);
+RobustLock::~RobustLock() {
+  if (held()) WEIR_CHECK(pthread_mutex_unlock(&mutex_) == 0);
 }
 
 } // namespace weir::shmem

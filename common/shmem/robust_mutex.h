@@ -4,24 +4,18 @@
 
 #include <pthread.h>
 
+#include <cerrno>
+
 namespace weir::shmem {
 
 class RobustMutex {
 public:
-  // OwnerDied: locked, and what it guards may be half changed. Should the new owner die as well
-  // before it unlocks, the next one is told the same.
-  enum class Outcome { Locked, OwnerDied, Busy };
-
   RobustMutex();
   RobustMutex(const RobustMutex&) = delete;
   RobustMutex& operator=(const RobustMutex&) = delete;
 
-  // Never waits.
-  Outcome try_lock();
-  // The owner only.
-  void unlock();
-
 private:
+  friend class RobustLock;
   pthread_mutex_t mutex_;
 };
 
@@ -30,18 +24,18 @@ private:
 class RobustLock {
 public:
   explicit RobustLock(RobustMutex& mutex, int tries = 1000);
-  ~RobustLock() {
-    if (held()) mutex_.unlock();
-  }
+  ~RobustLock();
   RobustLock(const RobustLock&) = delete;
   RobustLock& operator=(const RobustLock&) = delete;
 
-  bool held() const { return outcome_ != RobustMutex::Outcome::Busy; }
-  bool owner_died() const { return outcome_ == RobustMutex::Outcome::OwnerDied; }
+  bool held() const { return result_ == 0 || owner_died(); }
+  // It is held, and what it guards may be half changed. Should this process die as well before it
+  // unlocks, the next one is told the same.
+  bool owner_died() const { return result_ == EOWNERDEAD; }
 
 private:
-  RobustMutex& mutex_;
-  RobustMutex::Outcome outcome_ = RobustMutex::Outcome::Busy;
+  pthread_mutex_t& mutex_;
+  int result_ = EBUSY;
 };
 
 } // namespace weir::shmem

@@ -11,14 +11,16 @@ namespace weir::shmem {
 // Dies where a process may die, or stops there.
 struct CancelMailboxTest {
   static void die_before_it_counts(CancelMailbox& box) {
-    if (box.mutex_.try_lock() == RobustMutex::Outcome::Busy) _exit(1);
+    const RobustLock lock(box.mutex_);
+    if (!lock.held()) _exit(1);
     box.notes_[box.count_].pid = 0xdead;
     die();
   }
-  static void hold(CancelMailbox& box) {
-    if (box.mutex_.try_lock() == RobustMutex::Outcome::Busy) _exit(1);
+  static void stop_while_holding(CancelMailbox& box) {
+    const RobustLock lock(box.mutex_);
+    if (!lock.held()) _exit(1);
+    raise(SIGSTOP);
   }
-  static void let_go(CancelMailbox& box) { box.mutex_.unlock(); }
   static void scribble_count(CancelMailbox& box) { box.count_ = 0xffffffff; }
 };
 
@@ -65,11 +67,7 @@ TEST(CancelMailbox, a_poster_that_dies_takes_nobody_elses_note_along) {
 TEST(CancelMailbox, nobody_waits_for_a_stopped_holder) {
   const SharedBox box(SharedBox::Start::Construct);
   ASSERT_TRUE(box->post({7, 70}));
-  Fork holder([&] {
-    CancelMailboxTest::hold(*box);
-    raise(SIGSTOP);
-    CancelMailboxTest::let_go(*box);
-  });
+  Fork holder([&] { CancelMailboxTest::stop_while_holding(*box); });
   int status = 0;
   ASSERT_EQ(waitpid(holder.pid(), &status, WUNTRACED), holder.pid());
   ASSERT_TRUE(WIFSTOPPED(status));

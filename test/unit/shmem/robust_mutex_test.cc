@@ -9,14 +9,16 @@
 namespace weir::shmem {
 namespace {
 
-using Outcome = RobustMutex::Outcome;
 using SharedMutex = Shared<RobustMutex>;
+
+bool is_clean(const RobustLock& lock) {
+  return lock.held() && !lock.owner_died();
+}
 
 TEST(RobustMutex, locks_and_unlocks) {
   const SharedMutex mutex(SharedMutex::Start::Construct);
   for (int i = 0; i < 3; ++i) {
-    EXPECT_EQ(mutex->try_lock(), Outcome::Locked);
-    mutex->unlock();
+    EXPECT_TRUE(is_clean(RobustLock(*mutex, 1)));
   }
 }
 
@@ -24,13 +26,13 @@ TEST(RobustMutex, does_not_wait_for_a_living_owner) {
   const SharedMutex mutex(SharedMutex::Start::Construct);
   const Shared<std::atomic<int>> step;
   Fork owner([&] {
-    if (mutex->try_lock() != Outcome::Locked) _exit(1);
+    const RobustLock lock(*mutex, 1);
+    if (!is_clean(lock)) _exit(1);
     *step = 1;
     while (*step != 2) usleep(1000);
-    mutex->unlock();
   });
   while (*step != 1) usleep(1000);
-  EXPECT_EQ(mutex->try_lock(), Outcome::Busy);
+  EXPECT_FALSE(RobustLock(*mutex, 1).held());
   {
     const RobustLock lock(*mutex);
     EXPECT_FALSE(lock.held());
@@ -45,7 +47,8 @@ TEST(RobustMutex, does_not_wait_for_a_living_owner) {
 TEST(RobustMutex, tells_once_that_its_owner_died) {
   const SharedMutex mutex(SharedMutex::Start::Construct);
   Fork owner([&] {
-    if (mutex->try_lock() != Outcome::Locked) _exit(1);
+    const RobustLock lock(*mutex, 1);
+    if (!is_clean(lock)) _exit(1);
     die();
   });
   ASSERT_TRUE(owner.was_killed());
@@ -54,26 +57,25 @@ TEST(RobustMutex, tells_once_that_its_owner_died) {
     EXPECT_TRUE(lock.held());
     EXPECT_TRUE(lock.owner_died());
   }
-  EXPECT_EQ(mutex->try_lock(), Outcome::Locked);
-  mutex->unlock();
+  EXPECT_TRUE(is_clean(RobustLock(*mutex, 1)));
 }
 
 TEST(RobustMutex, tells_again_when_the_one_who_repairs_dies_too) {
   const SharedMutex mutex(SharedMutex::Start::Construct);
   Fork first([&] {
-    if (mutex->try_lock() != Outcome::Locked) _exit(1);
+    const RobustLock lock(*mutex, 1);
+    if (!is_clean(lock)) _exit(1);
     die();
   });
   ASSERT_TRUE(first.was_killed());
   Fork second([&] {
-    if (mutex->try_lock() != Outcome::OwnerDied) _exit(1);
+    const RobustLock lock(*mutex, 1);
+    if (!lock.owner_died()) _exit(1);
     die();
   });
   ASSERT_TRUE(second.was_killed());
-  EXPECT_EQ(mutex->try_lock(), Outcome::OwnerDied);
-  mutex->unlock();
-  EXPECT_EQ(mutex->try_lock(), Outcome::Locked);
-  mutex->unlock();
+  EXPECT_TRUE(RobustLock(*mutex, 1).owner_died());
+  EXPECT_TRUE(is_clean(RobustLock(*mutex, 1)));
 }
 
 } // namespace
