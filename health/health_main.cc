@@ -272,7 +272,7 @@ private:
     const auto report =
         slots.answered(answer, config_->inactive_slot_warning_size, monotonic_now());
     if (!report) return;
-    context_.mapping->observations().publish_slots(id, report->slots);
+    context_.mapping->observations().slots.publish(id, report->slots);
     for (const std::string& text : report->warnings) log::warning("node {}: {}", id, text);
   }
 

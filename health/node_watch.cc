@@ -54,7 +54,7 @@ NodeWatch::NodeWatch(EventLoop& loop, const process::RoleContext& context, int n
     if (!kept_.is_established()) check_soon();
   });
   shmem::CheckCounts counts;
-  if (observations_.read_checks(node, counts)) tally_ = CheckTally(counts);
+  if (observations_.checks.read(node, counts)) tally_ = CheckTally(counts);
 }
 
 void NodeWatch::tick() {
@@ -426,7 +426,7 @@ void NodeWatch::learn(Kept kept, const ProbeAnswer* fresh, std::optional<Monoton
   if (fresh != nullptr) {
     tally_.tried(monotonic_milliseconds(fresh->begun), is_good(finding),
                  health_.belief == shmem::Belief::Down, now_ms(), epoch_seconds(wall_now()));
-    observations_.publish_checks(node_, tally_.counts());
+    observations_.checks.publish(node_, tally_.counts());
   }
 
   seen_.belief = health_.belief;

@@ -57,7 +57,7 @@ void Replication::tick(const config::Config& config, int primary, Monotonic now)
     primary_ = primary;
     meter_.clear();
     rows_.fill({});
-    if (primary >= 0) observations_.publish_delay(primary, {});
+    if (primary >= 0) observations_.delays.publish(primary, {});
     next_ = now;
   }
   const bool measures =
@@ -75,9 +75,9 @@ void Replication::hold_measurements(const config::Config& config, Milliseconds t
   const std::int64_t now = monotonic_milliseconds(monotonic_now());
   for (int id = 0; std::cmp_less(id, config.backends.size()) && id < shmem::kMaxNodes; ++id) {
     shmem::ReplicationDelay delay;
-    if (!observations_.read_delay(id, delay) || delay.measured_at == 0) continue;
+    if (!observations_.delays.read(id, delay) || delay.measured_at == 0) continue;
     delay.measured_at = std::min(delay.measured_at + time.count(), now);
-    observations_.publish_delay(id, delay);
+    observations_.delays.publish(id, delay);
   }
 }
 
@@ -115,8 +115,8 @@ bool Replication::answered(const config::Config& config, int node, const ProbeAn
     const bool has_caught_up = answer.in_recovery == 1 && last_primary_lsn_ != 0 &&
                                answer.facts.replayed >= last_primary_lsn_;
     if (has_caught_up)
-      observations_.publish_delay(node,
-                                  {0, 0, monotonic_milliseconds(answer.answered), several_servers});
+      observations_.delays.publish(
+          node, {0, 0, monotonic_milliseconds(answer.answered), several_servers});
     return false;
   }
   const auto index = static_cast<std::size_t>(node);
@@ -170,7 +170,7 @@ void Replication::learn_rows(const config::Config& config,
 void Replication::publish(const config::Config& config, const DelayMeter::Measured& measured) {
   shmem::ReplicationDelay delay = measured.delay;
   delay.is_partial = partial_.at(static_cast<std::size_t>(measured.node));
-  observations_.publish_delay(measured.node, delay);
+  observations_.delays.publish(measured.node, delay);
   const std::string message = delay_message(config, measured.node, primary_, measured.delay);
   if (!message.empty()) {
     log::print(log::Level::Log,

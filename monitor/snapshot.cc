@@ -321,9 +321,9 @@ void SnapshotReader::add_nodes(const config::Config& config, Snapshot& snapshot)
       state.site = valid_utf8(config.backends[static_cast<std::size_t>(id)].site);
     state.totals = mapping_.totals(id);
     if (view_.primary >= 0 && !state.primary && state.up())
-      mapping_.observations().read_delay(id, state.lag);
+      mapping_.observations().delays.read(id, state.lag);
     shmem::CheckCounts checks;
-    mapping_.observations().read_checks(id, checks);
+    mapping_.observations().checks.read(id, checks);
     state.failed_checks = checks.failed;
     state.drain = node.drain;
     state.not_following = node.not_following();
@@ -344,7 +344,7 @@ void SnapshotReader::add_nodes(const config::Config& config, Snapshot& snapshot)
       state.second_primary = is_second_primary(view_, id, seen, primary);
     }
     shmem::InactiveSlots slots;
-    mapping_.observations().read_slots(id, slots);
+    mapping_.observations().slots.read(id, slots);
     for (const auto& [name, bytes] : slots.largest) {
       if (!name.view().empty()) state.inactive_slots.emplace(valid_utf8(name.view()), bytes);
     }

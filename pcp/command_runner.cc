@@ -116,7 +116,7 @@ CommandRunner::Outcome CommandRunner::run_here(const Request& request) {
   case Command::NodeInfo: return {node_info(request)};
   case Command::HealthCheckStats: {
     const shmem::NodeView& view = nodes();
-    const auto counts = context_.mapping->observations().checks(view.count);
+    const auto counts = context_.mapping->observations().checks.first(view.count);
     return {health_check_answer(admin::show_health_checks(view, counts, streaming()), request.id)};
   }
   case Command::ProcessCount:
@@ -124,7 +124,7 @@ CommandRunner::Outcome CommandRunner::run_here(const Request& request) {
   case Command::ProcessInfo:
     return {process_info_answer(admin::process_facts(*context_.mapping), request.id, reply_form())};
   case Command::PoolStatus: {
-    const auto delays = context_.mapping->observations().delays(nodes().count);
+    const auto delays = context_.mapping->observations().delays.first(nodes().count);
     return {pool_status_answer(admin::status_items(*config_, nodes(), delays))};
   }
   case Command::Stop:
@@ -168,7 +168,7 @@ std::string CommandRunner::node_info(const Request& request) {
   for (std::size_t id = 0; id < facts.size(); ++id) {
     context_.mapping->observations().read(static_cast<int>(id), facts[id].observation);
     if (view.primary >= 0)
-      context_.mapping->observations().read_delay(static_cast<int>(id), facts[id].delay);
+      context_.mapping->observations().delays.read(static_cast<int>(id), facts[id].delay);
   }
   return node_info_answer(
       view, facts, {request.id, streaming(), config_->delay_threshold_by_time > 0}, reply_form());

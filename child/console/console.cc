@@ -46,7 +46,7 @@ std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
   for (std::size_t id = 0; id < facts.size(); ++id) {
     mapping.observations().read(static_cast<int>(id), facts[id].observation);
     facts[id].selects = mapping.selects(static_cast<int>(id));
-    mapping.observations().read_delay(static_cast<int>(id), facts[id].delay);
+    mapping.observations().delays.read(static_cast<int>(id), facts[id].delay);
     const shmem::Observation& seen = facts[id].observation;
     const bool primary = static_cast<int>(id) == services.cluster.nodes().primary;
     facts[id].connections = services.runtime.context().ledger->leased_on(static_cast<int>(id));
@@ -121,8 +121,8 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
                                admin::show_backend_stats(nodes, node_totals(services), streaming));
   case admin::ShowCommand::HealthCheckStats:
     return without_freed_nodes(
-        services,
-        admin::show_health_checks(nodes, mapping.observations().checks(nodes.count), streaming));
+        services, admin::show_health_checks(nodes, mapping.observations().checks.first(nodes.count),
+                                            streaming));
   case admin::ShowCommand::RouteStats:
     return admin::show_route_stats(nodes, node_totals(services), streaming);
   case admin::ShowCommand::Processes:
@@ -137,7 +137,7 @@ admin::Rowset pool_rows(const ConsoleServices& services, admin::ShowCommand comm
     const config::Config& config = services.runtime.config();
     return admin::show_status(
         admin::status_items(administrator ? config : config::without_sensitive_values(config),
-                            nodes, mapping.observations().delays(nodes.count)));
+                            nodes, mapping.observations().delays.first(nodes.count)));
   }
   case admin::ShowCommand::Version: return admin::show_version();
   case admin::ShowCommand::Watchdog:

@@ -188,7 +188,7 @@ std::span<const shmem::ReplicationDelay> Cluster::delays() {
 
 void Cluster::read_delay(int node) {
   shmem::ReplicationDelay& delay = delays_[static_cast<std::size_t>(node)];
-  runtime_.context().mapping->observations().read_delay(node, delay);
+  runtime_.context().mapping->observations().delays.read(node, delay);
   if (has_client_positions() && runtime_.config().replication_delay_source_cmd.empty())
     delay = {0, 0, monotonic_milliseconds(runtime_.loop().now()), true};
   // Without a measurement from before a drain, there can be none until it ends.

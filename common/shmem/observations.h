@@ -152,25 +152,32 @@ struct InactiveSlots {
   std::array<Slot, 16> largest{}; // in descending order
 };
 
-class Observations {
+// One row for each node. Only health publishes.
+template <typename T> class NodeRows {
 public:
-  // Health only; it then wakes the parent.
-  void publish(int node, const Observation& observation) { rows_.publish(node, observation); }
+  void publish(int node, const T& row) { rows_.at(static_cast<std::size_t>(node)).publish(row); }
   // False: INTO is untouched, see Published.
-  bool read(int node, Observation& into) const { return rows_.read(node, into); }
-  // Apart from the rest, since children read it for each read while there is a limit. Health only.
-  void publish_delay(int node, const ReplicationDelay& delay) { delays_.publish(node, delay); }
-  // False: INTO is untouched. A node that was never measured has measured_at 0.
-  bool read_delay(int node, ReplicationDelay& into) const { return delays_.read(node, into); }
-  // Health only.
-  void publish_checks(int node, const CheckCounts& counts) { checks_.publish(node, counts); }
-  bool read_checks(int node, CheckCounts& into) const { return checks_.read(node, into); }
+  bool read(int node, T& into) const { return rows_.at(static_cast<std::size_t>(node)).read(into); }
   // Of the first `count` nodes, for reports.
-  std::vector<ReplicationDelay> delays(int count) const { return delays_.first(count); }
-  std::vector<CheckCounts> checks(int count) const { return checks_.first(count); }
-  // Health only.
-  void publish_slots(int node, const InactiveSlots& slots) { slots_.publish(node, slots); }
-  bool read_slots(int node, InactiveSlots& into) const { return slots_.read(node, into); }
+  std::vector<T> first(int count) const {
+    std::vector<T> values(static_cast<std::size_t>(count));
+    for (std::size_t id = 0; id < values.size(); ++id) rows_.at(id).read(values[id]);
+    return values;
+  }
+
+private:
+  std::array<Published<T>, kMaxNodes> rows_;
+};
+
+// After publishing an Observation, health wakes the parent.
+class Observations : public NodeRows<Observation> {
+public:
+  // Apart from the rest, since children read it for each read while there is a limit. A node that
+  // was never measured has measured_at 0.
+  NodeRows<ReplicationDelay> delays;
+  NodeRows<CheckCounts> checks;
+  NodeRows<InactiveSlots> slots;
+
   // Health calls this after it published an observation that lacks one of the earlier addresses,
   // and then wakes the children. The node table does not change in that case.
   void count_dropped_address() { dropped_addresses_.fetch_add(1, std::memory_order_release); }
@@ -179,22 +186,7 @@ public:
   }
 
 private:
-  template <typename T> struct PerNode {
-    void publish(int node, const T& row) { rows.at(static_cast<std::size_t>(node)).publish(row); }
-    bool read(int node, T& row) const { return rows.at(static_cast<std::size_t>(node)).read(row); }
-    std::vector<T> first(int count) const {
-      std::vector<T> values(static_cast<std::size_t>(count));
-      for (std::size_t id = 0; id < values.size(); ++id) rows.at(id).read(values[id]);
-      return values;
-    }
-    std::array<Published<T>, kMaxNodes> rows;
-  };
-
   std::atomic<std::uint64_t> dropped_addresses_{0};
-  PerNode<Observation> rows_;
-  PerNode<ReplicationDelay> delays_;
-  PerNode<CheckCounts> checks_;
-  PerNode<InactiveSlots> slots_;
 };
 
 } // namespace weir::shmem
