@@ -45,7 +45,7 @@ std::vector<admin::NodeFacts> node_facts(const ConsoleServices& services) {
   std::vector<admin::NodeFacts> facts(static_cast<std::size_t>(services.cluster.nodes().count));
   for (std::size_t id = 0; id < facts.size(); ++id) {
     mapping.observations().read(static_cast<int>(id), facts[id].observation);
-    facts[id].selects = mapping.selects(static_cast<int>(id));
+    facts[id].selects = mapping.totals(static_cast<int>(id)).of(shmem::StatementClass::Select);
     mapping.observations().delays.read(static_cast<int>(id), facts[id].delay);
     const shmem::Observation& seen = facts[id].observation;
     const bool primary = static_cast<int>(id) == services.cluster.nodes().primary;

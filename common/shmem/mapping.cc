@@ -222,12 +222,6 @@ CacheTotals Mapping::cache_totals() {
   return totals;
 }
 
-std::uint64_t Mapping::selects(int node) {
-  std::uint64_t sum = 0;
-  for (int slot = 0; slot < children(); ++slot) sum += counts(slot, node).selects();
-  return sum;
-}
-
 NodeTotals Mapping::totals(int node) {
   NodeTotals totals;
   for (int slot = 0; slot < children(); ++slot) counts(slot, node).add_to(totals);

@@ -56,8 +56,6 @@ public:
   NodeCounters& idle_recalls() { return head().idle_recalls; }
   // What was sent to NODE since pgweir started, by all children that are and were.
   NodeTotals totals(int node);
-  // Of that, the SELECTs.
-  std::uint64_t selects(int node);
   CacheTotals cache_totals();
   WatchdogBoard& watchdog() { return head().watchdog; }
   NodeRequestDesk& node_requests() { return head().node_requests; }

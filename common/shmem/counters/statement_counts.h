@@ -78,7 +78,6 @@ public:
     query_times_.add_to(totals.query_times);
     totals.query_us += query_us_.load(std::memory_order_relaxed);
   }
-  std::uint64_t selects() const { return statements_[0].load(std::memory_order_relaxed); }
 
 private:
   using Count = std::atomic<std::uint64_t>;
@@ -93,8 +92,5 @@ private:
   std::array<Count, kSharedReadOutcomes> shared_reads_{};
   std::array<Count, kDiversions> diversions_{};
 };
-
-static_assert(StatementClass::Select == StatementClass{0} &&
-              std::atomic<std::uint64_t>::is_always_lock_free);
 
 } // namespace weir::shmem

@@ -176,7 +176,6 @@ TEST(Mapping, is_shared_with_what_is_forked) {
   EXPECT_EQ(mapping->suspicions().count(3), 1U);
   EXPECT_EQ(mapping->suspicions().count(2), 0U);
   mapping->counts(0, 1).count(StatementClass::Select);
-  EXPECT_EQ(mapping->selects(1), 11U);
   const NodeTotals totals = mapping->totals(1);
   EXPECT_EQ(totals.of(StatementClass::Select), 11U);
   EXPECT_EQ(totals.of(StatementClass::Other), 0U);
