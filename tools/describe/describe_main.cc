@@ -15,7 +15,6 @@ int main(int argc, char** argv) {
   const std::filesystem::path tree(argc > 1 ? argv[1] : ".");
   const std::pair<const char*, std::string> files[] = {
       {"etc/pgweir.conf.sample", config::sample_conf()},
-      {"doc/reference/README.md", weir::tools::reference_index_page()},
       {"doc/reference/parameters.md", config::parameters_page()},
       {"doc/reference/console-columns.md", weir::tools::columns_page()},
       {"doc/reference/routing-reasons.md", weir::tools::routing_reasons_page()},

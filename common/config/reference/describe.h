@@ -25,9 +25,7 @@ std::vector<Description> describe(const Config& config, std::string_view no_pass
 // The three texts that are kept in the tree; weir_describe writes them.
 // etc/pgweir.conf.sample: every parameter, commented out, with its default
 std::string sample_conf();
-std::string parameters_page(); // doc/reference/parameters.md
-// Their rows of that page. Each must exist; a node's parameter is named without its number.
-std::string parameter_table(std::span<const std::string_view> names);
+std::string parameters_page();
 std::string manual_page(); // doc/man/pgweir.conf.5
 
 } // namespace weir::config

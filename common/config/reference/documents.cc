@@ -274,22 +274,6 @@ std::string sections_part() {
 
 } // namespace
 
-std::string parameter_table(std::span<const std::string_view> names) {
-  std::string out(kTableHead);
-  for (const std::string_view name : names) {
-    if (const Parameter* parameter = find_parameter(name)) {
-      out += row(*parameter);
-      continue;
-    }
-    const auto& all = numbered_parameters();
-    const auto numbered = std::ranges::find(all, name, &NumberedParameter::name);
-    WEIR_CHECK(numbered != all.end());
-    out += fmt::format("| `{}N` | `{}` | | | {} |\n", name, quote(default_of(*numbered)),
-                       cell(numbered->documentation));
-  }
-  return out;
-}
-
 std::string parameters_page() {
   std::string out = fmt::format("<!-- {} -->", kMadeFrom);
   out += kPageHead;

@@ -34,7 +34,6 @@ std::string committed(const std::string& name) {
 // If this fails: build weir_describe and run it with the folder of the repository.
 TEST(generated, files_are_those_of_the_table) {
   EXPECT_TRUE(committed("etc/pgweir.conf.sample") == sample_conf());
-  EXPECT_TRUE(committed("doc/reference/README.md") == weir::tools::reference_index_page());
   EXPECT_TRUE(committed("doc/reference/parameters.md") == parameters_page());
   EXPECT_TRUE(committed("doc/reference/console-columns.md") == weir::tools::columns_page());
   EXPECT_TRUE(committed("doc/reference/routing-reasons.md") == weir::tools::routing_reasons_page());
