@@ -8,7 +8,6 @@ namespace weir::cluster {
 
 ClusterController::ClusterController(ClusterHost host) : cluster_(std::move(host)) {
   if (config::is_pair(cluster_.config())) cluster_.nodes.heed_standbys_at_start();
-  poll_.set(cluster_.host.loop, cluster_.host.update_soon);
 }
 
 void ClusterController::start(bool discard_status) {

@@ -43,7 +43,7 @@ private:
   FailoverReporter reporter_{cluster_, change_, keeper_};
   Recovery recovery_{cluster_};
   NodeRequests requests_{cluster_, change_, followers_, recovery_};
-  Timer poll_;
+  Timer poll_{cluster_.host.loop, cluster_.host.update_soon};
 };
 
 } // namespace weir::cluster

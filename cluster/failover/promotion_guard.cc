@@ -15,10 +15,6 @@ constexpr Milliseconds kCheckLimit{5000};
 
 } // namespace
 
-PromotionGuard::PromotionGuard(ClusterContext& cluster) : cluster_(cluster) {
-  next_.set(cluster.host.loop, [this] { ask_all(); });
-}
-
 void PromotionGuard::check(int lost, Done done) {
   waiting_.push_back(std::move(done));
   if (waiting_.size() > 1) return;

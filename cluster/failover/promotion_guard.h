@@ -19,7 +19,7 @@ public:
   // `objection` says why the primary may be alive; it is empty if there is none.
   using Done = std::function<void(const std::string& objection)>;
 
-  explicit PromotionGuard(ClusterContext& cluster);
+  explicit PromotionGuard(ClusterContext& cluster) : cluster_(cluster) {}
 
   // `lost` is the primary that is down, or -1 if it is known to be alive. Joins a check that is
   // running. `done` is called from the loop, within some seconds.
@@ -44,7 +44,7 @@ private:
   std::map<int, Standby> standbys_;
   std::vector<StandbyReport> reports_; // of this round
   std::size_t due_ = 0;
-  Timer next_;
+  Timer next_{cluster_.host.loop, [this] { ask_all(); }};
 };
 
 } // namespace weir::cluster

@@ -29,9 +29,8 @@ constexpr const char* kCurrentSetting =
 } // namespace
 
 ReceiverPing::ReceiverPing(EventLoop& loop, ServerLogin standby, Milliseconds silence)
-    : server_(loop, std::move(standby)), silence_(silence) {
-  applied_.set(loop, [this] { restore_file(); });
-  replied_.set(loop, [this] { reload(); });
+    : server_(loop, std::move(standby)), silence_(silence),
+      applied_(loop, [this] { restore_file(); }), replied_(loop, [this] { reload(); }) {
   server_.ask(kCurrentSetting, kPingStatementLimit, [this](const Result<SqlRows>& rows) {
     rows && rows->size() == 1 && rows->front().size() == 2 ? lower(*rows) : finish(State::Failed);
   });

@@ -19,7 +19,6 @@ SwitchoverSurvey::SwitchoverSurvey(ClusterContext& cluster, NodeId source, NodeI
                                    bool is_forced, Milliseconds limit, Done done)
     : cluster_(cluster), source_(source), target_(target), is_forced_(is_forced),
       until_(began_ + limit / 4), done_(std::move(done)), login_(cluster.login(source.number())) {
-  pause_.set(cluster.host.loop, [this] { judge_settings(); });
   pause_.arm(Milliseconds::zero());
 }
 

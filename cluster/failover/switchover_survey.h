@@ -41,7 +41,7 @@ private:
   const Monotonic until_; // the remaining databases are skipped then, if that loss is accepted
   const Done done_;
   ServerLogin login_;
-  Timer pause_;
+  Timer pause_{cluster_.host.loop, [this] { judge_settings(); }};
   std::unique_ptr<ServerQuery> server_;
   SqlRows databases_;
   std::vector<std::string> unchecked_; // databases

@@ -18,7 +18,6 @@ SwitchoverWait::SwitchoverWait(const ClusterContext& cluster, NodeId primary, Cl
                                GiveUp give_up)
     : cluster_(cluster), primary_(primary), clients_(clients), give_up_(std::move(give_up)),
       server_(cluster.host.loop, cluster.login(primary.number())) {
-  next_.set(cluster.host.loop, [this] { look(); });
   next_.arm(kBetweenLooks);
 }
 

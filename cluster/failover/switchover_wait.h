@@ -38,7 +38,7 @@ private:
   const Clients clients_;
   const GiveUp give_up_;
   ServerQuery server_;
-  Timer next_;
+  Timer next_{cluster_.host.loop, [this] { look(); }};
   Monotonic logged_at_ = monotonic_now();
   std::map<std::string, LockWait> lock_waits_; // by the names of the waiter and the holder
   std::string other_transactions_;

@@ -25,7 +25,6 @@ public:
   Move(Followers& owner, const NodeAddress& standby, const NodeAddress& primary,
        const std::vector<NodeAddress>& standbys)
       : owner_(owner), node_(standby.node), primary_(primary.node) {
-    next_.set(host_.loop, [this] { look(); });
     at_standby_.ask(
         "SELECT pg_catalog.current_setting('primary_conninfo'), pg_catalog.current_setting('primary_slot_name')",
         time_until(until_), [this, standby, primary, standbys](const Result<SqlRows>& rows) {
@@ -142,7 +141,7 @@ private:
   const Monotonic until_ = monotonic_now() + kRepointLimit;
   ServerQuery at_standby_{host_.loop, owner_.cluster_.login(node_)};
   ServerQuery at_primary_{host_.loop, owner_.cluster_.login(primary_)};
-  Timer next_;
+  Timer next_{host_.loop, [this] { look(); }};
   int looks_ = 0;
   std::optional<std::string> conninfo_; // that it shall have
   Status outcome_;

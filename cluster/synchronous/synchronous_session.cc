@@ -66,7 +66,6 @@ PrimaryReport primary_report_in(const Result<SqlRows>& rows) {
 
 SynchronousSession::SynchronousSession(ClusterContext& cluster, int primary)
     : cluster_(cluster), primary_(primary), server_(cluster.host.loop, cluster.login(primary)) {
-  next_.set(cluster.host.loop, [this] { locked_ ? poll() : lock(); });
   server_.on_idle_close(
       [this] { end(make_error(sqlstate::kConnectionFailure, "the connection was closed")); });
   lock();

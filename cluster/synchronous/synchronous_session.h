@@ -47,7 +47,7 @@ private:
   const int primary_;
   const Monotonic opened_at_ = monotonic_now();
   ServerQuery server_;
-  Timer next_;
+  Timer next_{cluster_.host.loop, [this] { locked_ ? poll() : lock(); }};
   bool locked_ = false;
   SenderCheck senders_;
   SynchronousChoice choice_;
