@@ -50,14 +50,20 @@ void NodeUpkeep::update(const ChangeState& change) {
   rejoins_.update(is_in_charge && !is_paused && change.step == ChangeStep::Idle, seen);
 }
 
-// The leader's own fences come from its own checks, so only the other members need a new one.
+// A check from before a fence must not lift it. Another member may have seen the node writable
+// while this one's latest check still shows a standby that streams. The leader's own fences come
+// from its own checks, so only the other members need a new one.
 bool NodeUpkeep::rejoins(int id, const std::vector<shmem::Observation>& seen) {
   const bool is_follower = cluster_.coordinator->has_members() && !cluster_.coordinator->leads();
   const bool is_fenced = is_follower && cluster_.view().at(id).fenced();
-  if (fences_.note(id, is_fenced, monotonic_milliseconds(monotonic_now()))) cluster_.check_all();
+  if (!is_fenced) {
+    fenced_at_ms_.erase(id);
+  } else if (fenced_at_ms_.try_emplace(id, monotonic_milliseconds(monotonic_now())).second) {
+    cluster_.check_all();
+  }
   if (!may_rejoin(cluster_.view(), id, seen)) return false;
   const bool is_current =
-      fences_.follows_fence(id, seen.at(static_cast<std::size_t>(id)).asked_at_ms);
+      !is_fenced || seen.at(static_cast<std::size_t>(id)).asked_at_ms >= fenced_at_ms_.at(id);
   awaits_check_ = awaits_check_ || !is_current;
   return is_current;
 }

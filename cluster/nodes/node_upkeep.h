@@ -10,7 +10,6 @@
 
 #include "cluster/cluster_context.h"
 #include "cluster/failover/change_machine.h"
-#include "cluster/nodes/fence_review.h"
 #include "cluster/nodes/primary_mark.h"
 #include "cluster/nodes/rejoin_requests.h"
 #include "cluster/nodes/rival_arbiter.h"
@@ -46,7 +45,7 @@ private:
   RivalArbiter rivals_;
   PrimaryMarker marker_{cluster_};
   RejoinRequests rejoins_{cluster_};
-  FenceReview fences_;
+  std::map<int, std::int64_t> fenced_at_ms_; // by node, while this member does not lead
   std::map<int, Reopening> reopenings_;
   std::set<int> unalterable_; // reported with allow_alter_system = off
   bool awaits_check_ = false; // of a fenced node that seems to follow the primary
