@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "cluster/failover/drain_state.h"
-#include "cluster/scripts/command_log.h"
+#include "cluster/scripts/node_commands.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 #include "common/command/placeholders.h"

@@ -5,13 +5,13 @@
 #include <cstddef>
 #include <utility>
 
-#include "cluster/scripts/command_log.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
 
 namespace weir::cluster {
 namespace {
 
+constexpr int kMostLines = 200;
 constexpr std::size_t kMostWaiting = 2 * std::size_t{shmem::kMaxNodes};
 
 Error failed(std::string message) {
@@ -56,6 +56,15 @@ std::vector<command::Placeholder> node_placeholders(const config::Config& config
           {'r', port(change.new_main)},    {'R', folder(change.new_main)},
           {'M', id_of(change.old_main)},   {'P', id_of(change.old_primary)},
           {'N', host(change.old_primary)}, {'S', port(change.old_primary)}};
+}
+
+std::function<void(std::string_view)> into_log(std::string name) {
+  return [name = std::move(name), lines = 0](std::string_view line) mutable {
+    if (++lines > kMostLines) return;
+    log::info("{}: {}", name, line);
+    if (lines == kMostLines)
+      log::info("{}: output after the first {} lines is not logged", name, kMostLines);
+  };
 }
 
 NodeCommands::NodeCommands(EventLoop& loop) : loop_(loop) {

@@ -31,6 +31,9 @@ NodeCommand node_command(const config::Config& config, NodeEvent event);
 std::vector<command::Placeholder> node_placeholders(const config::Config& config,
                                                     const NodeChange& change);
 
+// For command::Order::on_line: logs the first lines of the output, each after `name`.
+std::function<void(std::string_view)> into_log(std::string name);
+
 class NodeCommands {
 public:
   // An error: it could not run, failed, or was killed.

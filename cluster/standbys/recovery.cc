@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "cluster/scripts/command_log.h"
+#include "cluster/scripts/node_commands.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
