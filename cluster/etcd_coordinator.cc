@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "cluster/failover/drain_state.h"
+#include "cluster/nodes/child_work.h"
 #include "cluster/scripts/node_commands.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"

@@ -4,7 +4,7 @@
 #include <span>
 #include <utility>
 
-#include "cluster/failover/drain_state.h"
+#include "cluster/nodes/child_work.h"
 
 namespace weir::cluster {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "cluster/failover/change_machine.h"
-#include "cluster/nodes/named_clients.h"
+#include "cluster/nodes/child_work.h"
 
 namespace weir::cluster {
 

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "cluster/failover/change_reply.h"
-#include "cluster/failover/drain_state.h"
 #include "cluster/nodes/node_decision.h"
 #include "common/base/log.h"
 #include "common/config/topology.h"

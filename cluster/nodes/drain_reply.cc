@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "cluster/failover/drain_state.h"
 #include "cluster/failover/failover_plan.h"
 
 namespace weir::cluster {

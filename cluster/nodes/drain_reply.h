@@ -4,19 +4,11 @@
 #include <optional>
 #include <string>
 
-#include "cluster/nodes/named_clients.h"
+#include "cluster/nodes/child_work.h"
 #include "common/base/clock.h"
 #include "common/shmem/watchdog_board.h"
 
 namespace weir::cluster {
-
-// shmem::NodeWork over all children.
-struct NodeWorkSum {
-  std::uint32_t clients = 0;
-  std::int32_t server_pid = 0;
-  std::uint32_t pinned = 0;
-  bool is_busy = false;
-};
 
 struct DrainFacts {
   int node = -1;

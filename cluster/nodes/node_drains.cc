@@ -4,7 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "cluster/failover/drain_state.h"
 #include "cluster/failover/failover_pause.h"
 #include "common/base/log.h"
 #include "common/config/topology.h"
@@ -17,20 +16,6 @@ constexpr std::chrono::seconds kDrainLogPeriod{10};
 constexpr std::chrono::seconds kStartAfterAttach{10};
 
 } // namespace
-
-NodeWorkSum sum_work(shmem::Mapping& mapping, int node) {
-  NodeWorkSum sum;
-  for (int slot = 0; slot < mapping.children(); ++slot) {
-    const shmem::ChildRow& row = mapping.child_row(slot);
-    if (row.pid == 0 || row.work_epoch == 0) continue;
-    const shmem::NodeWork& work = row.work.at(static_cast<std::size_t>(node));
-    sum.clients += work.clients;
-    sum.pinned += work.pinned;
-    sum.is_busy |= work.is_busy;
-    if (const std::int32_t pid = work.server_pid; pid != 0) sum.server_pid = pid;
-  }
-  return sum;
-}
 
 void NodeDrains::begin(const shmem::NodeRequest& request, Answer answer) {
   set(request.node, true, request.asked_by.view());

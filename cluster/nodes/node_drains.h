@@ -15,9 +15,6 @@
 
 namespace weir::cluster {
 
-// What the children last counted on a node that is drained or held.
-NodeWorkSum sum_work(shmem::Mapping& mapping, int node);
-
 class NodeDrains {
 public:
   using Answer = std::function<void(const shmem::NodeOutcome&)>;

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "cluster/failover/drain_state.h"
+#include "cluster/nodes/child_work.h"
 #include "cluster/nodes/rival_primary.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
