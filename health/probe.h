@@ -108,8 +108,6 @@ class Probe {
 public:
   using Done = std::function<void(const ProbeAnswer&)>;
   Probe(EventLoop& loop, Done done);
-  Probe(const Probe&) = delete;
-  Probe& operator=(const Probe&) = delete;
 
   // Asks now, unless a question is under way.
   void ask(const ProbeTarget& target);

@@ -24,8 +24,6 @@ public:
   // ended; the session may be destroyed after that turn.
   PcpSession(EventLoop& loop, UniqueFd fd, std::string peer, CommandRunner& commands,
              std::function<void(PcpSession&)> gone);
-  PcpSession(const PcpSession&) = delete;
-  PcpSession& operator=(const PcpSession&) = delete;
 
   // Has shown no password yet: it goes first when others need the room.
   bool logging_in() const { return state_ == State::LoggingIn; }

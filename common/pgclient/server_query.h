@@ -26,8 +26,6 @@ public:
   using Done = std::function<void(Result<SqlRows>)>;
 
   ServerQuery(EventLoop& loop, ServerLogin login);
-  ServerQuery(const ServerQuery&) = delete;
-  ServerQuery& operator=(const ServerQuery&) = delete;
 
   // SQL: what a simple Query may be. If there is no connection, it first logs in and opens
   // its ServiceSession; LIMIT is for all of it. One at a time.
