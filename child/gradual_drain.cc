@@ -4,11 +4,6 @@
 
 namespace weir::child {
 
-GradualDrain::GradualDrain(Runtime& runtime, const PoolerView& control, SessionTable& sessions)
-    : runtime_(runtime), control_(control), sessions_(sessions) {
-  timer_.set(runtime.loop(), [this] { close_due(); });
-}
-
 void GradualDrain::close_due() {
   constexpr Milliseconds kPeriod{100};
   timer_.arm(kPeriod);

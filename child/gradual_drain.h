@@ -8,7 +8,8 @@ namespace weir::child {
 
 class GradualDrain {
 public:
-  GradualDrain(Runtime& runtime, const PoolerView& control, SessionTable& sessions);
+  GradualDrain(Runtime& runtime, const PoolerView& control, SessionTable& sessions)
+      : runtime_(runtime), control_(control), sessions_(sessions) {}
   // Call when a shutdown has begun.
   void start() { timer_.arm(Milliseconds::zero()); }
 
@@ -18,7 +19,7 @@ private:
   Runtime& runtime_;
   const PoolerView& control_;
   SessionTable& sessions_;
-  Timer timer_;
+  Timer timer_{runtime_.loop(), [this] { close_due(); }};
 };
 
 } // namespace weir::child

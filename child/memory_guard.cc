@@ -54,7 +54,6 @@ std::string describe_shortage(MemoryShortage cause, const MemoryLimits& limits) 
 MemoryGuard::MemoryGuard(Runtime& runtime, SessionTable& sessions, QueryCache& cache)
     : runtime_(runtime), sessions_(sessions),
       cache_(cache), limits_{.machine = machine_memory_limit()} {
-  check_soon_.set(runtime.loop(), [this] { check(); });
   check_soon_.arm(Milliseconds::zero());
 }
 

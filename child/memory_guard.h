@@ -42,7 +42,7 @@ private:
   SessionTable& sessions_;
   QueryCache& cache_;
   MemoryLimits limits_;
-  Timer check_soon_;
+  Timer check_soon_{runtime_.loop(), [this] { check(); }};
   std::size_t growth_ = 0; // since the last check
 };
 

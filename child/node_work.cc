@@ -47,11 +47,6 @@ struct NodeWorkReporter::WorkCount {
   }
 };
 
-NodeWorkReporter::NodeWorkReporter(Runtime& runtime, Cluster& cluster, SessionTable& sessions)
-    : runtime_(runtime), cluster_(cluster), sessions_(sessions) {
-  poll_.set(runtime.loop(), [this] { update(); });
-}
-
 void NodeWorkReporter::update() {
   shmem::ChildRow& row = runtime_.context().mapping->child_row(runtime_.context().slot);
   const bool blocks_switchover = report_switchover(row);

@@ -12,7 +12,8 @@ namespace weir::child {
 
 class NodeWorkReporter {
 public:
-  NodeWorkReporter(Runtime& runtime, Cluster& cluster, SessionTable& sessions);
+  NodeWorkReporter(Runtime& runtime, Cluster& cluster, SessionTable& sessions)
+      : runtime_(runtime), cluster_(cluster), sessions_(sessions) {}
   // Call after the sessions have seen a new node table.
   void update();
 
@@ -27,7 +28,7 @@ private:
   Runtime& runtime_;
   Cluster& cluster_;
   SessionTable& sessions_;
-  Timer poll_;
+  Timer poll_{runtime_.loop(), [this] { update(); }};
 };
 
 } // namespace weir::child

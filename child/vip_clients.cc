@@ -78,11 +78,6 @@ bool has_unsent_bytes(int fd) {
 
 } // namespace
 
-VipClients::VipClients(Runtime& runtime, SessionTable& sessions)
-    : runtime_(runtime), sessions_(sessions) {
-  again_.set(runtime.loop(), [this] { close_due(); });
-}
-
 void VipClients::look() {
   const config::Config& config = runtime_.config();
   if (!config.use_watchdog || config.delegate_ip.empty()) return;

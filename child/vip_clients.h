@@ -8,7 +8,7 @@ namespace weir::child {
 
 class VipClients {
 public:
-  VipClients(Runtime& runtime, SessionTable& sessions);
+  VipClients(Runtime& runtime, SessionTable& sessions) : runtime_(runtime), sessions_(sessions) {}
   // Call at the start, and when the process was woken.
   void look();
 
@@ -18,7 +18,7 @@ private:
   Runtime& runtime_;
   SessionTable& sessions_;
   std::int64_t closes_at_ms_ = -1; // the last request of the watchdog; 0: none
-  Timer again_;
+  Timer again_{runtime_.loop(), [this] { close_due(); }};
 };
 
 } // namespace weir::child

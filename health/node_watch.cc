@@ -46,9 +46,6 @@ NodeWatch::NodeWatch(EventLoop& loop, const process::RoleContext& context, int n
       owner_(std::move(owner)),
       kept_(loop, [this](const ProbeAnswer& answer) { kept_answered(answer); }),
       fresh_(loop, [this](const ProbeAnswer& answer) { fresh_answered(answer); }) {
-  next_.set(loop, [this] { check(); });
-  second_look_.set(loop, [this] { look(); });
-  second_check_.set(loop, [this] { check(); });
   reconnect_.set(loop, [this] {
     if (kept_.idle()) kept_.close();
     if (!kept_.is_established()) check_soon();

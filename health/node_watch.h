@@ -105,11 +105,11 @@ private:
   Owner owner_;
   Probe kept_;
   Probe fresh_;
-  Timer next_;
-  Timer second_look_; // at a new WAL receiver, or at replay that waits
-  Timer reconnect_;   // of kept_
+  Timer next_{loop_, [this] { check(); }};
+  Timer second_look_{loop_, [this] { look(); }}; // at a new WAL receiver, or at replay that waits
+  Timer reconnect_;                              // of kept_
   // Silence counts after two failed checks. For the primary they overlap, because writes wait.
-  Timer second_check_;
+  Timer second_check_{loop_, [this] { check(); }};
   NodeHealth health_;
   CheckTally tally_;
   ServerTracker servers_;

@@ -49,7 +49,6 @@ HttpServer::HttpServer(EventLoop& loop, Handler handler)
       http_.get(),
       [](evhttp_request* request, void* self) { static_cast<HttpServer*>(self)->answer(request); },
       this);
-  sweep_.set(loop, [this] { sweep(); });
 }
 
 void HttpServer::listen(int fd) {

@@ -46,7 +46,7 @@ private:
   Handler handler_;
   std::unique_ptr<evhttp, void (*)(evhttp*)> http_;
   std::deque<Connection> connections_; // oldest first
-  Timer sweep_;
+  Timer sweep_{loop_, [this] { sweep(); }};
 };
 
 } // namespace weir::monitor

@@ -61,7 +61,6 @@ void log_load_messages(const config::LoadOutcome& outcome, const security::Setti
 
 Reloader::Reloader(EventLoop& loop, const process::RoleContext& context, Apply apply)
     : loop_(loop), context_(context), apply_(std::move(apply)), passphrase_command_(loop) {
-  children_poll_.set(loop, [this] { await_children(); });
   report();
 }
 

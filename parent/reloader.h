@@ -95,7 +95,7 @@ private:
   config::LoadOutcome loaded_;
   command::Command passphrase_command_;
   std::optional<Monotonic> children_deadline_; // set while the children apply it
-  Timer children_poll_;
+  Timer children_poll_{loop_, [this] { await_children(); }};
 };
 
 } // namespace weir::parent

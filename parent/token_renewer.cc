@@ -25,12 +25,6 @@ void log_token_run(const shmem::ServerTokens::Job& job, const Result<std::string
 
 } // namespace
 
-TokenRenewer::TokenRenewer(EventLoop& loop, shmem::ServerTokens& table,
-                           std::shared_ptr<const config::Config> config)
-    : loop_(loop), table_(table), config_(std::move(config)) {
-  timer_.set(loop, [this] { update(); });
-}
-
 void TokenRenewer::configure(std::shared_ptr<const config::Config> config) {
   const bool same = config->server_password_command == config_->server_password_command &&
                     config->server_password_users == config_->server_password_users &&

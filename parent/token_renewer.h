@@ -19,7 +19,8 @@ public:
   static constexpr std::size_t kMaxRuns = 4;
 
   TokenRenewer(EventLoop& loop, shmem::ServerTokens& table,
-               std::shared_ptr<const config::Config> config);
+               std::shared_ptr<const config::Config> config)
+      : loop_(loop), table_(table), config_(std::move(config)) {}
 
   // If the command, its users or the lifetime have changed, kills the runs and drops all tokens.
   void configure(std::shared_ptr<const config::Config> config);
@@ -44,7 +45,7 @@ private:
   std::shared_ptr<const config::Config> config_;
   bool must_clear_ = false;
   std::list<Run> runs_;
-  Timer timer_;
+  Timer timer_{loop_, [this] { update(); }};
 };
 
 } // namespace weir::parent

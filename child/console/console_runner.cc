@@ -63,11 +63,6 @@ ledger::OverrideKind kind_of(config::Section section) {
 
 } // namespace
 
-ConsoleRunner::ConsoleRunner(const ConsoleServices& services, const ConsoleUser& user)
-    : services_(services), user_(user) {
-  retry_.set(services.runtime.loop(), [this] { try_to_set(); });
-}
-
 ConsoleRunner::~ConsoleRunner() {
   abandon();
 }

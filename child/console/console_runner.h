@@ -32,7 +32,8 @@ public:
   using Done = std::function<void(Result<LocalAnswer>)>;
 
   // `user` must outlive the runner.
-  ConsoleRunner(const ConsoleServices& services, const ConsoleUser& user);
+  ConsoleRunner(const ConsoleServices& services, const ConsoleUser& user)
+      : services_(services), user_(user) {}
   ~ConsoleRunner();
   ConsoleRunner(const ConsoleRunner&) = delete;
   ConsoleRunner& operator=(const ConsoleRunner&) = delete;
@@ -60,7 +61,7 @@ private:
   admin::ConsoleCommand command_;
   Done done_;
   PoolerCommand pooler_{services_, user_.description};
-  Timer retry_;
+  Timer retry_{services_.runtime.loop(), [this] { try_to_set(); }};
   Monotonic give_up_at_{};
 };
 

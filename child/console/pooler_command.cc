@@ -34,11 +34,6 @@ Error parent_refusal(PoolerAction action, std::string reason) {
 
 } // namespace
 
-PoolerCommand::PoolerCommand(const ConsoleServices& services, std::string asked_by)
-    : services_(services), asked_by_(std::move(asked_by)) {
-  poll_.set(services.runtime.loop(), [this] { poll(); });
-}
-
 void PoolerCommand::run(const admin::ConsoleCommand& command, Done done) {
   command_ = command;
   began_ = monotonic_now();

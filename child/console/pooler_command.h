@@ -15,7 +15,8 @@ public:
   using Done = std::function<void(Result<LocalAnswer>)>;
 
   // `asked_by` is for the parent's log.
-  PoolerCommand(const ConsoleServices& services, std::string asked_by);
+  PoolerCommand(const ConsoleServices& services, std::string asked_by)
+      : services_(services), asked_by_(std::move(asked_by)) {}
 
   // One at a time. `done` is called once, unless abandon() comes first.
   void run(const admin::ConsoleCommand& command, Done done);
@@ -38,7 +39,7 @@ private:
   const std::string asked_by_;
   admin::ConsoleCommand command_;
   Done done_;
-  Timer poll_;
+  Timer poll_{services_.runtime.loop(), [this] { poll(); }};
   Monotonic began_{};
   std::string notice_;
   bool waiting_ = false;  // the parent has accepted the command

@@ -17,7 +17,6 @@ constexpr Milliseconds kSurveyLook{20};
 
 Survey::Survey(Runtime& runtime, Collect collect_own)
     : runtime_(runtime), collect_own_(std::move(collect_own)) {
-  timer_.set(runtime.loop(), [this] { collect(); });
   answered_.resize(static_cast<std::size_t>(runtime.context().mapping->children()));
 }
 

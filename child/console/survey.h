@@ -60,7 +60,7 @@ private:
   std::uint64_t number_ = 0;
   std::uint32_t wanted_ = 0;
   Monotonic deadline_{};
-  Timer timer_;
+  Timer timer_{runtime_.loop(), [this] { collect(); }};
   std::uint64_t announced_ = 0;         // wishes of others as last looked at
   std::vector<std::uint64_t> answered_; // by slot: the last wish
   bool published_ = false;

@@ -4,10 +4,6 @@
 
 namespace weir::child {
 
-WaitQueue::WaitQueue(EventLoop& loop) : loop_(loop) {
-  retry_.set(loop, [this] { wake(); });
-}
-
 void WaitQueue::wait(Waiter& waiter) {
   if (!waiter.hook_.is_linked()) waiters_.push_back(waiter);
   arm();

@@ -26,7 +26,7 @@ private:
 
 class WaitQueue {
 public:
-  explicit WaitQueue(EventLoop& loop);
+  explicit WaitQueue(EventLoop& loop) : loop_(loop) {}
 
   // A waiter that is already queued keeps its place.
   void wait(Waiter& waiter);
@@ -45,7 +45,7 @@ private:
                          boost::intrusive::member_hook<Waiter, Waiter::Hook, &Waiter::hook_>,
                          boost::intrusive::constant_time_size<false>>
       waiters_;
-  Timer retry_;
+  Timer retry_{loop_, [this] { wake(); }};
   Monotonic retry_at_{};
 };
 

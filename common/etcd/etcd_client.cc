@@ -121,11 +121,6 @@ Result<std::unique_ptr<EtcdClient>> EtcdClient::make(EventLoop& loop, EtcdClient
   return client;
 }
 
-EtcdClient::EtcdClient(EventLoop& loop, EtcdClientSettings settings)
-    : loop_(loop), settings_(std::move(settings)), http_(loop) {
-  return_.set(loop_, [this] { prefer_first(); });
-}
-
 EtcdClient::~EtcdClient() {
   for (const auto& each : streams_) {
     if (const auto stream = each.lock()) stream->close();

@@ -80,7 +80,8 @@ private:
   struct Stream;
   class EtcdWatch;
 
-  EtcdClient(EventLoop& loop, EtcdClientSettings settings);
+  EtcdClient(EventLoop& loop, EtcdClientSettings settings)
+      : loop_(loop), settings_(std::move(settings)), http_(loop) {}
   void ask(std::string path, std::string body, Milliseconds within, Take take);
   void ask_twice(std::string path, std::string body, Milliseconds within, bool streamed, Take take);
   void raced(std::uint64_t race, const EtcdResult<EtcdAnswer>& answer);
@@ -96,8 +97,8 @@ private:
   HttpClient http_;
   std::size_t current_ = 0;
   std::string token_;
-  std::uint64_t cluster_ = 0; // of the first answer
-  Timer return_;              // to the preferred endpoint
+  std::uint64_t cluster_ = 0;                       // of the first answer
+  Timer return_{loop_, [this] { prefer_first(); }}; // to the preferred endpoint
   std::vector<std::weak_ptr<Stream>> streams_;
   std::map<std::uint64_t, Race> races_;
   std::uint64_t last_race_ = 0;

@@ -20,9 +20,7 @@ public:
   // message until close().
   AsyncConnection(EventLoop& loop, const security::ServiceLogin& login,
                   std::function<void(Outcome)> handler)
-      : loop_(loop), login_(login), handler_(std::move(handler)) {
-    read_on_.set(loop, [this] { read(); });
-  }
+      : loop_(loop), login_(login), handler_(std::move(handler)) {}
 
   // May report LoginFailed before it returns.
   void connect(PGVerbosity verbosity);
@@ -62,7 +60,8 @@ private:
   ServiceSession session_;
   std::size_t leading_results_ = 0; // still to be dropped
   FdEvent socket_;
-  Timer read_on_;     // libpq may have read the next reply of a pipeline already
+  // libpq may have read the next reply of a pipeline already.
+  Timer read_on_{loop_, [this] { read(); }};
   int pipelined_ = 0; // unanswered calls of send_pipelined()
   bool has_reported_results_ = false;
   bool awaits_results_ = false;

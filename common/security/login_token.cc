@@ -11,10 +11,6 @@
 
 namespace weir::security {
 
-LoginToken::LoginToken(EventLoop& loop) {
-  poll_.set(loop, [this] { poll(); });
-}
-
 void LoginToken::fetch(const TokenSource& source, shmem::TokenKey key, shmem::ServerTokens::Use use,
                        std::function<void(const Status&)> done) {
   cancel();

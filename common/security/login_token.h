@@ -16,7 +16,7 @@ namespace weir::security {
 
 class LoginToken {
 public:
-  explicit LoginToken(EventLoop& loop);
+  explicit LoginToken(EventLoop& loop) : poll_(loop, [this] { poll(); }) {}
 
   // Begins a login. An error may be shown to the client.
   void fetch(const TokenSource& source, shmem::TokenKey key, shmem::ServerTokens::Use use,

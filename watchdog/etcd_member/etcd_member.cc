@@ -30,12 +30,6 @@ std::string why(const HttpAnswer& answer, const EtcdError& error) {
 
 } // namespace
 
-EtcdMember::EtcdMember(EventLoop& loop, MemberSettings settings)
-    : loop_(loop), settings_(std::move(settings)), folder_(settings_.folder), http_(loop),
-      lead_transfer_(http_), process_(loop) {
-  tick_.set(loop_, [this] { phase_ == Phase::Running ? check() : look(); });
-}
-
 Endpoint EtcdMember::peer(int machine) const {
   const MemberMachine& it = settings_.machines.at(static_cast<std::size_t>(machine));
   return {it.host, it.port, secure()};

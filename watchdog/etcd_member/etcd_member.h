@@ -32,11 +32,11 @@ std::vector<Endpoint> client_endpoints(const MemberSettings& settings);
 
 class EtcdMember {
 public:
-  EtcdMember(EventLoop& loop, MemberSettings settings);
+  EtcdMember(EventLoop& loop, MemberSettings settings)
+      : loop_(loop), settings_(std::move(settings)), folder_(settings_.folder), http_(loop),
+        lead_transfer_(http_), process_(loop) {}
   // Kills it: it loses nothing by that.
   ~EtcdMember() = default;
-  EtcdMember(const EtcdMember&) = delete;
-  EtcdMember& operator=(const EtcdMember&) = delete;
 
   // Makes certificates, which takes a moment, and begins. An error is one of the configuration.
   Status start();
@@ -108,7 +108,7 @@ private:
   LeadTransfer lead_transfer_;
   command::Command process_;
   std::vector<std::string> lines_; // the output that judge_member_end() needs
-  Timer tick_;
+  Timer tick_{loop_, [this] { phase_ == Phase::Running ? check() : look(); }};
   Phase phase_ = Phase::Idle;
   std::string state_ = "not started";
   bool works_ = false;

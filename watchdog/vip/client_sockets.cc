@@ -80,10 +80,6 @@ Result<ClientList> connected_clients(const InetAddress& vip, std::span<const std
   }
 }
 
-ClientTickler::ClientTickler(EventLoop& loop, const InetAddress& vip) : vip_(vip) {
-  timer_.set(loop, [this] { send_batch(); });
-}
-
 void ClientTickler::add(const ClientList& clients) {
   if (clients.empty()) return;
   clients_ = joined(clients_, clients);

@@ -18,7 +18,8 @@ Result<ClientList> connected_clients(const InetAddress& vip, std::span<const std
 // Sends each client a few tickle_segment()s within some seconds. Needs CAP_NET_RAW.
 class ClientTickler {
 public:
-  ClientTickler(EventLoop& loop, const InetAddress& vip);
+  ClientTickler(EventLoop& loop, const InetAddress& vip)
+      : vip_(vip), timer_(loop, [this] { send_batch(); }) {}
   // The VIP must be on this machine until stop().
   void add(const ClientList& clients);
   void stop();

@@ -57,11 +57,6 @@ std::string all_have_lost_store(std::string_view name, int self, int members) {
       lock_key(fmt::format("{} has lost etcd", name)), self, members);
 }
 
-PrimaryLock::PrimaryLock(EventLoop& loop, Login login, OnHeartbeat on_heartbeat)
-    : loop_(loop), login_(std::move(login)), on_heartbeat_(std::move(on_heartbeat)) {
-  next_.set(loop_, [this] { beat(); });
-}
-
 void PrimaryLock::use(int node, std::string condition, Milliseconds idle_timeout) {
   condition_ = std::move(condition);
   idle_timeout_ = idle_timeout;

@@ -29,7 +29,8 @@ public:
   using OnHeartbeat = std::function<void(const LockHeartbeat&)>;
 
   // `on_heartbeat` may call use().
-  PrimaryLock(EventLoop& loop, Login login, OnHeartbeat on_heartbeat);
+  PrimaryLock(EventLoop& loop, Login login, OnHeartbeat on_heartbeat)
+      : loop_(loop), login_(std::move(login)), on_heartbeat_(std::move(on_heartbeat)) {}
   // Each heartbeat evaluates `condition` on `node` from now on, and reports it as `held`; -1 closes
   // the session. The server ends it after `idle_timeout` of silence.
   void use(int node, std::string condition, Milliseconds idle_timeout);
@@ -47,7 +48,7 @@ private:
   Milliseconds idle_timeout_ = kLockIdleTimeout;
   int failures_ = 0; // in a row
   std::unique_ptr<ServerQuery> session_;
-  Timer next_;
+  Timer next_{loop_, [this] { beat(); }};
   SpacedReports reports_{std::chrono::seconds(30)};
 };
 

@@ -55,10 +55,6 @@ std::string vip_obstacle(const VipSettings& settings) {
 Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
     : loop_(loop), settings_(std::move(settings)), changed_(std::move(changed)), holder_(loop),
       announcer_(loop) {
-  renewal_.set(loop_, [this] { state_ == State::Free ? begin() : renew(); });
-  look_.set(loop_, [this] { look(); });
-  announcement_.set(loop_, [this] { announce(); });
-  too_long_.set(loop_, [this] { holder_.stop(); });
   if (has_address(settings_.delegate_ip)) remove_stale();
 }
 

@@ -76,10 +76,10 @@ private:
   std::string said_; // by a command: the last line
   command::Command holder_;
   command::Command announcer_;
-  Timer renewal_;
-  Timer look_;
-  Timer announcement_;
-  Timer too_long_;
+  Timer renewal_{loop_, [this] { state_ == State::Free ? begin() : renew(); }};
+  Timer look_{loop_, [this] { look(); }};
+  Timer announcement_{loop_, [this] { announce(); }};
+  Timer too_long_{loop_, [this] { holder_.stop(); }};
   std::function<void()> released_;
   SpacedReports complaints_{std::chrono::seconds(30)};
 };
