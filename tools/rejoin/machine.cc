@@ -146,6 +146,14 @@ bool can_make_own_directory(const fs::path& directory) {
          (::getuid() == 0 && only_root_can_have_chosen(directory));
 }
 
+Status catch_file_error(const std::function<Status()>& action) {
+  try {
+    return action();
+  } catch (const fs::filesystem_error& error) {
+    return failure(error.what());
+  }
+}
+
 std::string Finished::last_line() const {
   const auto lines = text_lines(output);
   return lines.empty() ? "" : std::string(lines.back());

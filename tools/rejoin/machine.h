@@ -24,6 +24,9 @@ Status act_as(uid_t uid);
 void make_own_directory(const fs::path& directory);
 bool can_make_own_directory(const fs::path& directory);
 
+// Runs `action`, and turns its filesystem_error into a failure.
+Status catch_file_error(const std::function<Status()>& action);
+
 struct Program {
   std::vector<std::string> argv;
   Settings environment = {};

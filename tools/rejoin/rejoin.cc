@@ -273,12 +273,7 @@ Status Rejoin::attempt(const Peer& primary) {
   WEIR_TRY(server_.find_unit(options_));
   if (options_.dry_run) return join(primary);
   attempts_.begin();
-  Status outcome;
-  try {
-    outcome = join(primary);
-  } catch (const fs::filesystem_error& error) {
-    outcome = failure(error.what());
-  }
+  Status outcome = catch_file_error([&] { return join(primary); });
   attempts_.end(outcome);
   return outcome;
 }
@@ -497,11 +492,7 @@ int run_rejoin(const std::vector<std::string>& arguments) {
   // A closed terminal or pipe must not end a long copy.
   std::signal(SIGPIPE, SIG_IGN);
   Status status = refusal(parsed.error, "Try \"pgweir rejoin --help\".");
-  try {
-    if (parsed.error.empty()) status = rejoin(parsed.options);
-  } catch (const fs::filesystem_error& error) {
-    status = failure(error.what());
-  }
+  if (parsed.error.empty()) status = catch_file_error([&] { return rejoin(parsed.options); });
   if (status) return 0;
   const Error& error = status.error();
   std::fprintf(stderr, "pgweir rejoin: %s\n", error.message.c_str());

@@ -195,12 +195,7 @@ Status StandbySetup::convert() {
 Status StandbySetup::carry_out_with_slot() {
   const bool is_new = !primary_.slot(slot_).exists;
   WEIR_TRY(primary_.ensure_slot(slot_));
-  Status done;
-  try {
-    done = carry_out(make_plan());
-  } catch (const fs::filesystem_error& error) {
-    done = failure(error.what());
-  }
+  Status done = catch_file_error([&] { return carry_out(make_plan()); });
   if (done) return {};
   if (!is_new || !primary_.drop_slot(slot_))
     say("slot \"{}\" retains WAL on the primary until this server streams or the slot is dropped",
