@@ -36,6 +36,13 @@ struct Words {
 
 // The one table of options: parsing, --help and the manual page come from it.
 void declare(CLI::App& app, Options& options, Words& words) {
+  const auto list = [&app](const char* name, std::vector<std::string>& values, const char* type,
+                           const char* description) {
+    app.add_option(name, values, description)
+        ->type_name(type)
+        ->allow_extra_args(false)
+        ->delimiter(',');
+  };
   options.config_file = kDefaultFile;
   app.set_help_flag("-h,--help", "print this help");
   app.add_option("-f,--config-file", options.config_file, "configuration file")
@@ -81,22 +88,13 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->check(CLI::IsMember({"off", "session", "global", "strict"}))
       ->type_name("MODE");
   app.add_option("--site", options.site, "with init: the site of this proxy")->type_name("NAME");
-  app.add_option("--node-sites", options.node_sites, "with init: the site of each server")
-      ->type_name("HOST=SITE,...")
-      ->allow_extra_args(false)
-      ->delimiter(',');
+  list("--node-sites", options.node_sites, "HOST=SITE,...", "with init: the site of each server");
   app.add_flag("--apply", options.apply, "with init: run the SQL instead of printing it");
-  app.add_option("--members", options.members,
-                 "with init: the proxies that share a virtual IP, including this machine")
-      ->type_name("HOST,HOST")
-      ->allow_extra_args(false)
-      ->delimiter(',');
+  list("--members", options.members, "HOST,HOST",
+       "with init: the proxies that share a virtual IP, including this machine");
   app.add_option("--vip", options.vip, "with init: their virtual IP")->type_name("ADDRESS");
-  app.add_option("--vip-name", options.vip_names,
-                 "with init: a DNS name of the virtual IP, for its certificate")
-      ->type_name("NAME")
-      ->allow_extra_args(false)
-      ->delimiter(',');
+  list("--vip-name", options.vip_names, "NAME",
+       "with init: a DNS name of the virtual IP, for its certificate");
   app.add_flag("-v,--version", words.version, "print the version, and the SQL grammar on stderr");
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
   app.add_option(
