@@ -76,7 +76,7 @@ std::optional<Objects> changed_objects(const Message& statement, const Statement
     add_names_in(statement, objects);
   } else if (const auto* function = as<PgQuery__CreateFunctionStmt>(statement)) {
     if (std::ranges::any_of(facts.types, accepts_any_row)) return std::nullopt;
-    objects.emplace_back(string_of(function->funcname[function->n_funcname - 1]));
+    objects.emplace_back(last_name(function->n_funcname, function->funcname));
     for (const Name& type : facts.types) objects.push_back(type.name); // it may take a table's row
   } else if (const auto* alter = as<PgQuery__AlterFunctionStmt>(statement)) {
     add_names_in(alter->func->base, objects);

@@ -15,10 +15,8 @@ namespace weir::parser {
 namespace {
 
 Name qualified(std::size_t count, PgQuery__Node* const* parts) {
-  Name name;
-  if (count > 0) name.name = string_of(parts[count - 1]);
-  if (count > 1) name.schema = string_of(parts[count - 2]);
-  return name;
+  return {std::string(count > 1 ? string_of(parts[count - 2]) : ""),
+          std::string(last_name(count, parts))};
 }
 
 bool is_clock(PgQuery__SQLValueFunctionOp op) {
@@ -58,16 +56,12 @@ bool is_modification(const Message& message) {
 
 // The WITH clause of MESSAGE, whatever statement that is; null if it has none.
 const PgQuery__WithClause* with_clause(const Message& message) {
-  const PgQuery__WithClause* with = nullptr;
-  const auto* base = reinterpret_cast<const std::byte*>(&message);
+  if (is<PgQuery__Node>(message)) return nullptr; // a node that holds one is no statement
   for (const ProtobufCFieldDescriptor& field : fields_in_use(message)) {
-    // A node that holds a WITH clause is no statement.
-    if (field.descriptor != kType<PgQuery__WithClause> ||
-        (field.flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0)
-      continue;
-    with = *reinterpret_cast<PgQuery__WithClause* const*>(base + field.offset);
+    if (field.descriptor == kType<PgQuery__WithClause>)
+      return static_cast<const PgQuery__WithClause*>(pointers_in(message, field).front());
   }
-  return with;
+  return nullptr;
 }
 
 Statement analyze_block(const PgQuery__DoStmt& block) {

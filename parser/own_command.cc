@@ -6,7 +6,7 @@
 #include "common/base/text.h"
 #include "parser/lexical.h"
 #include "parser/names.h"
-#include "parser/pg_tree.h"
+#include "parser/routines/dynamic_sql.h"
 
 namespace weir::parser {
 namespace {
@@ -44,13 +44,8 @@ private:
 // The value of a token of kind String. Nothing for a bit string, N'...' or an invalid escape.
 std::optional<std::string> value_of(std::string_view literal) {
   if (literal.starts_with('\'')) return take_quoted(literal, '\'');
-  const PgTree tree("SELECT " + std::string(literal));
-  if (tree.get() == nullptr) return std::nullopt;
-  const auto* select = as<PgQuery__SelectStmt>(tree.get()->stmts[0]->stmt);
-  const auto* constant = as<PgQuery__AConst>(as<PgQuery__ResTarget>(select->target_list[0])->val);
-  if (constant == nullptr || constant->val_case != PG_QUERY__A__CONST__VAL_SVAL)
-    return std::nullopt;
-  return std::string(text_of(constant->sval->sval));
+  const SqlTexts value = evaluate_text(literal, {});
+  return value.known() ? std::optional(value.texts().front()) : std::nullopt;
 }
 
 Statement own(std::string identifier, std::string argument) {

@@ -150,6 +150,17 @@ inline std::string_view string_of(const PgQuery__Node* node) {
   return text_of(node->string->sval);
 }
 
+// The last part of a qualified name; empty if it has none.
+inline std::string_view last_name(std::size_t count, PgQuery__Node* const* parts) {
+  return count > 0 ? string_of(parts[count - 1]) : std::string_view();
+}
+
+// The function's name; empty if it is qualified by another schema than pg_catalog.
+inline std::string_view builtin_name(const PgQuery__FuncCall& call) {
+  const bool is_other = call.n_funcname > 1 && string_of(call.funcname[0]) != "pg_catalog";
+  return is_other ? std::string_view() : last_name(call.n_funcname, call.funcname);
+}
+
 inline bool has_returning(const PgQuery__InsertStmt& insert) {
 #if PG_VERSION_NUM >= 180000
   return insert.returning_clause != nullptr;

@@ -80,10 +80,6 @@ SqlTexts format_text(std::string_view format,
   return text;
 }
 
-std::string_view last_name(std::size_t count, PgQuery__Node* const* parts) {
-  return count > 0 ? string_of(parts[count - 1]) : std::string_view();
-}
-
 SqlTexts evaluate(const PgQuery__Node* node, const TextVariables& variables, int depth);
 
 SqlTexts evaluate_call(const PgQuery__FuncCall& call, const TextVariables& variables, int depth) {

@@ -101,21 +101,18 @@ const PgQuery__FuncCall* call_of(const PgQuery__Node* node) {
 }
 
 bool is_set_config(const PgQuery__FuncCall& call) {
-  if (call.n_funcname == 0 || call.n_args != 3 || call.n_agg_order > 0 ||
-      call.agg_filter != nullptr || call.over != nullptr || call.agg_distinct != 0 ||
-      call.func_variadic != 0) {
-    return false;
-  }
-  if (string_of(call.funcname[call.n_funcname - 1]) != "set_config") return false;
-  return call.n_funcname == 1 ||
-         (call.n_funcname == 2 && string_of(call.funcname[0]) == "pg_catalog");
+  const bool is_plain_call = call.n_agg_order == 0 && call.agg_filter == nullptr &&
+                             call.over == nullptr && call.agg_distinct == 0 &&
+                             call.func_variadic == 0;
+  return is_plain_call && call.n_args == 3 && call.n_funcname <= 2 &&
+         builtin_name(call) == "set_config";
 }
 
 const PgQuery__Node* without_cast(const PgQuery__Node* node) {
   const auto* cast = as<PgQuery__TypeCast>(node);
   if (cast == nullptr) return node;
   const PgQuery__TypeName& type = *cast->type_name;
-  const std::string_view name = string_of(type.names[type.n_names - 1]);
+  const std::string_view name = last_name(type.n_names, type.names);
   const bool keeps_value = type.n_typmods == 0 && (name == "text" || name == "varchar" ||
                                                    name == "bool" || name == "boolean");
   return keeps_value ? cast->arg : node;
@@ -132,12 +129,6 @@ std::optional<SetConfigCall::Argument> read_argument(const PgQuery__Node* node) 
                                     constant->val_case != PG_QUERY__A__CONST__VAL_BOOLVAL))
     return std::nullopt;
   return SetConfigCall::Argument{0, std::move(text)};
-}
-
-bool is_current_setting(const PgQuery__FuncCall& call) {
-  const bool builtin = call.n_funcname == 1 || string_of(call.funcname[0]) == "pg_catalog";
-  return builtin && string_of(call.funcname[call.n_funcname - 1]) == "current_setting" &&
-         call.n_args > 0;
 }
 
 std::optional<SetConfigCall> read_call(const PgQuery__FuncCall& call) {
@@ -370,7 +361,7 @@ void add_set_config_effects(const PgQuery__FuncCall& call, CodeEffects& code) {
 }
 
 bool add_setting_read_by(const PgQuery__FuncCall& call, CodeEffects& code) {
-  if (!is_current_setting(call)) return false;
+  if (builtin_name(call) != "current_setting" || call.n_args == 0) return false;
   const auto argument = read_argument(call.args[0]);
   if (!argument || argument->parameter != 0) code.add(CustomSettings{.read = kAllSettings});
   if (!argument || !argument->value) return false;

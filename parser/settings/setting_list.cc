@@ -11,7 +11,7 @@ using List = SetConfigCall::List;
 bool is_column(const PgQuery__Node* node, std::string_view name) {
   const auto* column = as<PgQuery__ColumnRef>(node);
   return column != nullptr && column->n_fields <= 2 && !name.empty() &&
-         string_of(column->fields[column->n_fields - 1]) == name;
+         last_name(column->n_fields, column->fields) == name;
 }
 
 // column->>index
@@ -27,18 +27,16 @@ bool is_element(const PgQuery__Node* node, std::string_view column, int index) {
   return has_index && is_column(expression->lexpr, column);
 }
 
-// The built-in function that is the whole FROM item, or null.
+// The function that is the whole FROM item, or null.
 const PgQuery__FuncCall* only_function(const PgQuery__RangeFunction& range) {
   if (range.n_functions != 1 || range.ordinality != 0) return nullptr;
   const auto* function = as<PgQuery__List>(range.functions[0]);
-  if (function == nullptr || function->n_items == 0) return nullptr;
-  const auto* call = as<PgQuery__FuncCall>(function->items[0]);
-  if (call == nullptr) return nullptr;
-  return call->n_funcname == 1 || string_of(call->funcname[0]) == "pg_catalog" ? call : nullptr;
+  return function != nullptr && function->n_items > 0 ? as<PgQuery__FuncCall>(function->items[0])
+                                                      : nullptr;
 }
 
 List list_of(const PgQuery__FuncCall& function) {
-  const std::string_view name = string_of(function.funcname[function.n_funcname - 1]);
+  const std::string_view name = builtin_name(function);
   if (function.n_args == 2) return name == "unnest" ? List::Arrays : List::None;
   if (function.n_args != 1) return List::None;
   if (name == "json_array_elements" || name == "jsonb_array_elements") return List::JsonPairs;
@@ -50,7 +48,7 @@ List list_of(const PgQuery__FuncCall& function) {
 int parameter_in(const PgQuery__Node* node, List list) {
   if (const auto* cast = as<PgQuery__TypeCast>(node)) {
     const PgQuery__TypeName& type = *cast->type_name;
-    const std::string_view name = string_of(type.names[type.n_names - 1]);
+    const std::string_view name = last_name(type.n_names, type.names);
     const bool is_text = (name == "text" || name == "varchar") && type.n_typmods == 0;
     if (list == List::Arrays ? is_text : name == "json" || name == "jsonb") node = cast->arg;
   }
