@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <utility>
 
 #include "common/base/ascii.h"
 
@@ -53,6 +54,30 @@ private:
   Token quoted(TokenKind kind, std::size_t prefix, bool escapes);
 
   std::string_view text_; // what is left
+};
+
+// For parsers of single commands. It skips blanks and comments, and reads one token ahead.
+class TokenReader {
+public:
+  explicit TokenReader(std::string_view text) : lexer_(text) { next(); }
+
+  const Token& token() const { return token_; }
+  // Returns the token that it leaves.
+  Token next() { return std::exchange(token_, lexer_.next_code()); }
+  // Moves on if the token is of this kind.
+  bool take(TokenKind kind) { return next_if(token_.kind == kind); }
+  // Moves on if the token is this symbol, or this word in any case.
+  bool take(std::string_view lower_case) { return next_if(is_same_word(token_.text, lower_case)); }
+  bool at_statement_end() const { return token_.kind == TokenKind::End || token_.text == ";"; }
+
+private:
+  bool next_if(bool matches) {
+    if (matches) next();
+    return matches;
+  }
+
+  Lexer lexer_;
+  Token token_;
 };
 
 // Length of the comment at the start of TEXT, 0 if there is none; CLOSED tells whether it ends in

@@ -1,15 +1,14 @@
 #include "parser/signal_call.h"
 
-#include "common/base/ascii.h"
 #include "common/base/number.h"
 #include "parser/lexical.h"
 
 namespace weir::parser {
 namespace {
 
-class SignalCallReader {
+class SignalCallReader : TokenReader {
 public:
-  explicit SignalCallReader(std::string_view text) : lexer_(text) { next(); }
+  explicit SignalCallReader(std::string_view text) : TokenReader(text) {}
 
   void skip_statement() {
     while (!at_statement_end()) next();
@@ -33,20 +32,12 @@ public:
   }
 
 private:
-  void next() { token_ = lexer_.next_code(); }
-  bool at_statement_end() const { return token_.kind == TokenKind::End || token_.text == ";"; }
-  bool take(TokenKind kind) {
-    if (token_.kind != kind) return false;
-    next();
-    return true;
-  }
-  // A symbol, or a word in any case or in double quotes.
+  using TokenReader::take;
+  // Also the word in double quotes.
   bool take(std::string_view word) {
-    const std::string_view text = token_.text;
-    const bool quoted = token_.kind == TokenKind::Name && text.starts_with('"');
-    if (quoted ? text.substr(1, text.size() - 2) != word : lower(text) != word) return false;
-    next();
-    return true;
+    const std::string_view text = token().text;
+    const bool is_quoted_word = text.starts_with('"') && text.substr(1, text.size() - 2) == word;
+    return is_quoted_word ? take(TokenKind::Name) : TokenReader::take(word);
   }
 
   bool read_id(int depth) {
@@ -65,10 +56,10 @@ private:
   }
 
   bool read_value() {
-    std::string_view digits = token_.text;
-    const bool bound = token_.kind == TokenKind::Parameter;
+    std::string_view digits = token().text;
+    const bool bound = token().kind == TokenKind::Parameter;
     if (bound) digits.remove_prefix(1);
-    if (token_.kind == TokenKind::String && digits.starts_with('\''))
+    if (token().kind == TokenKind::String && digits.starts_with('\''))
       digits = digits.substr(1, digits.size() - 2);
     const auto number = read_process_id(digits);
     if (!number) return false;
@@ -85,8 +76,6 @@ private:
            take("varchar");
   }
 
-  Lexer lexer_;
-  Token token_;
   SignalCall call_;
   bool is_integer_ = true; // otherwise the server finds no such function
 };
