@@ -1,22 +1,11 @@
 #include "lb/objection.h"
 
 #include <algorithm>
-#include <array>
 
 namespace weir::lb {
-namespace {
 
 using parser::Statement;
 using parser::StatementKind;
-
-constexpr std::array<std::string_view, 14> kSameEverywhere = {
-    "block_size",        "integer_datetimes",     "lc_collate",         "lc_ctype",
-    "max_function_args", "max_identifier_length", "max_index_keys",     "segment_size",
-    "server_encoding",   "server_version",        "server_version_num", "wal_block_size",
-    "data_checksums",    "wal_segment_size",
-};
-
-} // namespace
 
 // Every kind is named, so that a new one must be.
 std::optional<Reason> objection_of_kind(StatementKind kind) {
@@ -122,11 +111,6 @@ bool may_name_temp(const Statement& statement, const SessionRouting& session) {
   };
   return std::any_of(statement.relations.begin(), statement.relations.end(), relation) ||
          std::any_of(statement.types.begin(), statement.types.end(), type);
-}
-
-bool same_everywhere(std::string_view parameter) {
-  return std::find(kSameEverywhere.begin(), kSameEverywhere.end(), parameter) !=
-         kSameEverywhere.end();
 }
 
 } // namespace weir::lb

@@ -30,8 +30,4 @@ std::optional<Reason> objection_of_features(const parser::Statement& statement);
 // it runs is told by Resolved::late_names.
 bool may_name_temp(const parser::Statement& statement, const SessionRouting& session);
 
-// True for a setting that is fixed when a server is built or a cluster is made, so that every node
-// of it shows the same.
-bool same_everywhere(std::string_view parameter);
-
 } // namespace weir::lb

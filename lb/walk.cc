@@ -254,7 +254,7 @@ std::optional<Reason> Walk::read(const Statement& statement, const Resolved* res
 std::optional<Reason> Walk::show(const Statement& statement) const {
   if (const auto objection = objection_of_session(session_)) return objection;
   const std::string_view name = statement.identifier;
-  if (same_everywhere(name)) return std::nullopt;
+  if (parser::same_everywhere(name)) return std::nullopt;
   const bool read_only = modes_.read_only == Tristate::Yes || name != "transaction_read_only";
   if (block_ != Block::None && read_only && parser::is_transaction_setting(name))
     return std::nullopt;

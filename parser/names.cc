@@ -116,6 +116,16 @@ bool is_transaction_setting(std::string_view parameter) {
          parameter == "transaction_deferrable";
 }
 
+bool same_everywhere(std::string_view parameter) {
+  static constexpr std::array<std::string_view, 14> kNames = {
+      "block_size",        "integer_datetimes",     "lc_collate",         "lc_ctype",
+      "max_function_args", "max_identifier_length", "max_index_keys",     "segment_size",
+      "server_encoding",   "server_version",        "server_version_num", "wal_block_size",
+      "data_checksums",    "wal_segment_size",
+  };
+  return in(kNames, parameter);
+}
+
 bool contains_temp(std::string_view text) {
   constexpr std::string_view kBefore = "pg";
   constexpr std::string_view kAfter = "temp";

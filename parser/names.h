@@ -27,6 +27,9 @@ bool has_date_word(std::string_view literal, std::size_t doubled = 0);
 bool is_pool_show(std::string_view name);
 // Settings that are the open block's and not the session's.
 bool is_transaction_setting(std::string_view parameter);
+// True for a setting that is fixed when a server is built or a cluster is made, so that every node
+// of it shows the same.
+bool same_everywhere(std::string_view parameter);
 // "pg_temp" in TEXT, in any case.
 bool contains_temp(std::string_view text);
 

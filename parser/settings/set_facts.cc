@@ -195,37 +195,23 @@ bool path_text(const PgQuery__VariableSetStmt& set, std::string& out) {
 // ordinary reads, so that load balancing already needs the same default on every node.
 bool is_same_on_all_nodes(std::string_view parameter) {
   static constexpr std::string_view kNames[] = {"application_name",
-                                                "block_size",
                                                 "bytea_output",
                                                 "client_encoding",
-                                                "data_checksums",
                                                 "datestyle",
                                                 "default_text_search_config",
                                                 "extra_float_digits",
-                                                "integer_datetimes",
                                                 "intervalstyle",
                                                 "is_superuser",
-                                                "lc_collate",
-                                                "lc_ctype",
                                                 "lc_monetary",
                                                 "lc_numeric",
                                                 "lc_time",
-                                                "max_function_args",
-                                                "max_identifier_length",
-                                                "max_index_keys",
                                                 "role",
                                                 "row_security",
                                                 "search_path",
-                                                "segment_size",
-                                                "server_encoding",
-                                                "server_version",
-                                                "server_version_num",
                                                 "session_authorization",
                                                 "standard_conforming_strings",
-                                                "timezone",
-                                                "wal_block_size",
-                                                "wal_segment_size"};
-  return std::ranges::find(kNames, parameter) != std::end(kNames);
+                                                "timezone"};
+  return same_everywhere(parameter) || std::ranges::find(kNames, parameter) != std::end(kNames);
 }
 
 } // namespace
