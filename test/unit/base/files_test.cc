@@ -2,11 +2,28 @@
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <filesystem>
+#include <functional>
 
 #include "test/support/scoped_folder.h"
+
+namespace {
+
+// While it is set, it runs in place of fsync(2).
+std::function<int(int)>& fsync_hook() {
+  static std::function<int(int)> hook;
+  return hook;
+}
+
+} // namespace
+
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
+extern "C" int fsync(int fd) {
+  return fsync_hook() ? fsync_hook()(fd) : static_cast<int>(::syscall(SYS_fsync, fd));
+}
 
 namespace weir {
 namespace {
@@ -51,6 +68,35 @@ TEST(ReplaceFile, AFailureLeavesNoFile) {
   EXPECT_EQ(replace_file(folder.path("a/c/d"), "text"), std::errc::no_such_file_or_directory);
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(folder.path("a")), {}), 1);
   EXPECT_EQ(read_text(folder.path("a/b")), "");
+}
+
+TEST(ReplaceFile, SyncsTheFileBeforeItsRenameAndTheDirectoryAfterIt) {
+  const test::ScopedFolder folder("files");
+  folder.write("file", "old");
+  std::vector<std::string> syncs;
+  fsync_hook() = [&](int fd) {
+    const std::string synced = "/proc/self/fd/" + std::to_string(fd);
+    syncs.push_back((std::filesystem::is_directory(synced) ? "directory" : read_text(synced)) +
+                    " while it has " + read_text(folder.path("file")));
+    return 0;
+  };
+  EXPECT_FALSE(replace_file(folder.path("file"), "new"));
+  EXPECT_FALSE(replace_file(folder.path("file"), "not synced", {.durable = false}));
+  fsync_hook() = nullptr;
+  EXPECT_EQ(syncs,
+            (std::vector<std::string>{"new while it has old", "directory while it has new"}));
+}
+
+TEST(ReplaceFile, AFailedSyncKeepsTheOldContents) {
+  const test::ScopedFolder folder("files");
+  folder.write("file", "old");
+  fsync_hook() = [](int /*fd*/) {
+    errno = EIO;
+    return -1;
+  };
+  EXPECT_EQ(replace_file(folder.path("file"), "new"), std::errc::io_error);
+  fsync_hook() = nullptr;
+  EXPECT_EQ(read_text(folder.path("file")), "old");
 }
 
 } // namespace
