@@ -106,7 +106,7 @@ const std::map<std::string, Rule>& rules() {
        {{"common/base"},
         {"pg_query", "protobuf-c/", "boost/", "fmt/", "pthread.h"}}}, // a stack of its own
       {"analysis",
-       {{"common/base", "common/config/syntax", "common/shmem/views", "parser"},
+       {{"common/base", "common/config", "common/shmem/views", "parser"},
         {"re2/", "boost/", "fmt/"}}},
       {"lb",
        {{"common/base", "common/config", "common/shmem/views", "parser", "analysis"},
