@@ -25,6 +25,15 @@ namespace weir::parent {
 
 namespace {
 
+// Null if the console may set it.
+const char* why_not_settable(const std::string& name) {
+  const config::Parameter* parameter = config::find_parameter(name);
+  if (parameter == nullptr) return "unknown parameter";
+  if (parameter->context == config::Context::Startup) return "a change needs a restart";
+  // A console administrator must not be able to run shell commands.
+  return config::is_settable(*parameter) ? nullptr : "it can be set only in the configuration file";
+}
+
 void assign_setting(config::SettingPairs& settings, const std::string& name,
                     const std::string& value) {
   // Changes of a tenant add up.
@@ -109,16 +118,11 @@ Result<std::string> Reloader::set(const std::string& name, const std::string& va
   const auto refuse = [&name](std::string_view cause) {
     return fail(make_error(sqlstate::kInvalidParameterValue, fmt::format("{}: {}", name, cause)));
   };
-  const config::Parameter* parameter = config::find_parameter(name);
   // The loader judges tenants and deleted parameters.
   const bool is_ordinary =
       !name.starts_with(config::kTenantPrefix) && !config::check_removed(name, value);
-  if (is_ordinary && parameter == nullptr) return refuse("unknown parameter");
-  if (is_ordinary && parameter->context == config::Context::Startup)
-    return refuse("a change needs a restart");
-  // A console administrator must not be able to run shell commands.
-  if (is_ordinary && !config::is_settable(*parameter))
-    return refuse("it can be set only in the configuration file");
+  if (const char* cause = why_not_settable(name); is_ordinary && cause != nullptr)
+    return refuse(cause);
   if (is_loading()) return refuse("a reload is running");
   Result<security::Inputs> accepted = context_.reloads->accepted_inputs();
   if (!accepted) return fail(accepted.error());

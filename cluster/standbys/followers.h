@@ -14,6 +14,8 @@ class Followers {
 public:
   explicit Followers(ClusterContext& cluster);
   ~Followers();
+  Followers(const Followers&) = delete;
+  Followers& operator=(const Followers&) = delete;
 
   // `primary` has just replaced `replaced`. After an operator's command (`requested`), standbys are
   // re-pointed even if auto_promote is off.

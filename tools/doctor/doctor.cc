@@ -179,8 +179,10 @@ private:
     if (!standby && monitors) read_streaming_standbys(id, *server);
     // A service without WAL positions shares the storage, and its standbys stream nothing.
     const bool has_positions = streams() && check_wal_position(id, *server, standby);
-    if (streams()) check_cluster(id, seen.system);
-    if (streams()) failover_.check_settings(id, standby);
+    if (streams()) {
+      check_cluster(id, seen.system);
+      failover_.check_settings(id, standby);
+    }
     if (has_positions) {
       if (monitors) check_wal_receiver(id, seen.receiver_pid);
       check_inactive_slots(id, seen);
