@@ -1,7 +1,5 @@
 #include "analysis/object_relations.h"
 
-#include <utility>
-
 #include "common/base/ascii.h"
 #include "common/config/syntax/object_pair.h"
 

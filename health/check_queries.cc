@@ -10,7 +10,6 @@
 
 #include "common/base/ascii.h"
 #include "common/base/server_defaults.h"
-#include "common/base/service_settings.h"
 #include "common/base/session_sql.h"
 #include "health/probe.h"
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <charconv>
 #include <functional>
-#include <utility>
 
 #include "common/base/ascii.h"
 #include "common/base/byte_reader.h"

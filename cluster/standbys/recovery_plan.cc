@@ -6,7 +6,6 @@
 #include <array>
 #include <cstddef>
 #include <string_view>
-#include <utility>
 
 #include "common/base/sql_literal.h"
 #include "common/command/placeholders.h"

@@ -1,7 +1,6 @@
 #include "tools/doctor/doctor_instance.h"
 
 #include "cluster/status_file.h"
-#include "common/base/findings.h"
 #include "parent/warning_reporter.h"
 #include "tools/console_client/console.h"
 

@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/check.h"
 #include "common/base/text.h"
 #include "common/base/wrap_text.h"
 #include "common/config/indexed.h"
