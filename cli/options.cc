@@ -43,6 +43,7 @@ void declare(CLI::App& app, Options& options, Words& words) {
         ->allow_extra_args(false)
         ->delimiter(',');
   };
+  const std::string no_effect = "no effect; accepted for compatibility with Pgpool-II";
   options.config_file = kDefaultFile;
   app.set_help_flag("-h,--help", "print this help");
   app.add_option("-f,--config-file", options.config_file, "configuration file")
@@ -63,9 +64,9 @@ void declare(CLI::App& app, Options& options, Words& words) {
                "on SIGTERM, let open transactions finish and then disconnect all clients");
   app.add_flag("-D,--discard-status", options.discard_status,
                "discard the stored node status, such as which nodes are detached");
-  app.add_flag("-C,--clear-oidmaps", "no effect; accepted for compatibility with Pgpool-II");
+  app.add_flag("-C,--clear-oidmaps", no_effect);
   app.add_flag("-d,--debug", options.debug, "log debugging messages");
-  app.add_flag("-x,--debug-assertions", "no effect; accepted for compatibility with Pgpool-II");
+  app.add_flag("-x,--debug-assertions", no_effect);
   app.add_option("-m,--mode", words.mode,
                  "shutdown mode for stop: smart (wait for clients; the default), fast or immediate")
       ->check(CLI::IsMember({"s", "smart", "f", "fast", "i", "immediate"}))
