@@ -138,10 +138,7 @@ EtcdAnswer read_fields(const Fields& fields, const char*& problem) {
   answer.cancelled = fields.flag("canceled");
   answer.compacted = fields.number<std::int64_t>("compact_revision");
   fields.each("events", [&](const json::value& item) {
-    const Fields event(&item, problem);
-    const std::string_view type = event.text("type");
-    if (!type.empty() && type != "PUT" && type != "DELETE") problem = "type";
-    answer.changes.push_back({read_key(event.object("kv")), type == "DELETE"});
+    answer.changes.push_back(read_key(Fields(&item, problem).object("kv")));
   });
   answer.leader = fields.number<std::uint64_t>("leader");
   for (const std::string& error : fields.texts("errors"))

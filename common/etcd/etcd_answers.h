@@ -40,7 +40,7 @@ struct EtcdAnswer {
   // of a watch
   bool cancelled = false;
   Revision compacted = 0; // what is older than this revision cannot be had any more
-  std::vector<Change> changes;
+  std::vector<KeyValue> changes;
   // of a member's status, and of the cluster's list
   std::uint64_t leader = 0;
   bool is_full = false;

@@ -101,12 +101,9 @@ struct LeaseAnswer : KvAnswer {
 };
 
 // Word of changes; the last one of a watch has another status than Ok, and the watch is over then.
-struct Change {
-  KeyValue now; // of a key that is gone: key and the revision (`modified`) at which it went
-  bool deleted = false;
-};
 struct WatchNews : KvAnswer {
-  std::vector<Change> changes; // in the order of their revisions, none left out; may be empty
+  // All of them, in the order of their revisions. A deleted key has only `key` and `modified`.
+  std::vector<KeyValue> changes;
 };
 
 // A watch that was begun; destroying it ends it, and it is not heard of again. Also from within its

@@ -77,7 +77,7 @@ TEST_F(StoreTest, ComparesWritesAndWatches) {
     return count;
   };
   EXPECT_TRUE(reached([&] { return changes() == 2; }));
-  EXPECT_TRUE(news.back().changes.back().deleted);
+  EXPECT_EQ(news.back().changes.back().created, 0) << "it is deleted";
   EXPECT_EQ(put("", "x").status, KvStatus::Refused);
 }
 

@@ -64,7 +64,7 @@ KvAnswer FakeStore::commit(const Transaction& transaction) {
   for (const Put& put : transaction.puts) {
     KeyValue& now = data_[put.key];
     now = {put.key, put.value, now.created != 0 ? now.created : revision_, revision_, put.lease};
-    history_.push_back({now, false});
+    history_.push_back(now);
   }
   answer.revision = revision_;
   tell(first);
@@ -73,15 +73,15 @@ KvAnswer FakeStore::commit(const Transaction& transaction) {
 
 void FakeStore::remove(const std::string& key) {
   data_.erase(key);
-  history_.push_back({{key, {}, 0, revision_, 0}, true});
+  history_.push_back({key, {}, 0, revision_, 0});
 }
 
 void FakeStore::tell(std::size_t first) {
   for (auto& [id, watching] : watches_) {
-    std::vector<Change> changes;
+    std::vector<KeyValue> changes;
     std::copy_if(history_.begin() + static_cast<std::ptrdiff_t>(first), history_.end(),
-                 std::back_inserter(changes), [&range = watching.range](const Change& change) {
-                   return range.contains(change.now.key);
+                 std::back_inserter(changes), [&range = watching.range](const KeyValue& change) {
+                   return range.contains(change.key);
                  });
     if (!changes.empty()) watching.changed(std::move(changes));
   }
@@ -145,11 +145,11 @@ void FakeStore::end_lease(LeaseId id) {
 }
 
 std::uint64_t FakeStore::watch(KeyRange range, Revision from,
-                               std::function<void(std::vector<Change>)> changed) {
-  std::vector<Change> missed;
+                               std::function<void(std::vector<KeyValue>)> changed) {
+  std::vector<KeyValue> missed;
   std::copy_if(history_.begin(), history_.end(), std::back_inserter(missed),
-               [&](const Change& change) {
-                 return change.now.modified >= from && range.contains(change.now.key);
+               [&](const KeyValue& change) {
+                 return change.modified >= from && range.contains(change.key);
                });
   if (!missed.empty()) changed(std::move(missed));
   watches_.emplace(++last_watch_, Watching{std::move(range), std::move(changed)});
@@ -235,7 +235,7 @@ std::unique_ptr<Watch> FakeKv::watch(KeyRange range, Revision from, Milliseconds
   };
   const auto shared = std::make_shared<Shared>();
   shared->news = std::move(news);
-  const auto tell = [this, shared, alive = alive_](std::vector<Change> changes) {
+  const auto tell = [this, shared, alive = alive_](std::vector<KeyValue> changes) {
     if (!*alive || !shared->open || lost(link_.in)) return;
     WatchNews made;
     made.status = KvStatus::Ok;

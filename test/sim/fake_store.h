@@ -42,7 +42,7 @@ public:
 
   // CHANGED: with all changes from FROM on, and whenever there are more, until it is unwatched.
   std::uint64_t watch(etcd::KeyRange range, etcd::Revision from,
-                      std::function<void(std::vector<etcd::Change>)> changed);
+                      std::function<void(std::vector<etcd::KeyValue>)> changed);
   void unwatch(std::uint64_t watch) { watches_.erase(watch); }
 
 private:
@@ -52,7 +52,7 @@ private:
   };
   struct Watching {
     etcd::KeyRange range;
-    std::function<void(std::vector<etcd::Change>)> changed;
+    std::function<void(std::vector<etcd::KeyValue>)> changed;
   };
   bool holds(const etcd::Compare& compare) const;
   void remove(const std::string& key);
@@ -65,7 +65,7 @@ private:
   bool quorum_ = true;
   std::deque<std::function<void()>> waiting_;
   std::map<std::string, etcd::KeyValue> data_;
-  std::vector<etcd::Change> history_;
+  std::vector<etcd::KeyValue> history_;
   etcd::Revision revision_ = 1;
   std::map<etcd::LeaseId, Lease> leases_;
   etcd::LeaseId last_lease_ = 0;

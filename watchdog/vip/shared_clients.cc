@@ -51,7 +51,7 @@ void SharedClients::read() {
 void SharedClients::follow(Revision from) {
   next_at_ = monotonic_now() + kRereadPeriod;
   watch_ = store_.watch(keys_under(prefix_), from, kStoreLimit, [this](const WatchNews& news) {
-    for (const Change& change : news.changes) take(change.now);
+    for (const KeyValue& change : news.changes) take(change);
     if (!news.ok()) next_at_ = monotonic_now() + kStoreRetry;
   });
 }

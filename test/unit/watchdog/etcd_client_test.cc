@@ -307,9 +307,8 @@ TEST_F(WatchTest, TellsOfChangesInOrder) {
   first_.say(chunk(events.substr(50) + events));
   until([&] { return news_.size() == 3; });
   ASSERT_EQ(news_[1].changes.size(), 2U);
-  EXPECT_EQ(news_[1].changes[0].now, (KeyValue{"a", "1", 13, 13, 0}));
-  EXPECT_TRUE(!news_[1].changes[0].deleted && news_[1].changes[1].deleted);
-  EXPECT_EQ(news_[1].changes[1].now.modified, 14);
+  EXPECT_EQ(news_[1].changes[0], (KeyValue{"a", "1", 13, 13, 0}));
+  EXPECT_EQ(news_[1].changes[1], (KeyValue{"a", "", 0, 14, 0}));
 }
 
 TEST_F(WatchTest, EndsOnceAndSaysWhy) {
