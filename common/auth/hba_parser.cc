@@ -45,6 +45,11 @@ tl::unexpected<Error> unsupported(std::string cause) {
   return fail(make_error(sqlstate::kFeatureNotSupported, std::move(cause)));
 }
 
+// For a line that would silently match no client. It is an error in every dialect.
+tl::unexpected<Error> misleading(std::string cause) {
+  return fail(make_error(sqlstate::kSyntaxError, std::move(cause)));
+}
+
 template <typename T, std::size_t N>
 Status parse_keyword(const Keyword<T> (&table)[N], const std::string& what, std::string_view text,
                      T& out) {
@@ -82,9 +87,8 @@ Status add_name(const AuthToken& token, bool database, HbaNames& out) {
   } else if (database && token.is("replication")) {
     out.replication = true;
   } else if (token.is_pattern()) {
-    // Most readers take them for word boundaries. Such a rule would silently match no name.
     if (RE2::PartialMatch(token.text, R"((^|[^\\])(\\\\)*\\[bB])"))
-      return invalid_setting(R"(\b and \B are no word boundaries in PostgreSQL; write \y and \Y)");
+      return misleading(R"(\b and \B are no word boundaries in PostgreSQL; write \y and \Y)");
     auto pattern = compile_name_pattern(token);
     if (!pattern) return fail(pattern.error());
     out.patterns.push_back(std::move(*pattern));
@@ -196,6 +200,7 @@ public:
   HbaEntry& entry() { return entry_; }
   // The first syntax error.
   const std::optional<std::string>& malformed() const { return malformed_; }
+  const std::optional<std::string>& misleads() const { return misleading_; }
   // The first reason why the line cannot be enforced, which may be a syntax error.
   const std::optional<std::string>& problem() const { return problem_; }
   // About a line that is enforced, but probably not as its author expects.
@@ -205,6 +210,7 @@ private:
   // Records an error. Returns true if there is none.
   bool note(const Status& status) {
     if (status) return true;
+    if (status.error().sqlstate == sqlstate::kSyntaxError) misleading_ = status.error().message;
     if (!problem_) problem_ = status.error().message;
     if (!malformed_ && status.error().sqlstate != sqlstate::kFeatureNotSupported)
       malformed_ = status.error().message;
@@ -280,8 +286,7 @@ private:
     entry_.networks.push_back(*network);
     // IpNetwork takes ::ffff:10.0.0.1 for 10.0.0.1, but PostgreSQL and PgBouncer do not.
     if (ipv6 && network->address.family == AF_INET)
-      return invalid_setting(
-          "an IPv4-mapped IPv6 address matches no client; write the IPv4 address");
+      return misleading("PostgreSQL ignores an IPv4-mapped IPv6 address; write the IPv4 address");
     return {};
   }
 
@@ -309,6 +314,7 @@ private:
   Fields fields_; // those that are not yet read
   HbaEntry entry_;
   std::optional<std::string> malformed_;
+  std::optional<std::string> misleading_;
   std::optional<std::string> problem_;
   std::vector<std::string> remarks_;
 };
@@ -341,6 +347,7 @@ Result<Hba> parse_hba(const std::string& path, const config::ReadFile& read,
   }
   for (const AuthLine& line : *lines) {
     EntryParser parser(line, resolve);
+    if (parser.misleads()) return line.error(*parser.misleads());
     if (parser.malformed() && !options.tolerates_malformed) return line.error(*parser.malformed());
     if (parser.malformed()) hba.faults.push_back(line.message(*parser.malformed()));
     if (parser.problem()) {

@@ -129,15 +129,24 @@ TEST(UnenforceableRules, PostgreSqlFormsNeedNoWarning) {
   }
 }
 
+TEST(UnenforceableRules, ALineThatWouldSilentlyMatchNobodyIsAnErrorInEveryDialect) {
+  const std::pair<std::string, const char*> rows[] = {
+      {"host all all ::ffff:0:0/96 trust", "write the IPv4 address"},
+      {"host all all ::ffff:11.0.0.0 ffff:ffff:ffff:ffff:ffff:ffff:ff00:0 reject", "IPv4"},
+      {R"(host all /^ann\b all reject)", R"(write \y and \Y)"},
+      {R"(host /d\Bb all all trust)", R"(write \y and \Y)"}};
+  for (const auto& [line, advice] : rows) {
+    for (const bool for_pgbouncer : {false, true}) {
+      const auto hba = parse(line + kLastRule, for_pgbouncer);
+      ASSERT_FALSE(hba) << line;
+      EXPECT_PRED_FORMAT2(testing::IsSubstring, advice, hba.error().message);
+    }
+  }
+}
+
 TEST(UnenforceableRules, MalformedLinesAreWarningsOnlyForPgBouncer) {
   const std::pair<std::string, const char*> rows[] = {
       {"; rules of the shop", "md5"},
-      {"host all all ::ffff:0:0/96 trust", "md5"},
-      {"host all all ::ffff:0:0/96 reject", "refused"},
-      {"host all all ::ffff:11.0.0.0/104 reject", "md5"},
-      {"host all /^ann\\b all reject", "refused"},
-      {"host /d\\Bb all all reject", "refused"},
-      {"host all /\\bann all trust", "md5"},
       {"TYPE DATABASE USER ADDRESS METHOD", "md5"},
       {"garbage", "md5"},
       {"hots all ann all reject", "refused"},
