@@ -13,9 +13,12 @@ namespace weir::security {
 namespace {
 
 std::optional<IpNetwork> parse_proxy_network(std::string_view text) {
-  if (!auth::parse_ip_address(text)) return auth::parse_cidr(text);
-  return auth::parse_cidr(
-      fmt::format("{}/{}", text, text.find(':') == std::string_view::npos ? 32 : 128));
+  const std::string_view whole = text.find(':') == std::string_view::npos ? "/32" : "/128";
+  const std::size_t slash = text.find('/');
+  const auto network = auth::parse_cidr(std::string(text).append(slash == text.npos ? whole : ""));
+  // ::ffff:10.0.0.1/64 looks like an IPv4 network, and is an IPv6 one.
+  const auto address = auth::parse_ip_address(text.substr(0, slash));
+  return network && address && network->address.family == address->family ? network : std::nullopt;
 }
 
 } // namespace

@@ -119,6 +119,8 @@ TEST_F(ProxyProtocolTest, cancel_requests_work_with_and_without_a_header) {
 
 TEST_F(ProxyProtocolTest, other_addresses_may_not_send_a_header) {
   start();
+  weir->set("proxy_protocol_networks", "'::ffff:10.0.0.0/90'");
+  weir->reload(1);
   weir->set("proxy_protocol_networks", "'10.0.0.0/33'");
   weir->reload(1);
   EXPECT_EQ(refusal_of(header_for("192.0.2.1") + app_startup()), "");
