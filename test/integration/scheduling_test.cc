@@ -204,6 +204,7 @@ TEST_P(SchedulingTest, a_transaction_that_reads_much_before_it_writes_starts_on_
   expect_soon("a standby", [&] { return share_on_primary() == 0; });
   EXPECT_FALSE(weir_->logged("LikelyWrite"));
   client.must("PGPOOL SET predict_writes = auto");
+  client.must("PGPOOL RESET predict_writes");
   EXPECT_NE(client.exec("PGPOOL SET predict_writes = on").message.find("was removed"),
             std::string::npos);
 }

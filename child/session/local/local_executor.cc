@@ -309,15 +309,15 @@ Result<LocalAnswer> LocalExecutor::run_pgpool(std::string_view words) {
     overrides_.reset_all();
     return LocalAnswer{{}, "RESET", {}};
   }
-  if (const auto removed = config::check_removed(command->name, command->value);
-      removed && command->kind == Kind::Set) {
-    WEIR_TRY(*removed);
+  const bool set = command->kind == Kind::Set;
+  if (config::has_removed_values(command->name) &&
+      config::find_parameter(command->name) == nullptr) {
+    if (set) WEIR_TRY(config::check_removed(command->name, command->value).value_or(Status()));
     return LocalAnswer{{}, "SET", {}};
   }
   const auto parameter = settable(command->name);
   if (!parameter) return fail(parameter.error());
   const config::Config& base = client_.services.runtime.config();
-  const bool set = command->kind == Kind::Set;
   const bool administrator = client_.is_administrator();
   WEIR_TRY(set ? overrides_.set(base, **parameter, command->value, administrator)
                : overrides_.reset(base, **parameter, administrator));
