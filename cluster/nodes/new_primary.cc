@@ -82,13 +82,20 @@ int silent_node(const ClusterSight& sight) {
   return -1;
 }
 
-// A standby that is ahead of the node still streams, so the old primary is still writing.
-bool old_primary_runs(int node, const ClusterSight& sight) {
-  return std::ranges::any_of(standbys_ahead_of(node, sight), [&](int id) {
-    const Observation& standby = seen_of(sight, id);
-    return standby.belief == Belief::Up && standby.streams && knows_timeline(standby) &&
-           standby.timeline < seen_of(sight, node).timeline;
-  });
+// Fit if a standby that is ahead of the node still streams, so that the old primary still runs. One
+// that the node turns away also seems to stream, for a moment of each attempt.
+Fitness fitness_beside_old_primary(int node, const ClusterSight& sight) {
+  Fitness fitness = Fitness::LacksWal;
+  for (const int id : standbys_ahead_of(node, sight)) {
+    const Observation& one = seen_of(sight, id);
+    const bool is_on_old_timeline =
+        knows_timeline(one) && one.timeline < seen_of(sight, node).timeline;
+    if (one.belief != Belief::Up || !one.streams || !is_on_old_timeline) continue;
+    const bool is_fresh = one.asked_at_ms >= sight.fresh_since_ms;
+    if (is_fresh && one.receiver == shmem::Receiver::Steady) return Fitness::Fit;
+    fitness = Fitness::AwaitsStandbys;
+  }
+  return fitness;
 }
 
 // For a server that seems to lack the required WAL.
@@ -104,8 +111,8 @@ Fitness fitness_without_record(int node, const ClusterSight& sight) {
   if (server.system == sight.required.system && server.lsn < sight.required.lsn)
     return fitness_if_behind(server, sight.required);
   if (is_followed(node, sight)) return Fitness::Fit;
-  if (!standbys_ahead_of(node, sight).empty() && !old_primary_runs(node, sight))
-    return Fitness::LacksWal;
+  const Fitness beside_old = fitness_beside_old_primary(node, sight);
+  if (!standbys_ahead_of(node, sight).empty() && beside_old != Fitness::Fit) return beside_old;
   return silent_node(sight) >= 0 ? Fitness::LacksEvidence : Fitness::Fit;
 }
 
@@ -179,8 +186,9 @@ Fitness fitness_of(int node, const ClusterSight& sight) {
   if (required.system != server.system)
     return may_have_more_wal(node, sight) ? Fitness::AwaitsStandbys : Fitness::Fit;
   // Another tool has moved the node's address. No successor can keep up with a server that runs on.
-  if (node == sight.last_primary && !sight.is_alone && old_primary_runs(node, sight))
-    return Fitness::Fit;
+  const Fitness beside_old = fitness_beside_old_primary(node, sight);
+  if (node == sight.last_primary && !sight.is_alone && beside_old != Fitness::LacksWal)
+    return beside_old;
   if (end_on(required.timeline, server) < required.lsn) return fitness_if_behind(server, required);
   if (!standbys_ahead_of(node, sight).empty()) return Fitness::LacksWal;
   if (peer_may_disagree(node, sight)) return Fitness::LacksPeer;

@@ -49,6 +49,7 @@ template <typename Change> Observation with(Observation seen, Change change) {
 }
 Observation streaming(Observation seen, std::int64_t asked_at_ms = kNow) {
   seen.streams = true;
+  seen.receiver = shmem::Receiver::Steady;
   seen.asked_at_ms = asked_at_ms;
   return seen;
 }
@@ -116,6 +117,24 @@ TEST(NewPrimary, an_address_may_move_away_from_a_primary_that_runs_on) {
   EXPECT_EQ(fitness_of(0, sight), Fitness::LacksWal);
   sight.last_primary = 0;
   EXPECT_EQ(fitness_of(0, sight), Fitness::Fit);
+}
+
+TEST(NewPrimary, a_standby_that_a_restored_server_turns_away_shows_no_old_primary) {
+  for (const RequiredWal& record : {kRecord, RequiredWal{}}) {
+    Nodes nodes({promoted(500), streaming(standby(600), kNow - 1)});
+    const auto fitness = [&] {
+      ClusterSight sight = nodes.sight(record);
+      sight.last_primary = 0;
+      sight.fresh_since_ms = kNow;
+      return fitness_of(0, sight);
+    };
+    EXPECT_EQ(fitness(), Fitness::AwaitsStandbys) << "the check is from before the restore";
+    nodes.seen[1].asked_at_ms = kNow;
+    nodes.seen[1].receiver = shmem::Receiver::New;
+    EXPECT_EQ(fitness(), Fitness::AwaitsStandbys) << "its receiver has just started";
+    nodes.seen[1].streams = false;
+    EXPECT_EQ(fitness(), Fitness::LacksWal);
+  }
 }
 
 TEST(NewPrimary, without_a_record_a_server_must_reach_the_standbys_that_stream_from_it) {
