@@ -7,6 +7,7 @@
 #include <iterator>
 
 #include "common/base/number.h"
+#include "common/base/text.h"
 #include "common/base/version.h"
 
 namespace weir::pcp {
@@ -209,9 +210,7 @@ std::string try_help(const Tool& tool) {
 
 // For a manual page: hyphens as themselves.
 std::string roff(std::string_view text) {
-  std::string out;
-  for (const char c : text) out += c == '-' ? std::string("\\-") : std::string(1, c);
-  return out;
+  return with_replaced(std::string(text), "-", "\\-");
 }
 
 } // namespace
