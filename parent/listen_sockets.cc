@@ -25,7 +25,7 @@ namespace {
 
 constexpr int kPcpBacklog = 128;
 
-tl::unexpected<Error> cannot(const std::string& where, const char* why) {
+tl::unexpected<Error> cannot(const std::string& where, std::string_view why) {
   return fail(
       make_fatal(sqlstate::kConnectionFailure, fmt::format("cannot listen on {}: {}", where, why)));
 }
@@ -169,8 +169,7 @@ Status ListenSockets::open_unix(const std::string& directory, std::int64_t port,
     const group* entry = getgrnam(config.unix_socket_group.c_str());
     if (entry == nullptr)
       return cannot(path, fmt::format("group \"{}\" (unix_socket_group) does not exist",
-                                      config.unix_socket_group)
-                              .c_str());
+                                      config.unix_socket_group));
     if (::chown(path.c_str(), static_cast<uid_t>(-1), entry->gr_gid) != 0)
       return cannot(path, std::strerror(errno));
   }
