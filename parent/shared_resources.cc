@@ -18,10 +18,6 @@ namespace {
 constexpr int kMaxSessions = 65536;
 constexpr int kMaxBackends = 4096; // of a child
 
-ledger::LedgerPlan ledger_plan(int children) {
-  return {children, kMaxBackends};
-}
-
 shmem::MappingPlan mapping_plan(const config::Config& config) {
   shmem::MappingPlan plan;
   // A child that drains has its successor beside it.
@@ -31,7 +27,7 @@ shmem::MappingPlan mapping_plan(const config::Config& config) {
                                  : kMaxSessions,
       kMaxSessions));
   plan.backends_per_child = kMaxBackends;
-  plan.ledger_bytes = ledger::Ledger::bytes(ledger_plan(plan.children));
+  plan.ledger_bytes = ledger::Ledger::bytes({plan.children, plan.backends_per_child});
   plan.recent_writes = static_cast<std::size_t>(config.track_table_mutation_table_size);
   plan.statements = static_cast<std::size_t>(config.track_statements_max);
   return plan;
@@ -45,7 +41,7 @@ Status SharedResources::create(process::RoleContext& context, const security::In
   if (!mapping) return fail(mapping.error());
   mapping_ = *std::move(mapping);
   ledger_ = std::make_unique<ledger::Ledger>(
-      ledger::Ledger::create(mapping_->ledger_region(), ledger_plan(plan.children)));
+      ledger::Ledger::create(mapping_->ledger_region(), {plan.children, plan.backends_per_child}));
   wakes_ = std::vector<Wake>(process::RoleContext::kFirstChildWake +
                              static_cast<std::size_t>(plan.children));
   for (int slot = 0; slot < plan.children; ++slot) {
