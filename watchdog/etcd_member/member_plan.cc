@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/number.h"
+#include "common/base/text.h"
 
 namespace weir::watchdog {
 namespace {
@@ -82,17 +83,13 @@ std::string MemberName::text() const {
 }
 
 std::optional<MemberName> parse_member_name(std::string_view name) {
-  const std::size_t dot = name.find('.');
-  const std::size_t dash = name.find('-');
-  if (dot == std::string_view::npos || dash == std::string_view::npos || dash < dot)
-    return std::nullopt;
-  const std::string_view random = name.substr(dash + 1);
-  const auto machine = number_between(name.substr(0, dot), 0, INT32_MAX);
-  const auto founder = number_between(name.substr(dot + 1, dash - dot - 1), 0, INT32_MAX);
+  const auto machine = number_between<unsigned>(take_until(name, '.'), 0, INT32_MAX);
+  const auto founder = number_between(take_until(name, '-'), 0, INT32_MAX);
+  const std::string_view random = name; // empty if a separator is missing
   if (!machine || !founder || random.empty() || random.size() > 32 ||
       random.find_first_not_of("0123456789abcdef") != std::string_view::npos)
     return std::nullopt;
-  return MemberName{*machine, {*founder, std::string(random)}};
+  return MemberName{static_cast<int>(*machine), {*founder, std::string(random)}};
 }
 
 bool Sight::has_worked() const {
