@@ -14,9 +14,7 @@
 namespace weir::watchdog {
 namespace {
 
-Milliseconds seconds(std::int64_t value) {
-  return std::chrono::seconds(value);
-}
+using std::chrono::seconds;
 
 // True only if the two certainly conflict. LISTENED is an entry of listen_addresses.
 bool shares_address(const std::string& listened, const std::string& of_etcd) {
@@ -62,7 +60,7 @@ Status check_external_store(const config::Config& config) {
 LeaseTimes lease_times(const config::Config& config) {
   LeaseTimes times;
   if (config.sources.contains("wd_heartbeat_deadtime"))
-    times.grace = std::max(seconds(config.wd_heartbeat_deadtime), times.ttl) - times.ttl;
+    times.grace = std::max(seconds(config.wd_heartbeat_deadtime) - times.ttl, Milliseconds::zero());
   return times;
 }
 
