@@ -10,14 +10,6 @@
 #include "common/base/address.h"
 
 namespace weir::watchdog {
-namespace {
-
-StoreMember meaning(int error) {
-  if (error == 0) return StoreMember::There;
-  return error == ECONNREFUSED ? StoreMember::Gone : StoreMember::Silent;
-}
-
-} // namespace
 
 StoreProbe::StoreProbe(EventLoop& loop, std::vector<Endpoint> members, Milliseconds every)
     : loop_(loop), places_(std::move(members)), every_(every), resolver_(loop),
@@ -73,7 +65,8 @@ void StoreProbe::conclude(std::size_t member, const Attempt& attempt, int error)
   if (error != 0) resolver_.failed(host, attempt.address);
   if (error == ECONNREFUSED && attempt.refusals + 1 < resolver_.addresses(host).size())
     return connect(member, attempt.refusals + 1);
-  members_[member] = meaning(error);
+  const StoreMember on_failure = error == ECONNREFUSED ? StoreMember::Gone : StoreMember::Silent;
+  members_[member] = error == 0 ? StoreMember::There : on_failure;
 }
 
 } // namespace weir::watchdog
