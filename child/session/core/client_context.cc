@@ -2,6 +2,7 @@
 
 #include "child/login/auth_policy.h"
 #include "child/login/client_log.h"
+#include "child/servers/credential_store.h"
 #include "common/base/sqlstate.h"
 #include "common/config/log_settings.h"
 #include "common/shmem/mapping.h"
@@ -12,15 +13,6 @@ namespace {
 
 using SecretFrom = SessionSnapshot::SecretFrom;
 
-std::string text_of(const auth::Secret& secret) {
-  switch (secret.kind()) {
-  case auth::Secret::Kind::Md5: return secret.md5_hash();
-  case auth::Secret::Kind::Scram: return auth::format_scram_verifier(secret.scram());
-  case auth::Secret::Kind::Plain: break;
-  }
-  return secret.plain();
-}
-
 void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret,
                  const std::optional<auth::Secret>& of_file) {
   if (secret.is_token()) {
@@ -28,13 +20,13 @@ void save_secret(SessionSnapshot& snapshot, const auth::Secret& secret,
     return;
   }
   snapshot.client_key = secret.client_key();
-  if (of_file && of_file->kind() == secret.kind() && text_of(*of_file) == text_of(secret)) {
+  if (of_file && stored_form(*of_file) == stored_form(secret)) {
     snapshot.secret_from = SecretFrom::File;
     return;
   }
-  snapshot.secret_from =
-      secret.kind() == auth::Secret::Kind::Plain ? SecretFrom::Plain : SecretFrom::Stored;
-  snapshot.secret = text_of(secret);
+  const bool is_plain = secret.kind() == auth::Secret::Kind::Plain;
+  snapshot.secret_from = is_plain ? SecretFrom::Plain : SecretFrom::Stored;
+  snapshot.secret = is_plain ? secret.plain() : stored_form(secret);
 }
 
 std::optional<auth::Secret> restore_secret(SessionSnapshot& snapshot,
