@@ -41,7 +41,7 @@ TEST(InactiveSlots, are_reported_on_every_node_and_their_query_may_fail) {
   admin(1).must("SELECT pg_drop_replication_slot('left_over')");
   weir.reload();
   expect_soon("the dropped slot",
-              [&] { return !http.replies("/api/v1/status", R"({"name":"left_)"); });
+              [&] { return !http.replies("/metrics", R"({node="1",slot="left_)"); });
 
   admin(0).must("REVOKE SELECT ON pg_replication_slots FROM PUBLIC");
   weir.reload();
