@@ -106,8 +106,8 @@ TEST_F(SafeFailoverTest, a_standby_that_had_stopped_streaming_needs_an_operator)
   cluster_.kill_hard(0);
   expect_logged("had stopped streaming");
   EXPECT_FALSE(promoted());
-  const Output promotion = run_pcp(*weir_, {"pcp_promote_node", "-s", "2"});
-  EXPECT_EQ(promotion.code, 0) << promotion.out;
+  const Answer promotion = console("PROMOTE NODE 2 FORCE");
+  EXPECT_TRUE(promotion.ok()) << promotion.text();
   EXPECT_EQ(shown(*weir_, 2, "role"), "primary");
   EXPECT_TRUE(writes());
 }
