@@ -91,8 +91,7 @@ Fitness fitness_beside_old_primary(int node, const ClusterSight& sight) {
     const bool is_on_old_timeline =
         knows_timeline(one) && one.timeline < seen_of(sight, node).timeline;
     if (one.belief != Belief::Up || !one.streams || !is_on_old_timeline) continue;
-    const bool is_fresh = one.asked_at_ms >= sight.fresh_since_ms;
-    if (is_fresh && one.receiver == shmem::Receiver::Steady) return Fitness::Fit;
+    if (one.receiver == shmem::Receiver::Steady) return Fitness::Fit;
     fitness = Fitness::AwaitsStandbys;
   }
   return fitness;
