@@ -91,7 +91,9 @@ Fitness fitness_beside_old_primary(int node, const ClusterSight& sight) {
     const bool is_on_old_timeline =
         knows_timeline(one) && one.timeline < seen_of(sight, node).timeline;
     if (one.belief != Belief::Up || !one.streams || !is_on_old_timeline) continue;
-    if (one.receiver == shmem::Receiver::Steady) return Fitness::Fit;
+    // After an outage, an earlier check shows the primary that has stopped since.
+    const bool is_fresh = node == sight.view.primary || one.asked_at_ms >= sight.fresh_since_ms;
+    if (is_fresh && one.receiver == shmem::Receiver::Steady) return Fitness::Fit;
     fitness = Fitness::AwaitsStandbys;
   }
   return fitness;
