@@ -24,6 +24,8 @@ struct ServerStatements {
   // ... and those that the server may have, but that are of no use: closed before it is next given
   // one.
   std::vector<std::uint64_t> unusable;
+  // The shared statement must exist here.
+  void note_use(std::uint64_t number) { shared.find(number)->second.used = ++shared_uses; }
   void forget_own(const std::string& name) {
     prepared.erase(name);
     shapes.erase(name);

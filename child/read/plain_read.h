@@ -18,7 +18,8 @@ class PlainRead {
 public:
   using Form = ReadShape::Form; // a Prepared one has a statement that connections share
 
-  // `text.plain` must be set. Once the batch is consumed, only form() and match_reply() are valid.
+  // `text` must be routine, and for anything but form() and can_run_on() a read.
+  // Once the batch is consumed, only form() and match_reply() are valid.
   PlainRead(Batch& batch, const Resolution& text);
 
   Form form() const { return shape_.form(); }
@@ -43,6 +44,7 @@ private:
   Batch* batch_;
   ReadShape shape_;
   bool is_repeatable_;
+  bool has_columns_;
   lb::CodeUse code_use_;
 };
 

@@ -151,6 +151,7 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   const lb::Target target = fresh_session_target(resolution, runtime_.policy());
   has_seen_folding_ |= resolution.resolved.code.has(parser::Effect::FoldsSetting);
   resolution.plain = plain_target(resolution, target);
+  resolution.action = action_of(resolution);
   resolution.cacheability =
       lb::cacheability(facts, resolution.resolved, resolution.plain.has_value());
   resolution.own_reason = own_reason(facts, target);

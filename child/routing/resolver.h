@@ -17,6 +17,7 @@
 #include "analysis/resolve.h"
 #include "analysis/sequence_use.h"
 #include "child/protocol/prepared.h"
+#include "child/routing/action.h"
 #include "child/routing/catalog_watch.h"
 #include "child/routing/recent_tables.h"
 #include "child/runtime/runtime.h"
@@ -60,6 +61,7 @@ struct Resolution {
   // One read that does nothing to its session, nor hangs on it: where it goes if the session has
   // nothing of its own.
   std::optional<lb::Target> plain;
+  Action action = Action::General;
   lb::Cacheability cacheability;
   // Why it needs the primary even in a fresh session, if it does.
   std::optional<lb::Reason> own_reason;

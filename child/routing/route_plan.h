@@ -19,10 +19,19 @@ struct RoutePlan {
   };
   static constexpr std::size_t kInline = 32;
 
+  // Which steps the batch takes. Each value has those of the one before it, and more.
+  enum class Path : std::uint8_t {
+    LoneRead, // a plain read outside a transaction; it has no entry
+    Routine,  // see RoutineRoute; the effects of its one entry are tracked
+    General,  // it is also routed, its connection is set up, and its names are mapped
+  };
+
+  Path path = Path::General;
   boost::container::small_vector<Entry, kInline> entries;
   std::uint64_t opening = 0;   // for WritePredictor; 0 unless it starts a balanced transaction
   bool shows_prepared = false; // it reads pg_prepared_statements on a shared connection
 
+  bool is_general() const { return path == Path::General; }
   template <typename Test> bool any(Test test) const {
     return std::ranges::any_of(std::span(entries.data(), entries.size()), test);
   }

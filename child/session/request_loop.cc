@@ -6,6 +6,12 @@
 
 namespace weir::child {
 
+#ifdef NDEBUG
+constexpr bool kChecksShortPath = false;
+#else
+constexpr bool kChecksShortPath = true;
+#endif
+
 bool RequestLoop::advance() {
   constexpr int kMaxPasses = 10'000;
   Step step = relay.read();
@@ -38,9 +44,12 @@ Step RequestLoop::serve(Batch& batch) {
     if (Step step = keep_read_only(core, batch); step != Step::Next) return step;
   }
   if (Step step = reads.start(batch); step != Step::Next) return step;
-  const bool is_plain = reads.active();
-  if (Step step = is_plain ? Step::Next : route(batch, plan); step != Step::Next) return step;
-  if (Step step = admission.admit(batch, plan, is_plain); step != Step::Next) return step;
+  if (reads.active()) {
+    plan.path = RoutePlan::Path::LoneRead;
+  } else if (!routing.route_routine(batch, plan)) {
+    if (Step step = route(batch, plan); step != Step::Next) return step;
+  }
+  if (Step step = admission.admit(batch, plan); step != Step::Next) return step;
   if (Step step = acquire(); step != Step::Next) return step;
   Backend& backend = *core.connections.at(core.attempt.node());
   if (Step step = set_up(backend, batch, plan); step != Step::Next) return step;
@@ -115,7 +124,24 @@ void RequestLoop::hold(std::unique_ptr<Backend> backend) {
     if (Step step = pooling.avoid_other_defaults(backend, batch); step != Step::Next) return step;
   }
   if (Step step = setup.check(backend, reads.active()); step != Step::Next) return step;
-  return reads.active() ? reads.prepare(backend, batch) : setup.prepare(backend, batch, plan);
+  if (reads.active()) return reads.prepare(backend, batch);
+  if (kChecksShortPath && !plan.is_general()) WEIR_CHECK(skips_nothing(backend, batch));
+  return setup.prepare(backend, batch, plan);
+}
+
+// Whether the general path would do the same with a routine batch.
+bool RequestLoop::skips_nothing(Backend& backend, const Batch& batch) {
+  Batch copy = batch;
+  RoutePlan plan;
+  const lb::Target routine = core.attempt.target();
+  const std::uint64_t epoch = client_.services.resolver.epoch();
+  const bool is_routed = route(copy, plan) == Step::Next;
+  if (client_.services.resolver.epoch() != epoch) return true; // the facts have changed meanwhile
+  const lb::Target& general = core.attempt.target();
+  const bool has_same_target = general.scope == routine.scope && general.cause == routine.cause &&
+                               !general.aside && !core.attempt.primary_only();
+  return is_routed && has_same_target && !routing.split.needs_primary_first(copy, plan) &&
+         setup.connection.next_query(backend, copy, plan) == nullptr;
 }
 
 Step RequestLoop::send(Backend& backend, Batch& batch, const RoutePlan& plan) {

@@ -60,6 +60,7 @@ private:
   Step acquire();
   Step::Kind request_connection(int node);
   Step set_up(Backend& backend, Batch& batch, const RoutePlan& plan);
+  bool skips_nothing(Backend& backend, const Batch& batch);
   Step send(Backend& backend, Batch& batch, const RoutePlan& plan);
   std::size_t on_backend_bytes(Backend& backend, Bytes bytes) override;
   std::size_t hold_reply(Backend& backend, Bytes bytes);

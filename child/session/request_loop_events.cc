@@ -214,22 +214,22 @@ void RequestLoop::lose(Backend& backend, const Error& error, CloseCause cause) {
 }
 
 void RequestLoop::recover(Recovery::Verdict verdict, Outcome answered) {
-  using Action = Recovery::Action;
+  using enum Recovery::Action;
   switch (verdict.action) {
-  case Action::Continue: return resume();
-  case Action::Retry: return finish(Outcome::Retry);
-  case Action::Completed:
-  case Action::Answered:
+  case Continue: return resume();
+  case Retry: return finish(Outcome::Retry);
+  case Completed:
+  case Answered:
     finish(answered);
     roll_back_abandoned();
     return release();
-  case Action::FailTransaction: return finish_aside(true);
-  case Action::DropTransaction: return recovery.drop_transaction(std::move(verdict.error));
-  case Action::ResolveCommit: return resolve_commit();
-  case Action::AwaitPrimary: take(Step::park(ClientState::AwaitPrimary)); return;
-  case Action::Refuse: return refuse(std::move(verdict.error));
-  case Action::Disconnect: return fail(std::move(verdict.error));
-  case Action::Close: return connection_.end(verdict.error.one_line());
+  case FailTransaction: return finish_aside(true);
+  case DropTransaction: return recovery.drop_transaction(std::move(verdict.error));
+  case ResolveCommit: return resolve_commit();
+  case AwaitPrimary: take(Step::park(ClientState::AwaitPrimary)); return;
+  case Refuse: return refuse(std::move(verdict.error));
+  case Disconnect: return fail(std::move(verdict.error));
+  case Close: return connection_.end(verdict.error.one_line());
   }
 }
 

@@ -57,7 +57,7 @@ public:
     }
     relay.before_send(backend, batch, plan);
     reads.before_send(backend);
-    reads.active() ? reads.send(backend, batch) : relay.send(backend, batch, plan);
+    relay.send(backend, batch, plan);
     if (!core.exchange.retains()) next_batch();
   }
   // The only end of an exchange. The transaction already has its new status.

@@ -7,7 +7,7 @@
 
 namespace weir::child {
 
-Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_plain) {
+Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan) {
   if (Step step = routing_.limits.has_limits() ? apply_limits(batch) : Step::Next;
       step != Step::Next)
     return step;
@@ -15,10 +15,10 @@ Step AdmissionPart::admit(const Batch& batch, const RoutePlan& plan, bool is_pla
   if (!core_.exchange.at_sync_point()) return admit_pipelined(batch, plan);
   // The primary's connection comes before the choice of a node. Otherwise the wait for it would
   // count only against the reads that stay there, and the primary would seem slow.
-  const bool needs_anchor = !is_plain && routing_.split.needs_primary_first(batch, plan);
+  const bool needs_anchor = plan.is_general() && routing_.split.needs_primary_first(batch, plan);
   if (auto error = setup_.connection.anchor.take_lock_error())
     return core_.reject(std::move(*error));
-  if (needs_anchor && core_.attempt.is_read() &&
+  if (needs_anchor && core_.attempt.is_read() && client_.has_other_nodes() &&
       core_.connections.at(client_.nodes().primary) == nullptr)
     return open_anchor(batch, plan, core_.attempt.drawn());
   const Router::Choice choice = core_.attempt.node() >= 0 ? Router::Choice{{core_.attempt.node()}}

@@ -13,8 +13,8 @@ public:
       : core_(core), client_(core.client), prepared_(prepared), routing_(routing), setup_(setup),
         meter_(statistics.meter) {}
 
-  // After Next, the attempt has its node. `is_plain`: ReadPath has routed the batch.
-  Step admit(const Batch& batch, const RoutePlan& plan, bool is_plain);
+  // After Next, the attempt has its node.
+  Step admit(const Batch& batch, const RoutePlan& plan);
   Step await_primary();
   // A client that chains its transactions is never between two. During a drain or switchover, this
   // takes its unused one off the primary, so that it waits like a new one.

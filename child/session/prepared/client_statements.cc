@@ -291,8 +291,8 @@ void ClientStatements::count(shmem::Traffic kind, const BatchItem& item) {
     client_.traffic.count(kind);
 }
 
-void ClientStatements::on_sent(const BatchItem& item) {
-  update_portals(item);
+void ClientStatements::on_sent(const BatchItem& item, bool is_transient) {
+  if (!is_transient) update_portals(item);
   switch (item.what) {
   case Sent::Parse:
     count(shmem::Traffic::ClientParses, item);
@@ -313,10 +313,6 @@ void ClientStatements::on_sent(const BatchItem& item) {
   case Sent::Query: return core_.names.forget_unnamed();
   default: return;
   }
-}
-
-void ClientStatements::on_transient_bind(const BatchItem& item) {
-  count(shmem::Traffic::Binds, item);
 }
 
 void ClientStatements::on_local(const BatchItem& item) {

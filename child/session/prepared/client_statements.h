@@ -40,10 +40,8 @@ public:
   // memory() has increased since the last call.
   bool take_growth() { return std::exchange(checked_memory_, memory()) < memory(); }
 
-  // Call after the exchange has recorded the message.
-  void on_sent(const BatchItem& item);
-  // A Bind of the item's statement. Its portal ends with the batch, and its columns need no check.
-  void on_transient_bind(const BatchItem& item);
+  // Call after the exchange has recorded the message. `is_transient`: no portal outlasts the batch.
+  void on_sent(const BatchItem& item, bool is_transient = false);
   // pgweir has answered the message itself.
   void on_local(const BatchItem& item);
   void on_local_error(const BatchItem& item) {

@@ -5,7 +5,6 @@
 #include "child/session/routing/load_meter.h"
 #include "child/session/statistics/message_log.h"
 #include "child/session/statistics/statement_log.h"
-#include "parser/signal_call.h"
 
 namespace weir::child {
 namespace {
@@ -34,8 +33,7 @@ bool PlainReader::route(Batch& batch) {
   if (facts == nullptr) return false;
   client_.services.resolver.refresh();
   const Resolution& text = core_.parsing.resolve(*facts);
-  if (!text.plain || parser::calls_signal_function((*facts)->facts.statements.front()))
-    return false;
+  if (text.action != Action::Read || !text.plain) return false;
   core_.attempt.set_target(on_route(client_, *text.plain));
   core_.attempt.set_read_key(LoadMeter::read_key(client_, *facts));
   core_.attempt.set_reads_tables(CausalReads::reads_tables(text));
@@ -54,30 +52,15 @@ bool PlainReader::route(Batch& batch) {
   return true;
 }
 
-void PlainReader::send(Backend& backend, Retention retention) {
-  const Batch& batch = read().batch();
-  core_.exchange.start(batch);
-  for (const BatchItem& item : batch.items) core_.exchange.sent(item, false);
-  core_.exchange.retain(retention);
+void PlainReader::before_send(Backend& backend) {
   effects_.on_exchange_start(backend, read().code_use());
-  record(backend);
   if (!read().is_repeatable()) writes_.expect_lock_wait(read().facts());
-  if (!batch.extended() && !backend.prepared.empty()) backend.prepared.erase(std::string());
-  Bytes bytes = batch.bytes;
-  if (read().form() == PlainRead::Form::Prepared) {
-    std::string& out = client_.services.runtime.message_room();
-    out.clear();
-    read().append_messages(backend, out);
-    bytes = as_bytes(out);
-  }
-  backend.send_soon(sync_.with_prelude(bytes));
   mode_ = Mode::Sent;
 }
 
 void PlainReader::record(const Backend& backend) {
   const Batch& batch = read().batch();
-  if (batch.extended()) statements_.on_transient_bind(batch.items.front());
-  if (read().form() != PlainRead::Form::Prepared) statements_.on_sent(batch.items.front());
+  for (const BatchItem& item : batch.items) statements_.on_sent(item, true);
   report_statements(core_, batch, backend);
   meter_.on_sent(backend, batch);
 }

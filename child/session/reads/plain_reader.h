@@ -1,5 +1,5 @@
-// The fast path. A plain read leaves its session as it was, so it needs no plan, and its reply is
-// forwarded in one piece. A reply that is not as expected goes through ReplyRelay instead.
+// A plain read outside a transaction leaves its session as it was, so it needs no plan, and its
+// reply is forwarded in one piece. A reply that is not as expected goes through ReplyRelay instead.
 #pragma once
 
 #include <optional>
@@ -14,10 +14,9 @@ namespace weir::child {
 class PlainReader {
 public:
   PlainReader(SessionCore& core, const CausalReads& causal, SideEffectTracker& effects,
-              WriteTracker& writes, ClientStatements& statements, StateSync& sync,
-              StatementMeter& meter)
+              WriteTracker& writes, ClientStatements& statements, StatementMeter& meter)
       : core_(core), client_(core.client), causal_(causal), effects_(effects), writes_(writes),
-        statements_(statements), sync_(sync), meter_(meter) {}
+        statements_(statements), meter_(meter) {}
 
   // Whether ReadVerdict allows it. Any batch that is not a plain read ends it.
   void allow(bool allowed) {
@@ -30,9 +29,9 @@ public:
   // Of the last successful route().
   const PlainRead& read() const { return read_.value(); }
 
-  // Sends the read on the session's own connection, on which it must be able to run.
-  void send(Backend& backend, Retention retention);
-  // True if the bytes are the first since send(), and the whole reply. They are then forwarded.
+  // BatchSender is about to send the read on the session's own connection.
+  void before_send(Backend& backend);
+  // True if the bytes are the first since then, and the whole reply. They are then forwarded.
   bool take_reply(Backend& backend, Bytes bytes);
 
   // The two halves of those, for a reply from elsewhere: the read counts as sent to that
@@ -51,7 +50,6 @@ private:
   SideEffectTracker& effects_;
   WriteTracker& writes_;
   ClientStatements& statements_;
-  StateSync& sync_;
   StatementMeter& meter_;
 
   std::optional<PlainRead> read_;

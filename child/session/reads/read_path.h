@@ -21,7 +21,7 @@ public:
         verdict_(core, tracking, prepared.statements, routing),
         cache_(core, verdict_, tracking.sync),
         plain_(core, routing.causal, tracking.effects, tracking.writes, prepared.statements,
-               tracking.sync, statistics.meter),
+               statistics.meter),
         shared_(core, setup_, routing, tracking.sync, statistics.recorder, statistics.meter, plain_,
                 host),
         cached_(core, verdict_, cache_, routing.causal, prepared.statements, statistics.recorder,
@@ -44,7 +44,7 @@ public:
     plain_.route(batch);
     return Step::Next;
   }
-  // The current batch has its target without a plan. The next five require that.
+  // The current batch has its target without a plan. The next four require that.
   bool active() const { return plain_.active(); }
   bool runs_code() const { return plain_.read().calls_user_functions(); }
   // True if it has a place on a shared connection: an existing one, or else the session's `own`.
@@ -66,12 +66,11 @@ public:
     if (auto query = setup_.next_settings_query(backend, batch)) return Step::run(std::move(query));
     return core_.attempt.node() == backend.node() ? Step::Next : Step::Restart;
   }
-  void send(Backend& backend, const Batch& batch) {
-    plain_.send(backend, relay_.sender.retention(backend, batch));
-  }
-
   // The remaining functions are for any batch.
-  void before_send(const Backend& backend) { cached_.on_sent(backend); }
+  void before_send(Backend& backend) {
+    cached_.on_sent(backend);
+    if (active()) plain_.before_send(backend);
+  }
   // True if the bytes of the active connection were a whole reply, which the client now has.
   bool take_reply(Backend& backend, Bytes bytes) {
     if (core_.cancel.in_progress()) suspend();

@@ -31,6 +31,14 @@ std::size_t copy_up_to(const Batch& batch, std::size_t end, std::size_t copied, 
   return end;
 }
 
+// The same up to the end of the item, which gets its name on the server.
+std::size_t copy_renamed(const Batch& batch, const BatchItem& item, std::size_t copied,
+                         std::string& out) {
+  copy_up_to(batch, item.offset, copied, out);
+  append_renamed(out, batch, item);
+  return item.offset + item.size;
+}
+
 // Preparing it now gives the same statement.
 bool can_repeat(const ClientStatements& statements, const PreparedStatement& statement,
                 const Batch& batch) {
@@ -56,18 +64,35 @@ void keep_part(const PreparedPtr& statement, Bytes part) {
 void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   const bool skipped = core_.exchange.replies().skipping();
   const bool set_up = core_.exchange.at_sync_point();
-  if (batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
+  if (plan.is_general() && batch.extended() && !skipped) mapper_.plan(backend, batch, plan);
   core_.exchange.start(batch);
   if (core_.exchange.idle() && !skipped && batch.complete())
     core_.exchange.retain(retention(backend, batch));
+  if (plan.is_general()) note_hazards(batch, plan);
+  if (plan.path != RoutePlan::Path::LoneRead) note_effects(backend, batch, plan);
+  if (!skipped) {
+    report_statements(core_, batch, backend);
+    meter_.on_sent(backend, batch);
+  }
+
+  write(backend, batch, plan, set_up);
+  if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
+    backend.prepared.erase(std::string());
+  if (!plan.is_general()) return;
+  expect_locals(core_, backend, plan);
+  if (!skipped && (core_.attempt.target().read_only || core_.transaction.ties().any()))
+    update_ties(backend, batch, plan);
+}
+
+// What no routine statement does.
+void BatchSender::note_hazards(const Batch& batch, const RoutePlan& plan) {
   if (core_.exchange.retains() &&
       batch.any([](auto& item) { return item.parses_named() || item.closes_statement(); }))
     core_.names.checkpoint();
   if (sync_.resets_startup(plan) || changes_names(batch, plan) ||
       statements_.parses_existing_name(batch))
     core_.exchange.forbid_pipelining();
-  if (plan.any([](auto& one) { return !one.text->plain; }) ||
-      batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
+  if (batch.any([](auto& item) { return item.what != Sent::Sync && item.text_facts() == nullptr; }))
     core_.exchange.sent_possible_write();
   batch.any_executed([this](const parser::Statement& statement) {
     if (statement.needs_unused_database)
@@ -75,18 +100,12 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
     return false;
   });
   start_scan(batch);
-  effects_.on_sent(backend, batch, plan, scan_ != nullptr);
-  if (!skipped) {
-    report_statements(core_, batch, backend);
-    meter_.on_sent(backend, batch);
-  }
+}
+
+void BatchSender::note_effects(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (plan.any([](auto& one) { return !one.text->plain; })) core_.exchange.sent_possible_write();
+  effects_.on_sent(backend, batch, plan, plan.is_general() && scan_ != nullptr);
   writes_.before_send(backend, batch, plan);
-  write(backend, batch, plan, set_up);
-  expect_locals(core_, backend, plan);
-  if (batch.kind == Batch::Kind::Simple && !skipped && !backend.prepared.empty())
-    backend.prepared.erase(std::string());
-  if (!skipped && (core_.attempt.target().read_only || core_.transaction.ties().any()))
-    update_ties(backend, batch, plan);
 }
 
 void BatchSender::update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan) {
@@ -134,7 +153,7 @@ void BatchSender::inject(Backend& backend, std::string_view sql, std::string& ou
 bool BatchSender::write_prefix(Backend& backend, const Batch& batch, const RoutePlan& plan,
                                std::string& out) {
   const bool needs_xid = commit_.on_send(batch);
-  mapper_.hide_foreign(backend, batch, plan, out);
+  if (plan.is_general()) mapper_.hide_foreign(backend, batch, plan, out);
   if (needs_xid) {
     inject(backend, CommitResolver::kXidQuery, out);
     wire::encode_flush(out); // the row must arrive before the COMMIT runs
@@ -214,13 +233,14 @@ bool BatchSender::supply(Backend& backend, const Batch& batch, std::string_view 
 
 void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& plan, bool set_up) {
   std::string& out = client_.services.runtime.message_room();
-  out = as_text(core_.exchange.take_withheld_sync());
+  out.clear();
+  if (const Bytes sync = core_.exchange.take_withheld_sync(); !sync.empty()) out = as_text(sync);
   const bool skipped = core_.exchange.replies().skipping();
   bool adds_sync = !skipped && write_prefix(backend, batch, plan, out) && !batch.extended();
   const bool supplies = !set_up && !skipped && may_need_supply(statements_, batch, plan);
   Supplied supplied;
   std::size_t copied = 0; // an unchanged batch is never copied
-  const bool maps = batch.extended() && !skipped;
+  const bool maps = plan.is_general() && batch.extended() && !skipped;
   for (const BatchItem& item : batch.items) {
     if (maps) copied = prepare(backend, batch, item, copied, out);
     if (supplies) {
@@ -231,8 +251,12 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
       copied = add_extended(backend, batch, item, copied, out);
       continue;
     }
+    if (!skipped && item.naming == Naming::Shared) {
+      backend.note_use(item.shared_number());
+      copied = copy_renamed(batch, item, copied, out);
+    }
     core_.exchange.sent(item, adds_sync);
-    if (!skipped) statements_.on_sent(item);
+    if (!skipped) statements_.on_sent(item, plan.path == RoutePlan::Path::LoneRead);
   }
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
   types_.withhold(out);
@@ -247,10 +271,7 @@ std::size_t BatchSender::add_extended(const Backend& backend, const Batch& batch
     copied = copy_up_to(batch, item.offset, copied, out);
     types_.add_check(item, out);
   }
-  if (item.naming != Naming::AsSent) {
-    copied = copy_up_to(batch, item.offset, copied, out) + item.size;
-    append_renamed(out, batch, item);
-  }
+  if (item.naming != Naming::AsSent) copied = copy_renamed(batch, item, copied, out);
   core_.exchange.sent(item, false);
   statements_.on_sent(item);
   types_.on_sent(item);

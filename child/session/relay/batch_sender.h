@@ -27,8 +27,6 @@ public:
   // Opens a deferred transaction in the same write. The exchange's retention() then says whether
   // the batch must stay in the input.
   void send(Backend& backend, Batch& batch, const RoutePlan& plan);
-  // How long a batch that starts an exchange must stay in the input.
-  Retention retention(const Backend& backend, const Batch& batch) const;
   // Forwards COPY data or a part of an oversize message. `complete`: it ends with a message.
   void pass_through(Backend& backend, Bytes bytes, bool complete);
 
@@ -48,6 +46,10 @@ private:
     bool all = false;
   };
 
+  // How long a batch that starts an exchange must stay in the input.
+  Retention retention(const Backend& backend, const Batch& batch) const;
+  void note_hazards(const Batch& batch, const RoutePlan& plan);
+  void note_effects(Backend& backend, const Batch& batch, const RoutePlan& plan);
   void update_ties(Backend& backend, const Batch& batch, const RoutePlan& plan);
   void start_scan(const Batch& batch);
   void finish_scan(const Backend& backend);

@@ -96,6 +96,7 @@ void RelayPart::before_send(const Backend& backend, const Batch& batch, const Ro
 }
 
 void RelayPart::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
+  if (plan.path == RoutePlan::Path::LoneRead) return sender.send(backend, batch, plan);
   routing_.balancer.on_sent(core_.attempt.is_read() && core_.exchange.idle());
   if (!core_.transaction.idle()) backend.running = digest_of(main_facts(batch)).fingerprint;
   if (core_.attempt.resent()) recovery_.failures.on_resent(backend);

@@ -34,7 +34,6 @@ public:
   // For any batch. False if an invariant is violated.
   [[nodiscard]] bool activate(Backend& backend, const BackendUser& user);
   void before_send(const Backend& backend, const Batch& batch, const RoutePlan& plan);
-  // For a batch that has a plan.
   void send(Backend& backend, Batch& batch, const RoutePlan& plan);
 
   bool in_prelude() const { return tracking_.sync.in_prelude(); }

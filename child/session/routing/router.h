@@ -36,6 +36,9 @@ public:
   // The next statement sees all that has been committed before it. False too if the transaction has
   // modes or settings that SessionState::block() lacks.
   bool takes_new_snapshot() const;
+  // The transaction is on the primary, but would let a read of this batch use a standby.
+  bool may_read_aside(const Batch& batch) const;
+
   using Choice = ReadBalancer::Choice;
   // A node for the attempt's target.
   Choice choose_node();
@@ -75,7 +78,6 @@ private:
   TieVerdict follow_snapshot(const Batch& batch, const RoutePlan& plan, bool stays);
   std::optional<lb::Reason> objection_of_tied_standby(const Batch& batch, const RoutePlan& plan,
                                                       std::span<const lb::RouteItem> items) const;
-  bool may_read_aside(const Batch& batch) const;
   bool starts_on_primary(std::uint64_t opening) const;
   int current_node() const;
   lb::Placement avoid_stale_standbys(const Batch& batch, const RoutePlan& plan);

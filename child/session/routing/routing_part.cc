@@ -5,6 +5,13 @@
 
 namespace weir::child {
 
+bool RoutingPart::route_routine(Batch& batch, RoutePlan& plan) {
+  if (!routine_.route(batch, plan)) return false;
+  if (client_.has_other_nodes()) core_.attempt.set_read_key(LoadMeter::read_key(client_, batch));
+  note_custom_settings(plan, false, core_.connections.custom_settings());
+  return true;
+}
+
 Step RoutingPart::route(const Batch& batch, RoutePlan& plan) {
   core_.attempt.set_read_key(LoadMeter::read_key(client_, batch));
   Router::TieVerdict verdict = router.plan(batch, plan);

@@ -7,6 +7,7 @@
 #include "child/session/routing/replay_check.h"
 #include "child/session/routing/replay_wait.h"
 #include "child/session/routing/router.h"
+#include "child/session/routing/routine_route.h"
 #include "child/session/routing/standby_route.h"
 
 namespace weir::child {
@@ -22,7 +23,7 @@ public:
         router(core, tracking.listen, tracking.effects, tracking.writes, causal,
                prepared.statements, balancer, split),
         standby(core, tracking, balancer), limits(core), core_(core), client_(core.client),
-        tracking_(tracking) {}
+        tracking_(tracking), routine_(core, tracking, prepared.statements, router) {}
 
   // A batch is about to be routed.
   void on_batch() {
@@ -33,6 +34,8 @@ public:
   }
   // Fills the empty plan and sets the attempt's target.
   Step route(const Batch& batch, RoutePlan& plan);
+  // The same for a batch that RoutineRoute recognizes. False for any other.
+  bool route_routine(Batch& batch, RoutePlan& plan);
   void on_sent(const Backend& backend, Monotonic sent_at) {
     if (core_.attempt.take_replay_wait())
       client_.traffic.waited_for_replay(monotonic_microseconds(sent_at) -
@@ -62,6 +65,7 @@ private:
   SessionCore& core_;
   const ClientContext& client_;
   TrackingPart& tracking_;
+  RoutineRoute routine_;
 };
 
 } // namespace weir::child

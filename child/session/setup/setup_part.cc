@@ -102,7 +102,7 @@ Step SetupPart::deliver_signal(Backend& backend) {
 Step SetupPart::prepare(Backend& backend, const Batch& batch, const RoutePlan& plan) {
   if (core_.attempt.aside() && client_.is_writable(backend)) {
     core_.attempt.exclude(backend.node()); // it was promoted
-  } else if (core_.exchange.at_sync_point()) {
+  } else if (plan.is_general() && core_.exchange.at_sync_point()) {
     if (auto query = connection.next_query(backend, batch, plan))
       return Step::run(std::move(query));
   }

@@ -54,6 +54,8 @@ public:
   bool has_no_server_state() const {
     return pins_.survives_reconnect() && !names_.has_unknown_function();
   }
+  // No earlier statement has left anything that a later one must heed, apart from sequences.
+  bool is_quiet() const { return idle() && code_.none() && saved_.has_all() && !lost_state(); }
   bool allows_plain_reads() const;
   // The transaction has called a listed function, which may have used SET LOCAL.
   bool ran_excused_code() const { return ran_excused_code_; }
