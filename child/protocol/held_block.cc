@@ -46,6 +46,12 @@ BlockAnswer in_aborted(const Statement& statement, bool savepoint_known) {
 
 } // namespace
 
+bool any_server_accepts(const Statement& statement) {
+  const parser::TransactionModes& modes = statement.transaction;
+  return !statement.opaque_effects && modes.read_only != parser::Tristate::No &&
+         modes.isolation != parser::TransactionModes::Isolation::Serializable;
+}
+
 BlockAnswer answer_in_block(HeldBlock block, const Statement& statement, bool may_hold,
                             bool savepoint_known) {
   switch (block) {

@@ -29,6 +29,9 @@ struct BlockAnswer {
   HeldBlock after = HeldBlock::None;
 };
 
+// A standby too accepts the modes of this BEGIN or SET TRANSACTION.
+bool any_server_accepts(const parser::Statement& statement);
+
 // MAY_HOLD: a BEGIN may be held now (lb::may_hold). SAVEPOINT_KNOWN: the block has the savepoint
 // that ROLLBACK TO names.
 BlockAnswer answer_in_block(HeldBlock block, const parser::Statement& statement, bool may_hold,

@@ -133,9 +133,11 @@ bool LocalTransaction::add_statement(const FactsPtr& facts, Draft& draft) {
   const bool single = only_statement(facts) != nullptr;
   if (!single && draft.block != HeldBlock::Aborted) return false;
   // A server rejects most changes of the transaction's modes after a savepoint.
-  if (first.kind == parser::StatementKind::SetTransaction && draft.block == HeldBlock::Held &&
-      (draft.made_savepoint || core_.state.has_savepoints()))
-    return false;
+  const bool sets_modes =
+      first.kind == parser::StatementKind::SetTransaction && draft.block == HeldBlock::Held;
+  if (sets_modes && (draft.made_savepoint || core_.state.has_savepoints())) return false;
+  // The only server may be a standby.
+  if (sets_modes && !client_.has_other_nodes() && !any_server_accepts(first)) return false;
   draft.made_savepoint |= first.kind == parser::StatementKind::Savepoint;
   const bool defers =
       is_begin(first) && ((sync_.defers_begin() && client_.pool_mode != PoolMode::Statement) ||

@@ -1,5 +1,6 @@
 #include "child/session/routing/router.h"
 
+#include "child/protocol/held_block.h"
 #include "child/protocol/small_map.h"
 #include "child/routing/tie_use.h"
 #include "child/routing/write_predictor.h"
@@ -464,9 +465,12 @@ Router::Choice Router::choose_node() {
 bool Router::may_defer(const parser::Statement& begin) const {
   if (!core_.transaction.idle() || client_.pool_mode == PoolMode::Statement) return false;
   // The first statement then chooses the standby. One that refuses the modes must say so at once.
-  if (client_.standby_only)
-    return !begin.opaque_effects && begin.transaction.read_only != parser::Tristate::No &&
-           begin.transaction.isolation != parser::TransactionModes::Isolation::Serializable;
+  if (client_.standby_only) return any_server_accepts(begin);
+  // It saves a round trip, and the connection is taken later. The only server may be a standby.
+  const bool is_pooled = client_.shares_connections() && core_.connections.empty();
+  const bool is_understood = core_.parsing.is_standard() && !client_.identity.is_replication();
+  if (!client_.has_other_nodes() && is_pooled && is_understood && any_server_accepts(begin))
+    return is_begin(begin) && begin.sets.empty();
   return lb::may_hold(begin, session_facts(false), client_.policy()) && balancer_.has_standby();
 }
 

@@ -42,7 +42,7 @@ public:
   using Choice = ReadBalancer::Choice;
   // A node for the attempt's target.
   Choice choose_node();
-  // The statement is a BEGIN whose transaction could run on a standby.
+  // The statement is a BEGIN that can wait for the first statement of its transaction (rule 10).
   bool may_defer(const parser::Statement& begin) const;
   struct Preview {
     lb::RouteItem item;
