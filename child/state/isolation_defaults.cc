@@ -7,6 +7,7 @@ namespace weir::child {
 
 IsolationDefaults isolation_defaults(const LoginInfo& login, const SessionState& state) {
   IsolationDefaults defaults{login.unusual_isolation, login.serializable_default};
+  if (state.is_pristine()) return defaults;
   if (const auto level = state.current("default_transaction_isolation");
       level.value || !level.known) {
     const std::string value = lower(level.value.value_or(""));

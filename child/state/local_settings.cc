@@ -11,6 +11,10 @@ std::size_t hash_of_parameter(std::string_view name) {
   return std::hash<std::string_view>()(name);
 }
 
+std::uint64_t length_bit(std::string_view name) {
+  return std::uint64_t{1} << (name.size() % 64);
+}
+
 } // namespace
 
 void LocalSettings::add(Change change) {
@@ -19,8 +23,9 @@ void LocalSettings::add(Change change) {
   const std::size_t bytes = sizeof(Entry) + change.parameter.size() + change.value.size();
   const std::size_t previous =
       std::exchange(positions_[hash_of_parameter(change.parameter)], entries_.size() + 1);
+  const std::uint64_t lengths = name_lengths() | length_bit(change.parameter);
   entries_.push_back(
-      {std::move(change), previous, memory() + bytes, affects_names() || changes_names});
+      {std::move(change), previous, memory() + bytes, lengths, affects_names() || changes_names});
 }
 
 void LocalSettings::truncate(std::size_t size) {
@@ -44,7 +49,7 @@ std::size_t LocalSettings::position_of(std::string_view parameter) const {
 }
 
 const LocalSettings::Change* LocalSettings::latest(std::string_view parameter) const {
-  if (empty()) return nullptr;
+  if ((name_lengths() & (length_bit(parameter) | length_bit({}))) == 0) return nullptr;
   const std::size_t position =
       std::max(position_of(parameter), is_identity(parameter) ? 0 : position_of({}));
   return position != 0 ? &entries_[position - 1].change : nullptr;

@@ -35,10 +35,12 @@ private:
   struct Entry {
     Change change;
     std::size_t previous = 0; // the position of the parameter's change before this one
-    // These two include all earlier entries.
+    // These three include all earlier entries.
     std::size_t memory = 0;
+    std::uint64_t name_lengths = 0; // a bit for each, so that most lookups need no hash
     bool affects_names = false;
   };
+  std::uint64_t name_lengths() const { return empty() ? 0 : entries_.back().name_lengths; }
   // Counted from 1; 0 if there is none.
   std::size_t position_of(std::string_view parameter) const;
 

@@ -52,6 +52,11 @@ struct [[nodiscard]] Step {
   };
 
   Step(Kind what) : kind(what) {}
+  Step(const Step&) = delete;
+  Step(Step&&) noexcept = default;
+  Step& operator=(const Step&) = delete;
+  Step& operator=(Step&&) noexcept = default;
+  [[gnu::always_inline]] ~Step() = default; // a request ends a dozen of them
   static Step park(ClientState reason) { return with(Park, &Step::phase, reason); }
   static Step sleep(ClientState reason) { return with(Sleep, &Step::phase, reason); }
   static Step acquire(int id) { return with(Acquire, &Step::node, id); }

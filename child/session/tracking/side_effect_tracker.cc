@@ -250,7 +250,10 @@ bool SideEffectTracker::is_verified(const lb::Unverified& use, bool finished) {
 }
 
 void SideEffectTracker::on_command_tag(std::string_view tag, const Exchange::Completion& done) {
-  changes_.on_command_tag(tag);
+  using enum StatementKind;
+  const bool is_control =
+      done.statement != nullptr && is_one_of(done.statement->kind, Begin, Set, Savepoint, Release);
+  if (!is_control && tag != "COMMIT") changes_.on_command_tag(tag);
   if (!done.unparsed) return;
   if (done.statement != nullptr && lb::tag_may_change_catalog(tag)) changes_.add(std::nullopt);
   if (tag != "PREPARE" && !tag.starts_with("DEALLOCATE")) return;

@@ -94,7 +94,8 @@ void WriteTracker::expect_lock_wait(const FactsPtr& facts) {
 
 void WriteTracker::add_keys(std::span<const std::uint64_t> keys) {
   constexpr std::size_t kMaxKeys = 256;
-  has_known_write_ |= !keys.empty();
+  if (keys.empty()) return;
+  has_known_write_ = true;
   if (keys_.empty()) keys_epoch_ = client_.resolved_epoch();
   if (keys_.size() >= kMaxKeys) {
     keys_.clear();

@@ -20,6 +20,7 @@ bool Outbox::extend(const Stream& stream, Bytes bytes) {
 }
 
 void Outbox::send() {
+  if (items_.empty()) return;
   std::span<const int> results; // of the first items; the others take a system call each
   if (items_.size() > 1 && ring_.is_open()) {
     for (const Item& item : items_) ring_.queue_send(item.stream->fd(), bytes_of(item));
