@@ -170,7 +170,10 @@ void Resolver::refresh() {
 
 const Resolution& Resolver::resolve(const FactsPtr& text, ContextId context) {
   const FactsPtr& facts = text->pattern != nullptr ? text->pattern : text;
-  auto& slot = resolutions_[Key{facts.get(), context}];
+  const Key key{facts.get(), context};
+  const Monotonic now = runtime_.loop().now();
+  if (last_.key == key && last_.at == now) return *last_.resolution;
+  auto& slot = resolutions_[key];
   if (slot == nullptr) {
     facts_memory_ += parser::memory_of(*facts);
     slot = std::make_unique<Resolution>();
@@ -179,7 +182,8 @@ const Resolution& Resolver::resolve(const FactsPtr& text, ContextId context) {
   } else if (!slot->resolved.missing.empty() || expired(*slot)) {
     fill(*slot, context); // perhaps it is known by now, or known better
   }
-  CatalogWatch::on_use(slot->uses, runtime_.loop().now());
+  CatalogWatch::on_use(slot->uses, now);
+  if (slot->resolved.missing.empty()) last_ = {key, now, slot.get()};
   return *slot;
 }
 
@@ -220,6 +224,7 @@ void Resolver::catalog_changed() {
 // A session that releases a connection can run another session from inside its own dispatch.
 void Resolver::forget() {
   facts_memory_ = 0;
+  last_ = {};
   runtime_.loop().destroy_later(
       std::make_unique<decltype(resolutions_)>(std::exchange(resolutions_, {})));
 }

@@ -137,6 +137,12 @@ private:
   std::vector<CatalogWatch::Database*> watched_; // by context
   boost::unordered_flat_map<NameContext, ContextId> context_ids_;
   boost::unordered_flat_map<Key, std::unique_ptr<Resolution>, KeyHash> resolutions_;
+  // Several steps of one request ask for the same.
+  struct {
+    Key key{};
+    Monotonic at{};
+    const Resolution* resolution = nullptr;
+  } last_;
   std::size_t facts_memory_ = 0; // kept alive by resolutions_
   Resolution once_;
   std::uint64_t epoch_ = 0;
