@@ -35,6 +35,8 @@ public:
     bool queued = false; // it waits for a connection that is in use
   };
   Acquired acquire(AcquireRequest request, BackendWaiter& waiter);
+  // `group` is the one that acquire() has found. Without it, all are searched.
+  void withdraw(BackendWaiter& waiter, BackendGroup& group);
   void withdraw(BackendWaiter& waiter);
   const Connector& connector() const { return connector_; }
   // Takes back a connection that no session uses any more: reset, then cached, handed on or closed.

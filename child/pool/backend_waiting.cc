@@ -24,19 +24,23 @@ bool suits(const Backend& backend, const BackendGroup& group, const AcquireReque
 
 } // namespace
 
-void BackendCache::withdraw(BackendWaiter& waiter) {
-  waiting_ -= connector_.withdraw(waiter); // the login goes on: the connection will be cached
+void BackendCache::withdraw(BackendWaiter& waiter, Group& group) {
   const auto is_own = [&waiter](const Waiting& one) { return one.waiter == &waiter; };
-  for (auto& [key, group] : groups_) {
-    // admit_deferred() removes a queue that has become empty.
-    for (auto& [statement, queue] : group->deferred) waiting_ -= std::erase_if(queue, is_own);
-    const auto entry = std::ranges::find_if(group->waiters, is_own);
-    if (entry == group->waiters.end()) continue;
-    group->waiters.erase(entry);
+  if (const auto entry = std::ranges::find_if(group.waiters, is_own);
+      entry != group.waiters.end()) {
+    group.waiters.erase(entry);
     --waiting_;
-    leases_.waiters_changed(*group);
+    leases_.waiters_changed(group);
+  } else {
+    waiting_ -= connector_.withdraw(waiter); // the login goes on: the connection will be cached
+    // admit_deferred() removes a queue that has become empty.
+    for (auto& [statement, queue] : group.deferred) waiting_ -= std::erase_if(queue, is_own);
   }
   services_.rows.set_waiting(waiting_);
+}
+
+void BackendCache::withdraw(BackendWaiter& waiter) {
+  for (auto& [key, group] : groups_) withdraw(waiter, *group);
 }
 
 // From the queue, since nobody is told of anything while it still asks.

@@ -79,7 +79,9 @@ void ConnectionSet::report_foreign_setting(const Backend& backend) const {
 }
 
 void ConnectionSet::withdraw() {
-  if (acquiring()) client_.services.backends.withdraw(*std::exchange(waiter_, nullptr));
+  if (!acquiring()) return;
+  BackendGroup& group = *client_.login->groups[static_cast<std::size_t>(requested_node_)];
+  client_.services.backends.withdraw(*std::exchange(waiter_, nullptr), group);
 }
 
 Backend& ConnectionSet::add(std::unique_ptr<Backend> backend) {
