@@ -72,6 +72,19 @@ std::optional<AccessVerdict> AccessCache::find_expired(Id id) const {
   return find(id, runtime_.loop().now() - ttl - grace);
 }
 
+std::optional<AccessVerdict> AccessCache::find_renewable(Id id) const {
+  const auto verdict = find_expired(id);
+  const bool is_current = verdict && table_.is_current({verdict->began}, runtime_.loop().now());
+  return is_current ? verdict : std::nullopt;
+}
+
+bool AccessCache::is_password_current(const std::string& user,
+                                      const std::optional<auth::Secret>& secret,
+                                      auth::AskedMethod method) const {
+  const auto verdict = find(password_id(user, secret));
+  return verdict && verdict->method == method;
+}
+
 std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
                                                  const std::optional<auth::Secret>& secret,
                                                  const Backend& backend,
@@ -98,6 +111,11 @@ std::optional<AccessVerdict> AccessCache::record(const BackendKey& key,
     table_.store(id(key, secret),
                  {backend.connected_at, method, failure == nullptr, was_slow, seen_as});
   table_.store(anonymous, {backend.connected_at, method, trusted, was_slow, seen_as});
+  const bool is_own_password = backend.auth_method == auth::AskedMethod::Scram ||
+                               backend.auth_method == auth::AskedMethod::Md5;
+  if (failure == nullptr && is_own_password && backend.node() == cluster_.nodes().primary &&
+      backend.servers()->replicates())
+    table_.store(password_id(key.user, secret), {backend.connected_at, method, true});
   return AccessVerdict{.accepted = failure == nullptr,
                        .method = backend.auth_method,
                        .began = backend.connected_at,

@@ -1,7 +1,7 @@
 // Which credentials the servers accept, according to recent logins of any child. A pooled
 // connection proves nothing about the present, so a client is admitted only on a verdict or waiver
-// that is younger than login_cache_ttl and than the last reload or change of roles, or on
-// find_expired() while the server gives no answer.
+// that is younger than login_cache_ttl and than the last reload or change of roles, on one that
+// LoginRenewal has confirmed, or on find_expired() while the server gives no answer.
 #pragma once
 
 #include "child/backend/backend_login.h"
@@ -32,6 +32,12 @@ public:
   std::optional<AccessVerdict> find(Id id, Monotonic arrival = Monotonic::max()) const;
   // The last verdict within login_cache_grace, unless roles are known to have changed (rule 47).
   std::optional<AccessVerdict> find_expired(Id id) const;
+  // The same, unless there has been any reason to check logins again.
+  std::optional<AccessVerdict> find_renewable(Id id) const;
+  // Within login_cache_ttl, the primary has compared this secret with the role's own password. That
+  // holds for all databases. It never does for a clear-text login, which may have gone to LDAP.
+  bool is_password_current(const std::string& user, const std::optional<auth::Secret>& secret,
+                           auth::AskedMethod method) const;
   bool was_answered(Id id) const { return table_.find(id).has_value(); } // however long ago
   // Records a finished login of `key` on `backend`; `failure` is null if it succeeded. Returns
   // nothing if the login was refused or is no evidence for the primary.
@@ -51,6 +57,9 @@ public:
 
 private:
   static Id waiver_of(Id id) { return {id.bucket, ~id.tag}; }
+  Id password_id(const std::string& user, const std::optional<auth::Secret>& secret) const {
+    return id({{}, user, "password", {}, true}, secret); // no client has that replication mode
+  }
 
   Runtime& runtime_;
   const Cluster& cluster_;

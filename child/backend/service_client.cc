@@ -178,7 +178,7 @@ void ServiceClient::send(Channel& channel) {
   channel.used = channel.queue.front().sent = true;
   auto answered = [this, &channel](InternalResult& result) { on_answer(channel, result); };
   const ServiceQuery& query = channel.queue.front().query;
-  if (!query.setup.empty() && !channel.connection->has_own_session())
+  if (!query.behind_pooler.empty() && !channel.connection->has_own_session())
     return channel.connection->query(query.behind_pooler, query.parameters, answered);
   const bool sets_up = !query.setup.empty() && !std::exchange(channel.set_up, true);
   channel.connection->query(sets_up ? fmt::format("{};\n{}", query.setup, query.sql) : query.sql,

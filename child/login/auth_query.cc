@@ -7,11 +7,18 @@
 #include "common/config/parameter.h"
 
 namespace weir::child {
+namespace {
+
+bool is_default_query(std::string_view sql) {
+  static const std::string_view default_query = config::find_parameter("auth_query")->default_text;
+  return sql == default_query;
+}
+
+} // namespace
 
 ServiceQuery make_auth_query(const config::EffectiveAuthQuery& settings, const std::string& user) {
   ServiceQuery query{{settings.database, settings.user, {}, {}}, settings.query, {user}};
-  static const std::string_view default_query = config::find_parameter("auth_query")->default_text;
-  query.may_need_role_path = settings.query != default_query;
+  query.may_need_role_path = !is_default_query(settings.query);
   if (query.may_need_role_path) query.if_empty = auth::with_citext_comparison(settings.query);
   return query;
 }
@@ -45,6 +52,16 @@ Result<StoredUser> read_auth_query(const Result<QueryRows>& rows, const std::str
   // The prefixes of pool_passwd have no meaning here.
   if (secret.kind() == auth::Secret::Kind::Plain) secret = auth::Secret::from_plain(password);
   return StoredUser{true, std::move(secret), {}};
+}
+
+auth::AskedMethod method_of_role_password(const config::EffectiveAuthQuery& settings,
+                                          const StoredUser& stored) {
+  constexpr std::string_view kQueryOfInit = "SELECT * FROM pgweir_auth.lookup($1)";
+  const bool reads_catalog = is_default_query(settings.query) || settings.query == kQueryOfInit;
+  if (!reads_catalog || !stored.secret || stored.secret->kind() == auth::Secret::Kind::Plain)
+    return auth::AskedMethod::Unknown;
+  return stored.secret->kind() == auth::Secret::Kind::Scram ? auth::AskedMethod::Scram
+                                                            : auth::AskedMethod::Md5;
 }
 
 } // namespace weir::child

@@ -144,7 +144,7 @@ void Authenticator::look_up_secret() {
   if (const auto error = check_auth_database(lookup.database))
     return refuse(*error, services_.runtime.pgbouncer_log() ? "" : error->detail);
   queried_ = true;
-  auto answered = [this, listed = stored.exists](const Result<QueryRows>& rows) {
+  auto answered = [this, lookup, listed = stored.exists](const Result<QueryRows>& rows) {
     Result<StoredUser> found = read_auth_query(rows, client_.user);
     if (!found) {
       log::print(log::Level::Error, log_context_of(client_), "error in auth_query: {}",
@@ -153,6 +153,9 @@ void Authenticator::look_up_secret() {
                                "auth_query failed.", "See the pgweir log for the cause."));
     }
     found->exists = found->exists || listed;
+    const bool is_own_role = route_ && !route_->user;
+    if (is_own_role && servers_of(services_, {lookup.database, lookup.user, {}, {}})->replicates())
+      current_for_ = method_of_role_password(lookup, *found);
     run_method(std::move(*found));
   };
   services_.service_client.run(make_auth_query(lookup, client_.user), guard_, answered);
@@ -346,9 +349,24 @@ void Authenticator::ask_server() {
   if (const auto known = services_.access.find(services_.access.id(key, result_.secret));
       known && !services_.backends.connector().has_outage())
     return use_cached(*known, std::move(key));
-  check_ = std::make_unique<AccessCheck>(
-      services_, std::move(key), result_.secret,
-      [this](const Result<AccessVerdict>& verdict) { on_verdict(verdict); }, fallback_);
+  renew_or_check(services_.runtime.loop().now());
+}
+
+void Authenticator::renew_or_check(Monotonic arrival) {
+  LoginRenewal& renewal = services_.probes.renewal();
+  BackendKey key = server_key();
+  if (!services_.backends.connector().has_outage()) {
+    const auto answer = renewal.renew(services_, {key, result_.secret, current_for_, arrival});
+    if (answer.verdict) return use_cached(*answer.verdict, std::move(key));
+    if (answer.is_pending)
+      return renewal.wait(guard_.wrap([this, arrival] { renew_or_check(arrival); }));
+  }
+  auto checked = [this, &renewal](const Result<AccessVerdict>& verdict) {
+    if (verdict && verdict->accepted) renewal.on_checked(services_, server_key());
+    on_verdict(verdict);
+  };
+  check_ =
+      std::make_unique<AccessCheck>(services_, std::move(key), result_.secret, checked, fallback_);
 }
 
 // auth_query has just read the role.

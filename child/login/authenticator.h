@@ -58,6 +58,7 @@ private:
   void use_forced_secret();
   bool may_use_token() const;
   void ask_server();
+  void renew_or_check(Monotonic arrival);
   void use_cached(const AccessVerdict& verdict, BackendKey key);
   void on_verdict(const Result<AccessVerdict>& verdict);
   void on_passwordless_verdict(LoginOrigin pgweir);
@@ -76,6 +77,7 @@ private:
   auth::AskedMethod server_method_ = auth::AskedMethod::Unknown; // without a rule
   bool queried_ = false;                                         // auth_query has run
   StoredUser stored_;
+  auth::AskedMethod current_for_ = auth::AskedMethod::Unknown; // see LoginRenewal::Request
   std::unique_ptr<auth::ClientAuth> exchange_;
   std::size_t message_limit_ = 0;
   AccessCheck::Fallback fallback_ = AccessCheck::Fallback::None;

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "child/backend/unpooled_connection.h"
+#include "child/login/login_renewal.h"
 #include "child/login/pool_request.h"
 
 namespace weir::child {
@@ -98,10 +99,12 @@ public:
   bool admits_privilege_check(Monotonic now);
   // Once a second.
   void sweep();
+  LoginRenewal& renewal() { return renewal_; }
 
 private:
   std::map<std::pair<std::uint64_t, int>, std::shared_ptr<LoginProbe>> probes_; // by id and node
   Monotonic checks_paid_at_{};
+  LoginRenewal renewal_;
 };
 
 } // namespace weir::child

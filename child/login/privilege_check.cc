@@ -9,15 +9,19 @@
 
 namespace weir::child {
 
+std::string privilege_condition(bool uses_password) {
+  return fmt::format(
+      "rolcanlogin AND datallowconn AND pg_catalog.has_database_privilege(r.oid, d.oid, 'CONNECT') "
+      "AND (rolsuper OR (rolconnlimit::pg_catalog.bool AND datconnlimit::pg_catalog.bool)) {}",
+      uses_password ? "AND (rolvaliduntil OPERATOR(pg_catalog.<) pg_catalog.now()) IS NOT TRUE "
+                    : "");
+}
+
 std::string privilege_query(std::string_view user, std::string_view database, bool uses_password) {
   return fmt::format(
-      "SELECT rolcanlogin AND datallowconn AND pg_catalog.has_database_privilege(r.oid, d.oid, 'CONNECT') "
-      "AND (rolsuper OR (rolconnlimit::pg_catalog.bool AND datconnlimit::pg_catalog.bool)) {}"
-      "FROM pg_catalog.pg_roles r, pg_catalog.pg_database d "
+      "SELECT {}FROM pg_catalog.pg_roles r, pg_catalog.pg_database d "
       "WHERE rolname OPERATOR(pg_catalog.=) {} AND datname OPERATOR(pg_catalog.=) {}",
-      uses_password ? "AND (rolvaliduntil OPERATOR(pg_catalog.<) pg_catalog.now()) IS NOT TRUE "
-                    : "",
-      sql_literal(user), sql_literal(database));
+      privilege_condition(uses_password), sql_literal(user), sql_literal(database));
 }
 
 // A pool without connections needs no check, because the server checks the client's first one.

@@ -10,6 +10,8 @@ namespace weir::child {
 // True if the server would still let the user in, apart from its password and pg_hba.conf. It
 // depends on no setting.
 std::string privilege_query(std::string_view user, std::string_view database, bool uses_password);
+// Its expression, for the rows r of pg_roles and d of pg_database.
+std::string privilege_condition(bool uses_password);
 
 class PrivilegeCheck {
 public:

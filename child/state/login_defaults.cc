@@ -21,15 +21,9 @@ LoginChange login_change_of(std::string_view tag) {
 namespace {
 
 std::string fingerprint_of_defaults(std::string_view user) {
-  return "(SELECT pg_catalog.concat(r.oid, r.rolsuper, '/', (SELECT pg_catalog.concat(pg_catalog.hashtextextended(pg_catalog.string_agg("
-         "pg_catalog.concat_ws('/', s.setdatabase, s.setrole, s.setconfig), ',' ORDER BY s.setdatabase, s.setrole), 0), "
-         "CASE WHEN pg_catalog.bool_or(pg_catalog.strpos(s.setconfig::pg_catalog.text, 'DateStyle=')::pg_catalog.bool) THEN 'D' END) "
-         "FROM pg_catalog.pg_db_role_setting s "
-         "WHERE (s.setrole OPERATOR(pg_catalog.=) 0 OR s.setrole OPERATOR(pg_catalog.=) r.oid) "
-         "AND (s.setdatabase OPERATOR(pg_catalog.=) 0 OR s.setdatabase OPERATOR(pg_catalog.=) d.oid)), "
-         "'|', pg_catalog.hashtextextended(" +
-         current_values_sql(kResultParameters) + ", 0), '|', pg_catalog.hashtextextended(" +
-         current_values_sql(kSessionTimeouts) +
+  return "(SELECT pg_catalog.concat(" + std::string(kRolePartSql) +
+         ", '|', pg_catalog.hashtextextended(" + current_values_sql(kResultParameters) +
+         ", 0), '|', pg_catalog.hashtextextended(" + current_values_sql(kSessionTimeouts) +
          ", 0)) "
          "FROM pg_catalog.pg_roles r, pg_catalog.pg_database d "
          "WHERE d.datname OPERATOR(pg_catalog.=) pg_catalog.current_database() AND r.rolname OPERATOR(pg_catalog.=) " +

@@ -33,6 +33,14 @@ LoginChange login_change_of(std::string_view command_tag);
 // same. The rest covers the server's own defaults, and needs a connection without other settings.
 std::string ask_fingerprint(std::string_view user);
 std::string_view role_part(std::string_view fingerprint);
+// The role_part() for the rows r of pg_roles and d of pg_database.
+inline constexpr std::string_view kRolePartSql =
+    "pg_catalog.concat(r.oid, r.rolsuper, '/', (SELECT pg_catalog.concat(pg_catalog.hashtextextended(pg_catalog.string_agg("
+    "pg_catalog.concat_ws('/', s.setdatabase, s.setrole, s.setconfig), ',' ORDER BY s.setdatabase, s.setrole), 0), "
+    "CASE WHEN pg_catalog.bool_or(pg_catalog.strpos(s.setconfig::pg_catalog.text, 'DateStyle=')::pg_catalog.bool) THEN 'D' END) "
+    "FROM pg_catalog.pg_db_role_setting s "
+    "WHERE (s.setrole OPERATOR(pg_catalog.=) 0 OR s.setrole OPERATOR(pg_catalog.=) r.oid) "
+    "AND (s.setdatabase OPERATOR(pg_catalog.=) 0 OR s.setdatabase OPERATOR(pg_catalog.=) d.oid)))";
 // Whether the role or database has its own DateStyle.
 bool sets_date_style(std::string_view fingerprint);
 // Whether the values of kResultParameters differ. A role_part() alone differs from nothing.
