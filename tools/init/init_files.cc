@@ -228,6 +228,10 @@ std::string init_sql(const InitPlan& plan, const RoleSecrets& secrets) {
     out += fmt::format("GRANT CONNECT ON DATABASE {} TO pgweir{};\n", double_quoted(plan.database),
                        plan.has_lookup() ? ", pgweir_auth" : "");
   if (plan.promotes()) out += promotion_sql(plan.server_version, "pgweir");
+  // For LoginRenewal. With REPLICATION, the role can read these files anyway.
+  if (plan.promotes() && plan.privileges.grant_rejoin)
+    out +=
+        "GRANT EXECUTE ON FUNCTION pg_hba_file_rules(), pg_show_all_file_settings() TO pgweir;\n";
   if (plan.prepares_rejoin()) out += rejoin_role_sql(plan, secrets.rejoin);
   return out + "COMMIT;\n";
 }
