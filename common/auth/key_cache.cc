@@ -45,9 +45,15 @@ bool KeyCache::matches(const std::string& password, const ScramVerifier& verifie
 }
 
 ScramVerifier KeyCache::verifier(const std::string& user, const std::string& password) {
+  const auto known = own_.find(user);
+  if (known != own_.end() && same_secret(known->second.password, password))
+    return known->second.verifier;
   std::string salt = salt_for(user);
   const Keys& derived = keys(password, salt, iterations_);
-  return {iterations_, std::move(salt), derived.stored_key, derived.server_key};
+  ScramVerifier verifier{iterations_, std::move(salt), derived.stored_key, derived.server_key};
+  if (own_.size() >= kLimit) own_.clear();
+  own_[user] = {password, verifier};
+  return verifier;
 }
 
 ScramVerifier KeyCache::mock(std::string_view user) const {

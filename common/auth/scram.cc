@@ -46,14 +46,13 @@ std::string hmac_sha256(std::string_view key, std::string_view data) {
   const std::string short_key = key.size() > kBlock ? sha256(key) : std::string();
   if (key.size() > kBlock) key = short_key;
   std::array<char, kBlock> padded{};
+  key.copy(padded.data(), padded.size());
   const auto pad = [&](unsigned char with) {
-    for (std::size_t i = 0; i < kBlock; ++i)
-      padded[i] =
-          static_cast<char>((i < key.size() ? static_cast<unsigned char>(key[i]) : 0U) ^ with);
+    for (char& c : padded) c = static_cast<char>(static_cast<unsigned char>(c) ^ with);
     return std::string_view(padded.data(), padded.size());
   };
   const std::string inner = hash(pad(0x36), data);
-  std::string out = hash(pad(0x5c), inner);
+  std::string out = hash(pad(0x36 ^ 0x5c), inner); // replaces the first pad
   OPENSSL_cleanse(padded.data(), padded.size());
   return out;
 }

@@ -181,6 +181,7 @@ TEST(KeyCache, OwnVerifiersAndMocksLookAlike) {
   const ScramVerifier own = cache.verifier("alice", "secret");
   EXPECT_EQ(own, cache.verifier("alice", "secret"));
   EXPECT_TRUE(cache.matches("secret", own));
+  EXPECT_FALSE(cache.matches("secret", cache.verifier("alice", "changed")));
   const ScramVerifier mock = cache.mock("alice");
   EXPECT_EQ(mock.salt, own.salt); // whether there is an alice does not show
   EXPECT_EQ(mock.iterations, own.iterations);
