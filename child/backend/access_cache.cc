@@ -26,14 +26,11 @@ AccessCache::AccessCache(Runtime& runtime, const Cluster& cluster)
 
 AccessCache::Id AccessCache::id(const BackendKey& key,
                                 const std::optional<auth::Secret>& secret) const {
-  std::string text;
-  text.reserve(256);
-  text += key.on_nodes ? 'n' : 'e';
+  std::string& text = next_text_;
+  text.assign(1, key.on_nodes ? 'n' : 'e');
   // Only the last part can contain a zero byte, and no parameter name is empty.
   const auto add = [&text](const std::string& part) { text.append(part.c_str(), part.size() + 1); };
-  for (const std::string* part :
-       {&std::as_const(runtime_.context().salt_seed), &key.database, &key.user, &key.replication})
-    add(*part);
+  for (const std::string* part : {&key.database, &key.user, &key.replication}) add(*part);
   for (const auto& [name, value] : key.fixed) {
     add(name);
     add(value);
@@ -45,10 +42,10 @@ AccessCache::Id AccessCache::id(const BackendKey& key,
     text += secret->client_key();
   }
   if (auth::same_secret(text, last_text_)) return last_id_;
-  const std::string digest = auth::sha256(text);
+  const std::string digest = auth::sha256(runtime_.context().salt_seed + text);
   std::memcpy(&last_id_.bucket, digest.data(), sizeof last_id_.bucket);
   std::memcpy(&last_id_.tag, digest.data() + sizeof last_id_.bucket, sizeof last_id_.tag);
-  last_text_ = std::move(text);
+  last_text_.swap(text);
   return last_id_;
 }
 

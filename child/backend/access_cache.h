@@ -66,6 +66,7 @@ private:
   shmem::LoginVerdicts& table_;
   // Consecutive logins are often equal, and the hash is a twentieth of their work.
   mutable std::string last_text_;
+  mutable std::string next_text_; // only keeps its memory
   mutable Id last_id_;
 };
 

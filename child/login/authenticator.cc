@@ -74,13 +74,12 @@ bool Authenticator::server_checks_password() const {
   return is_pgpool_rule && is_unlisted && route_ && !route_->user;
 }
 
-BackendKey Authenticator::server_key() const {
+void Authenticator::choose_server_key() {
   if (is_console())
-    return {services_.runtime.config().sr_check_database, client_.user, {}, {}, true};
-  BackendKey key = client_.key;
+    other_key_ = {services_.runtime.config().sr_check_database, client_.user, {}, {}, true};
   // A replication client's settings are checked when its own connection opens.
-  if (client_.is_replication()) key.fixed.clear();
-  return key;
+  else if (client_.is_replication())
+    other_key_ = {client_.key.database, client_.key.user, client_.key.replication, {}};
 }
 
 void Authenticator::start(std::function<void()> on_prompt) {
@@ -345,19 +344,19 @@ bool Authenticator::may_use_token() const {
 
 void Authenticator::ask_server() {
   if (!route_ && !is_console()) return accept(); // which refuses it
-  BackendKey key = server_key();
-  if (const auto known = services_.access.find(services_.access.id(key, result_.secret));
+  choose_server_key();
+  if (const auto known = services_.access.find(services_.access.id(server_key(), result_.secret));
       known && !services_.backends.connector().has_outage())
-    return use_cached(*known, std::move(key));
+    return use_cached(*known);
   renew_or_check(services_.runtime.loop().now());
 }
 
 void Authenticator::renew_or_check(Monotonic arrival) {
   LoginRenewal& renewal = services_.probes.renewal();
-  BackendKey key = server_key();
+  const BackendKey& key = server_key();
   if (!services_.backends.connector().has_outage()) {
     const auto answer = renewal.renew(services_, {key, result_.secret, current_for_, arrival});
-    if (answer.verdict) return use_cached(*answer.verdict, std::move(key));
+    if (answer.verdict) return use_cached(*answer.verdict);
     if (answer.is_pending)
       return renewal.wait(guard_.wrap([this, arrival] { renew_or_check(arrival); }));
   }
@@ -365,12 +364,12 @@ void Authenticator::renew_or_check(Monotonic arrival) {
     if (verdict && verdict->accepted) renewal.on_checked(services_, server_key());
     on_verdict(verdict);
   };
-  check_ =
-      std::make_unique<AccessCheck>(services_, std::move(key), result_.secret, checked, fallback_);
+  check_ = std::make_unique<AccessCheck>(services_, key, result_.secret, checked, fallback_);
 }
 
 // auth_query has just read the role.
-void Authenticator::use_cached(const AccessVerdict& verdict, BackendKey key) {
+void Authenticator::use_cached(const AccessVerdict& verdict) {
+  const BackendKey& key = server_key();
   if (!verdict.accepted || queried_ || !PrivilegeCheck::is_possible(services_, key))
     return on_verdict(verdict);
   auto checked = [this, verdict](bool is_withdrawn) {
@@ -381,8 +380,8 @@ void Authenticator::use_cached(const AccessVerdict& verdict, BackendKey key) {
     ask_server();
   };
   const bool uses_password = verdict.method != auth::AskedMethod::Trust;
-  privilege_check_ = std::make_unique<PrivilegeCheck>(services_, std::move(key), result_.secret,
-                                                      uses_password, checked);
+  privilege_check_ =
+      std::make_unique<PrivilegeCheck>(services_, key, result_.secret, uses_password, checked);
 }
 
 void Authenticator::on_verdict(const Result<AccessVerdict>& verdict) {

@@ -42,7 +42,8 @@ private:
   bool is_console() const;
   bool is_external() const;
   bool server_checks_password() const;
-  BackendKey server_key() const;
+  void choose_server_key();
+  const BackendKey& server_key() const { return other_key_ ? *other_key_ : client_.key; }
 
   void start_without_rule();
   void look_up_secret();
@@ -59,7 +60,7 @@ private:
   bool may_use_token() const;
   void ask_server();
   void renew_or_check(Monotonic arrival);
-  void use_cached(const AccessVerdict& verdict, BackendKey key);
+  void use_cached(const AccessVerdict& verdict);
   void on_verdict(const Result<AccessVerdict>& verdict);
   void on_passwordless_verdict(LoginOrigin pgweir);
   void refuse_unchecked();
@@ -72,6 +73,7 @@ private:
   Done done_;
   std::function<void()> on_prompt_;
   std::shared_ptr<const config::DatabaseRoute> route_; // null: the console, or an unknown database
+  std::optional<BackendKey> other_key_; // for the server, if that differs from the client's
   bool uses_scram_ = false;
   std::optional<auth::HbaRule> rule_;
   auth::AskedMethod server_method_ = auth::AskedMethod::Unknown; // without a rule

@@ -256,12 +256,13 @@ void LoginCompletion::defaults_have_changed(std::string_view fingerprint, std::u
 
 // Gives application_name the form that it would have on a direct connection.
 void LoginCompletion::clean_name() {
-  const auto version =
-      std::ranges::find(info_->parameters, "server_version", &ParameterList::value_type::first);
   for (auto& [name, value] : result_.startup) {
-    if (name == "application_name")
-      value =
-          clean_application_name(value, version != info_->parameters.end() ? version->second : "");
+    // The identity has it in printable form.
+    if (name != "application_name" || value == identity_.application_name) continue;
+    const auto version =
+        std::ranges::find(info_->parameters, "server_version", &ParameterList::value_type::first);
+    value =
+        clean_application_name(value, version != info_->parameters.end() ? version->second : "");
   }
 }
 

@@ -199,14 +199,6 @@ bool LoginProbes::has_room(const ServerGroupPtr& servers) const {
              probes_, [&](const auto& one) { return one.second->runs_on(servers); }) < kMaxPerGroup;
 }
 
-bool LoginProbes::admits_privilege_check(Monotonic now) {
-  constexpr Milliseconds kInterval{50};
-  constexpr int kBurst = 40;
-  if (checks_paid_at_ - now >= kBurst * kInterval) return false;
-  checks_paid_at_ = std::max(checks_paid_at_, now) + kInterval;
-  return true;
-}
-
 void LoginProbes::sweep() {
   std::erase_if(probes_, [](const auto& one) {
     return one.second->is_spent() || (one.second.use_count() == 1 && one.second->is_speculative());

@@ -95,13 +95,21 @@ public:
   std::shared_ptr<LoginProbe> join(const LoginServices& services, const BackendKey& key,
                                    const std::optional<auth::Secret>& secret, int node);
   bool has_room(const ServerGroupPtr& servers) const;
-  // Limits the rate of PrivilegeCheck. A true result counts as one.
-  bool admits_privilege_check(Monotonic now);
+  // Limits the rate of PrivilegeCheck.
+  bool admits_privilege_check(Monotonic now) const {
+    return checks_paid_at_ - now < kCheckBurst * kCheckInterval;
+  }
+  void count_privilege_check(Monotonic now) {
+    checks_paid_at_ = std::max(checks_paid_at_, now) + kCheckInterval;
+  }
   // Once a second.
   void sweep();
   LoginRenewal& renewal() { return renewal_; }
 
 private:
+  static constexpr Milliseconds kCheckInterval{50};
+  static constexpr int kCheckBurst = 40;
+
   std::map<std::pair<std::uint64_t, int>, std::shared_ptr<LoginProbe>> probes_; // by id and node
   Monotonic checks_paid_at_{};
   LoginRenewal renewal_;

@@ -26,13 +26,16 @@ std::string privilege_query(std::string_view user, std::string_view database, bo
 
 // A pool without connections needs no check, because the server checks the client's first one.
 bool PrivilegeCheck::is_possible(const LoginServices& services, const BackendKey& key) {
+  const Monotonic now = services.runtime.loop().now();
+  if (!services.probes.admits_privilege_check(now)) return false;
   const int node = servers_of(services, key)->writer();
   const bool is_pooled = key.is_default() && !key.on_nodes;
   if (!is_pooled || node < 0 || services.control.state().paused(key.database)) return false;
   const BackendGroup& pool = services.backends.group(key, node);
   const bool may_be_quick = !pool.idle.empty() || (pool.total == 0 && !pool.has_requests());
-  return may_be_quick && services.probes.admits_privilege_check(services.runtime.loop().now()) &&
-         services.backend_rows.has_connection(key, node, BackendRows::Among::AllChildren);
+  if (!may_be_quick) return false;
+  services.probes.count_privilege_check(now);
+  return services.backend_rows.has_connection(key, node, BackendRows::Among::AllChildren);
 }
 
 PrivilegeCheck::PrivilegeCheck(const LoginServices& services, BackendKey key,

@@ -101,8 +101,9 @@ Status read_startup_settings(const wire::StartupMessage& startup, StartupRequest
     if (name == "options") WEIR_TRY(add_startup_options(request, value));
   }
   for (const auto& [raw_name, value] : startup.params) {
+    if (is_packet_field(raw_name)) continue;
     const std::string name = lower(raw_name);
-    if (is_packet_field(raw_name) || name == "session_authorization") continue;
+    if (name == "session_authorization") continue;
     WEIR_TRY(add_startup_setting(request, name, std::string(value)));
   }
   return {};

@@ -98,8 +98,13 @@ bool SessionLogin::begin_session(LoginResult& login, std::string& out) {
   if (login.backend != nullptr) requests_.hold(std::move(login.backend));
   if (!may_continue(parts.pooling.choose_route(connection_.stream().fd()))) return false;
   connection_.write(login.auth_reply); // after this, libpq would not try its next host
-  const auto allowed = config::effective_client(
-      client_.config(), database, user, services.backends.leases().overrides_for(database, user));
+  const config::RuntimeOverrides overrides =
+      services.backends.leases().overrides_for(database, user);
+  const bool has_limits_of_route =
+      user == client_.route().user && overrides == config::RuntimeOverrides();
+  const config::EffectiveClient allowed =
+      has_limits_of_route ? client_.route().client
+                          : config::effective_client(client_.config(), database, user, overrides);
   if (!may_continue(beyond_limits(allowed))) return false;
   if (client_.standby_only) { // see standby_writes.h
     std::erase_if(login.reported, [](const auto& one) { return one.first == kReadOnlyDefault; });
