@@ -40,7 +40,9 @@ std::string peer_text(const sockaddr_storage& address, int& port) {
     port = ntohs(v4.sin_port);
     // inet_ntop() uses sprintf(), which would be a noticeable part of a login.
     const auto* parts = reinterpret_cast<const std::uint8_t*>(&v4.sin_addr);
-    return fmt::format("{}.{}.{}.{}", parts[0], parts[1], parts[2], parts[3]);
+    std::string dotted = std::to_string(parts[0]);
+    for (int i = 1; i < 4; ++i) (dotted += '.') += std::to_string(parts[i]);
+    return dotted;
   }
   if (address.ss_family == AF_INET6) {
     const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);

@@ -23,6 +23,7 @@ StartupResult parse_parameters(ByteReader reader, std::uint32_t version, std::si
   result.kind = StartupResult::Kind::Startup;
   result.size = size;
   result.startup.minor = static_cast<int>(version & 0xffffU);
+  result.startup.params.reserve(8); // enough for the common drivers
   for (std::string_view name = reader.cstring(); !name.empty(); name = reader.cstring()) {
     const std::string_view value = reader.cstring();
     if (name.starts_with("_pq_.")) {
