@@ -94,7 +94,8 @@ void Worker::reload() {
   const ReloadPlan plan = plan_reload(runtime_.config(), *next->config,
                                       std::exchange(next_file_reload_, attempt) != attempt);
   // Snapshots refer to the old password file.
-  const bool new_passwords = runtime_.security().passwords.users != next->security->passwords.users;
+  const bool new_passwords =
+      !runtime_.security().passwords.has_same_lines(next->security->passwords);
   config::RouteTable routes(next->config);
   sessions_.resume_if([&](const Sleepers::Asleep& client) {
     const config::Route& route = *client.login->route;

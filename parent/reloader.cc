@@ -216,7 +216,7 @@ Status Reloader::check_changed_files(const std::vector<std::string>& paths) {
   std::vector<std::string> faults = next.passwords.faults;
   faults.insert(faults.end(), next.ident.warnings.begin(), next.ident.warnings.end());
   if (next.hba) faults.insert(faults.end(), next.hba->faults.begin(), next.hba->faults.end());
-  if (next.passwords.users.empty() && !running.passwords.users.empty())
+  if (next.passwords.empty() && !running.passwords.empty())
     faults.push_back(next.passwords.path + ": the file has no user");
   const auto has_user = [](const std::string& text) { return text.find(':') != text.npos; };
   if (!has_user(next.pcp_users) && has_user(running.pcp_users))

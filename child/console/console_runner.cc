@@ -36,7 +36,9 @@ Error silence(const std::vector<std::int32_t>& pids) {
 std::map<std::string, std::int32_t> clients_by_user(const Runtime& runtime) {
   std::map<std::string, std::int32_t> clients;
   if (runtime.modes().pgbouncer.lists_users_without_clients) {
-    for (const auto& [name, entry] : runtime.security().passwords.users) clients[name] = 0;
+    const auth::PasswordFile& file = runtime.security().passwords;
+    for (std::size_t i = 0; i < file.size(); ++i)
+      clients.emplace_hint(clients.end(), file.user(i), 0);
   }
   shmem::Mapping& mapping = *runtime.context().mapping;
   shmem::SessionRow row;

@@ -43,11 +43,12 @@ void CredentialStore::reload() {
   std::erase_if(accepted_, [this](const auto& entry) {
     return entry.second.stored != find(user_of_account(entry.first));
   });
-  const auto& users = runtime_.security().passwords.users;
-  const auto verifiers = std::ranges::count_if(users, [](const auto& entry) {
-    return entry.second.secret && entry.second.secret->kind() == auth::Secret::Kind::Scram;
-  });
-  mostly_scram_ = 2 * verifiers >= std::ssize(users);
+  const auth::PasswordFile& file = runtime_.security().passwords;
+  std::size_t verifiers = 0;
+  for (std::size_t i = 0; i < file.size(); ++i) {
+    if (file.kind(i) == auth::Secret::Kind::Scram) ++verifiers;
+  }
+  mostly_scram_ = 2 * verifiers >= file.size();
 }
 
 std::optional<auth::Secret> CredentialStore::find(const std::string& user) const {

@@ -163,7 +163,7 @@ private:
     const std::string path =
         in_variable ? config::kUsersVariable : config_.resolve_path(config_.pool_passwd);
     const Result<std::string> text = in_variable ? inputs_.variable(path) : inputs_.file(path);
-    const bool had_users = running_ != nullptr && !running_->passwords.users.empty();
+    const bool had_users = running_ != nullptr && !running_->passwords.empty();
     if (!text && (had_users || !inputs_.is_missing(path)))
       return fail(unreadable("pool_passwd", path, text.error()));
     if (!text && config_.pool_passwd != "pool_passwd")

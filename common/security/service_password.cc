@@ -33,9 +33,9 @@ Result<ServicePassword> service_password(const PasswordFile& file, const std::st
     if (secret) return usable_password(*secret, "the configuration");
     return unusable_password("the configuration", "cannot be read: " + secret.error().one_line());
   }
-  const auto found = file.users.find(user);
-  if (user.empty() || found == file.users.end()) return ServicePassword();
-  const PasswordFile::Entry& entry = found->second;
+  const PasswordFile::Entry* found = file.entry(user);
+  if (user.empty() || found == nullptr) return ServicePassword();
+  const PasswordFile::Entry& entry = *found;
   if (!entry.error.empty()) return unusable_password(file.path, "cannot be read: " + entry.error);
   return entry.secret ? usable_password(*entry.secret, file.path) : ServicePassword();
 }

@@ -6,7 +6,13 @@
 namespace weir::config {
 namespace {
 
+struct UserSink {
+  const std::function<void(UserListEntry)>& add;
+  std::vector<UserListError> errors;
+};
+
 bool has_stray_return(std::string_view line) {
+  if (line.find('\r') == std::string_view::npos) return false;
   bool in_quotes = false;
   for (const char c : without_trailing_blanks(line)) {
     if (c == '"') in_quotes = !in_quotes;
@@ -15,22 +21,22 @@ bool has_stray_return(std::string_view line) {
   return false;
 }
 
-void add_quoted_user(std::string_view line, int number, UserList& list) {
-  const auto user = take_quoted(line, '"');
+void add_quoted_user(std::string_view line, int number, UserSink& list) {
+  auto user = take_quoted(line, '"');
   while (!line.empty() && (line.front() == ' ' || line.front() == '\t')) line.remove_prefix(1);
   auto secret = take_quoted(line, '"');
   if (!user || !secret) return list.errors.push_back({number, "expected \"user\" \"secret\""});
   // Prefixes are Pgpool-II's; PgBouncer's form has none, and such a secret is a password that
   // begins so.
   if (secret->starts_with("AES") || secret->starts_with("TEXT")) secret->insert(0, "TEXT");
-  list.entries.push_back({number, *user, *secret, true});
+  list.add({number, *std::move(user), *std::move(secret), true});
 }
 
-void add_plain_user(std::string_view line, int number, UserList& list) {
+void add_plain_user(std::string_view line, int number, UserSink& list) {
   const std::size_t colon = line.find(':');
   if (colon == std::string_view::npos || colon == 0)
     return list.errors.push_back({number, "expected user:secret"});
-  list.entries.push_back(
+  list.add(
       {number, std::string(line.substr(0, colon)), std::string(line.substr(colon + 1)), false});
 }
 
@@ -38,6 +44,14 @@ void add_plain_user(std::string_view line, int number, UserList& list) {
 
 UserList parse_userlist(std::string_view text) {
   UserList list;
+  list.errors =
+      scan_userlist(text, [&](UserListEntry entry) { list.entries.push_back(std::move(entry)); });
+  return list;
+}
+
+std::vector<UserListError> scan_userlist(std::string_view text,
+                                         const std::function<void(UserListEntry)>& on_entry) {
+  UserSink list{on_entry, {}};
   int number = 0;
   for (std::string_view line : text_lines(text)) {
     ++number;
@@ -56,7 +70,7 @@ UserList parse_userlist(std::string_view text) {
     }
     line.front() == '"' ? add_quoted_user(line, number, list) : add_plain_user(line, number, list);
   }
-  return list;
+  return std::move(list.errors);
 }
 
 } // namespace weir::config

@@ -2,6 +2,7 @@
 // throws.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,5 +26,8 @@ struct UserList {
 };
 
 UserList parse_userlist(std::string_view text);
+// The same, without keeping the entries.
+std::vector<UserListError> scan_userlist(std::string_view text,
+                                         const std::function<void(UserListEntry)>& on_entry);
 
 } // namespace weir::config

@@ -23,13 +23,13 @@ TEST(PasswordFileText, EditorsChangeNothing) {
   for (const std::string& line : lines) {
     const PasswordFile saved = passwords_of("\xEF\xBB\xBF" + line + " \t\r\n \r\n");
     ASSERT_TRUE(saved.find("ann")) << line;
-    EXPECT_EQ(*saved.find("ann"), passwords_of(line).users.at("ann").secret) << line;
+    EXPECT_EQ(*saved.find("ann"), passwords_of(line).entry("ann")->secret) << line;
     EXPECT_EQ(saved.find_untrimmed("ann") != nullptr, line.ends_with("pw")) << line;
   }
 }
 
 TEST(PasswordFileText, PasswordThatEndsInABlank) {
-  EXPECT_EQ(passwords_of("ann:TEXTpw ").users.at("ann").untrimmed, Secret::from_plain("pw "));
+  EXPECT_EQ(passwords_of("ann:TEXTpw ").entry("ann")->untrimmed, Secret::from_plain("pw "));
   EXPECT_EQ(service_password(passwords_of(R"("ann" "pw ")"), "ann", "", "")->clear_text, "pw ");
 }
 
@@ -56,6 +56,25 @@ TEST(PasswordFileText, DuplicateAndUnusableEntries) {
   EXPECT_FALSE(file.contains("eve"));
   EXPECT_FALSE(file.find("bob"));
   EXPECT_FALSE(file.find("cy"));
+}
+
+TEST(PasswordFileText, UsersAreSortedAndWarningsFollowTheLines) {
+  const PasswordFile file = passwords_of("cy:1\n\"a\"\"b\" \"2\"\ncy:\nbob:AESx\n\"a\"\"b\" \"3\"");
+  ASSERT_EQ(file.size(), 3U);
+  EXPECT_EQ(file.user(0), "a\"b");
+  EXPECT_EQ(file.find("a\"b")->plain(), "3");
+  EXPECT_EQ(file.kind(1), std::nullopt);
+  EXPECT_EQ(file.kind(2), Secret::Kind::Plain);
+  ASSERT_EQ(file.warnings.size(), 3U);
+  EXPECT_TRUE(file.warnings[0].starts_with("file:3: the user is listed"));
+  EXPECT_TRUE(file.warnings[2].starts_with("file:5: the user is listed"));
+  EXPECT_EQ(file.faults, std::vector{file.warnings[1]});
+}
+
+TEST(PasswordFileText, ComparesLines) {
+  EXPECT_TRUE(passwords_of("ann:pw").has_same_lines(passwords_of("# users\nann:pw\n")));
+  EXPECT_FALSE(passwords_of("ann:pw").has_same_lines(passwords_of("ann:pv")));
+  EXPECT_FALSE(passwords_of("ann:pw ").has_same_lines(passwords_of(R"("ann" "pw ")")));
 }
 
 TEST(PasswordFileText, WarningsNameTheLineButNoSecret) {

@@ -104,7 +104,7 @@ TEST_P(StoredHistory, the_passwords_of_init) {
   const std::string text = stored("pool_passwd");
   const auth::PasswordFile file = auth::parse_password_file("pool_passwd", text, "");
   const auto line_of = [&](const std::string& user) {
-    return fmt::format("{}:{}\n", user, file.users.at(user).secret.value().plain());
+    return fmt::format("{}:{}\n", user, file.find(user)->plain());
   };
   EXPECT_EQ(line_of("pgweir") + line_of("pgweir_auth"), text);
 }
@@ -113,9 +113,9 @@ TEST(StoredPasswords, of_pg_enc_and_pg_md5) {
   const auth::PasswordFile file =
       auth::parse_password_file("pool_passwd", sample(7, "pool_passwd.tools"), "sample key");
   EXPECT_TRUE(file.warnings.empty());
-  EXPECT_EQ(file.users.at("aes").secret.value().plain(), "aes password");
+  EXPECT_EQ(file.find("aes")->plain(), "aes password");
   for (const char* user : {"md5", "quoted:name"}) {
-    const auth::Secret& secret = file.users.at(user).secret.value();
+    const auth::Secret& secret = *file.find(user);
     EXPECT_EQ(secret.kind(), auth::Secret::Kind::Md5);
     EXPECT_EQ(secret.md5_hash(), auth::md5_hash("md5 password", user));
   }
