@@ -19,13 +19,18 @@ struct ReloadPlan {
 // changed on the servers.
 inline ReloadPlan plan_reload(const config::Config& before, const config::Config& after,
                               bool from_files) {
+  const auto server_of = [](const config::Config& config, const std::string& name) {
+    const auto route = config::database_route(config, name);
+    return route ? route->fingerprint() : 0;
+  };
   const auto has_moved = [&](const auto& entry) {
-    return config::compare(config::make_route(before, entry.first, {}),
-                           config::make_route(after, entry.first, {})) ==
-           config::RouteChange::Server;
+    return server_of(before, entry.first) != server_of(after, entry.first);
+  };
+  const auto is_new_and_moved = [&](const auto& entry) {
+    return !before.settings.databases.contains(entry.first) && has_moved(entry);
   };
   const bool entries_have_moved = std::ranges::any_of(before.settings.databases, has_moved) ||
-                                  std::ranges::any_of(after.settings.databases, has_moved);
+                                  std::ranges::any_of(after.settings.databases, is_new_and_moved);
   const bool tracks_other_writes =
       config::caches_results(before) != config::caches_results(after) ||
       config::differs_in("Load balancing", before, after);

@@ -25,7 +25,7 @@ void Assigner::set(const std::string& name, const std::string& value, const std:
   // An empty value asks for the default, which depends on server_tls_ca_file.
   if (parameter->name == "server_tls_sslmode" && value.empty()) {
     config_.server_tls_sslmode = default_config(config_.dialect).server_tls_sslmode;
-    config_.sources.erase("server_tls_sslmode");
+    config_.sources.edit().erase("server_tls_sslmode");
     return;
   }
   const bool list = parameter->kind == Kind::LIST || parameter->kind == Kind::QUERIES;

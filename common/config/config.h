@@ -52,7 +52,7 @@ struct PgweirConfig {
 };
 
 // name -> key/value pairs of one line of [databases], [users], ...
-using SectionEntries = std::map<std::string, std::vector<std::pair<std::string, std::string>>>;
+using SectionEntries = SharedMap<SettingPairs>;
 
 namespace detail {
 using BOOL = bool;
@@ -88,7 +88,7 @@ struct Config {
   std::string file;      // as given
   std::string directory; // where relative names are looked for
   // parameter -> "file:line", "environment", "command line"
-  std::map<std::string, std::string> sources;
+  SharedMap<std::string> sources;
   std::map<std::string, std::string> overrides; // of the command line: a reload keeps them
 
   std::string source_of(const std::string& name, const std::string& unset = "default") const {

@@ -61,18 +61,21 @@ void diff_sections(const Config& before, const Config& after, std::vector<Change
     std::optional<SettingPairs> after;
   };
   std::map<std::string, Versions> lines;
-  const auto collect = [&](const Config& config, auto version) {
+  const auto collect = [&](const Config& config, const Config& other, auto version) {
     for (const auto& [section, entries] : config.sections) {
-      for (const auto& [name, settings] : entries)
-        lines[fmt::format("[{}] {}", section, name)].*version = settings;
+      const SectionEntries others =
+          other.sections.contains(section) ? other.sections.at(section) : SectionEntries();
+      for (const auto& [name, settings] : entries) {
+        const auto same = others.find(name);
+        if (same == others.end() || same->second != settings)
+          lines[fmt::format("[{}] {}", section, name)].*version = settings;
+      }
     }
   };
-  collect(before, &Versions::before);
-  collect(after, &Versions::after);
-  for (const auto& [name, line] : lines) {
-    if (line.before != line.after)
-      changes.push_back({name, text_of_line(line.before), text_of_line(line.after), false});
-  }
+  collect(before, after, &Versions::before);
+  collect(after, before, &Versions::after);
+  for (const auto& [name, line] : lines)
+    changes.push_back({name, text_of_line(line.before), text_of_line(line.after), false});
 }
 
 } // namespace

@@ -52,7 +52,7 @@ std::optional<ServerAddress> server_of_entry(const Config& config, const std::st
 }
 
 void route_entries(Config& config, const std::set<ServerAddress>& servers) {
-  for (auto& [name, line] : config.settings.databases) {
+  for (auto& [name, line] : config.settings.databases.edit()) {
     // An entry without a host uses the local socket, and discovered nodes must not change that.
     if (!line.host && !has_nodes(config)) line.host = "";
     const std::optional<ServerAddress> server = server_of_entry(config, name);

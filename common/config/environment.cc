@@ -144,7 +144,7 @@ SettingPairs defaults_without_file(const EnvironmentSettings& given) {
 }
 
 void route_entries_to_nodes(Config& config) {
-  for (auto& [name, line] : config.settings.databases) {
+  for (auto& [name, line] : config.settings.databases.edit()) {
     if (!line.host || node_of_route(config, *database_route(config, name)) != 0) continue;
     line.host.reset();
     line.port.reset();

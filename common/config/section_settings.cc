@@ -109,8 +109,10 @@ unsigned bit_of(std::string_view section) {
 
 const KeyRow* find_key(std::string_view name) {
   for (const KeyRow& row : kKeys) {
-    if (row.key.name == name || std::ranges::count(split_list(row.key.aliases, ','), name) > 0)
-      return &row;
+    if (row.key.name == name) return &row;
+  }
+  for (const KeyRow& row : kKeys) {
+    if (std::ranges::count(split_list(row.key.aliases, ','), name) > 0) return &row;
   }
   return nullptr;
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "common/base/ascii.h"
+#include "common/config/shared_map.h"
 
 namespace weir::config {
 
@@ -75,9 +76,9 @@ std::vector<std::string_view> section_names(unsigned bits = ~0U);
 // By PgBouncer's rules: the name "*" in [databases] stands for those without a line of their own;
 // [pools] has "user.database"; [peers] has numbers 1 ... 65535.
 struct SectionTables {
-  std::map<std::string, SectionSettings, std::less<>> databases;
-  std::map<std::string, SectionSettings, std::less<>> users;
-  std::map<std::string, SectionSettings, std::less<>> pools;
+  SharedMap<SectionSettings> databases;
+  SharedMap<SectionSettings> users;
+  SharedMap<SectionSettings> pools;
   std::map<int, SectionSettings> peers;
   std::map<std::string, SectionSettings, std::less<>> tenants;
   // Their names by user and database, where an empty text matches all. See tenants.h.

@@ -282,7 +282,7 @@ TEST(loader, environment_and_command_line) {
   EXPECT_EQ(config.sources.at("num_init_children"), "command line");
   EXPECT_EQ(config.sources.at("max_pool"), "/c/main.conf:4");
   EXPECT_EQ(config.sources.at("backend_port0"), "environment");
-  EXPECT_EQ(config.sources.count("listen_addresses"), 0u);
+  EXPECT_FALSE(config.sources.contains("listen_addresses"));
   EXPECT_EQ(config.overrides.at("num_init_children"), "3");
 
   request.environment = {{"PGWEIR_PORT", "none"}};
