@@ -249,7 +249,8 @@ Rowset pgbouncer_rows(ConsoleShow show, ConsoleView view) {
   const auto* exact = std::ranges::find(kPgBouncerResults, show, &PgBouncerResult::show);
   if (exact == std::end(kPgBouncerResults)) return console_rows(show, view);
   merge_consoles(view);
-  add_server_users(view);
+  if (show == ConsoleShow::Users || show == ConsoleShow::Lists || show == ConsoleShow::Mem)
+    add_server_users(view);
   Rowset result = console_rows(show, view);
   if (exact->adjust != nullptr) exact->adjust(result, view);
   return with_exact_columns(std::move(result), *exact, *view.config);
