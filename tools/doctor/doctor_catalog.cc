@@ -33,10 +33,11 @@ void check_catalog(const std::string& label, const SetupConnection& server,
 }
 
 std::vector<std::string> application_databases(const SetupConnection& server) {
-  const auto rows = server.rows(
+  const auto rows = server.rows(fmt::format(
       "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate AND datname NOT IN "
       "('rdsadmin', 'cloudsqladmin', 'alloydbadmin', 'azure_maintenance', 'azure_sys', '_supabase') "
-      "ORDER BY datname <> current_database(), oid LIMIT 20");
+      "ORDER BY datname <> current_database(), oid LIMIT {}",
+      kMaxCatalogs));
   if (!rows) return {PQdb(server.get())};
   std::vector<std::string> names;
   for (const SqlRow& row : *rows) names.push_back(row.at(0).value_or(""));

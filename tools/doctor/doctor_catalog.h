@@ -9,6 +9,9 @@
 
 namespace weir::tools {
 
+// The databases of one server whose catalog is checked. Each takes a login and a large query.
+inline constexpr int kMaxCatalogs = 20;
+
 // Runs the lookups as the connection's role, in its database. Prints nothing if they work.
 // `consequence` says what pgweir does without them.
 void check_catalog(const std::string& label, const SetupConnection& server,

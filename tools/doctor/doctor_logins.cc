@@ -112,10 +112,11 @@ void DoctorLogins::check_auth_query(const std::string& label, security::ServiceL
 
 std::optional<SetupConnection> DoctorLogins::connect_as_client(security::ServiceLogin& login) {
   int attempts_left = 3; // a server may lock out an address after failed logins
-  for (const auto& [user, entry] : credentials_.settings->passwords.users) {
-    if (!entry.secret || entry.secret->kind() == auth::Secret::Kind::Scram) continue;
-    login.user = user;
-    security::use_password(login, auth::service_password(*entry.secret));
+  const auth::PasswordFile& file = credentials_.settings->passwords;
+  for (std::size_t i = 0; i < file.size(); ++i) {
+    if (!file.kind(i) || file.kind(i) == auth::Secret::Kind::Scram) continue;
+    login.user = file.user(i);
+    security::use_password(login, auth::service_password(*file.find(login.user)));
     SetupConnection server = connector_.connect(login);
     if (server.ok()) return server;
     if (--attempts_left == 0) break;
@@ -176,22 +177,37 @@ void DoctorLogins::check_entry_lookup(const std::string& entry) {
   }
 }
 
+void DoctorLogins::check_entry_login(const std::string& entry, const config::DatabaseRoute& route,
+                                     security::ServiceLogin login, bool checks_catalog) {
+  if (!checks_catalog && !route.user) return;
+  const auto server = route.user ? connect_as_forced_user(entry_label(entry), login, route)
+                                 : connect_as_client(login);
+  if (!server || !checks_catalog) return;
+  // Session pooling looks nothing up on these servers.
+  if (config::effective_pool(config_, entry, PQuser(server->get())).pool_mode !=
+      config::PoolMode::Session)
+    check_catalog(entry_label(entry), *server,
+                  "pgweir cannot tell which statements leave session state");
+}
+
 void DoctorLogins::check_direct_entries() {
+  std::map<std::string, int> entries; // by server
   for (const auto& [name, line] : config_.settings.databases) {
     const auto route = config::database_route(config_, name);
     if (!route || !route->direct()) continue;
     for (const std::string& host : route->hosts) {
-      security::ServiceLogin login = login_to(*route, host);
+      const security::ServiceLogin login = login_to(*route, host);
       if (!answers(entry_label(name), login) || !names_a_database(*route)) continue;
-      const auto server = route->user ? connect_as_forced_user(entry_label(name), login, *route)
-                                      : connect_as_client(login);
-      // Session pooling looks nothing up on these servers.
-      if (server && config::effective_pool(config_, name, PQuser(server->get())).pool_mode !=
-                        config::PoolMode::Session)
-        check_catalog(entry_label(name), *server,
-                      "pgweir cannot tell which statements leave session state");
+      const bool checks_catalog =
+          ++entries[fmt::format("{}:{}", host, route->port)] <= kMaxCatalogs;
+      check_entry_login(name, *route, login, checks_catalog);
     }
     check_entry_lookup(name);
+  }
+  for (const auto& [server, count] : entries) {
+    if (count > kMaxCatalogs)
+      DoctorReport::ok(fmt::format("{}: the catalog check covers the first {} of its {} entries",
+                                   server, kMaxCatalogs, count));
   }
 }
 
@@ -213,13 +229,13 @@ std::optional<security::ServiceLogin> DoctorLogins::first_server() const {
 void DoctorLogins::check_token_command() {
   if (config_.server_password_command.empty() || token_tested_) return;
   const auto& listed = config_.server_password_users;
-  const auto& known = credentials_.settings->passwords.users;
+  const auto& known = credentials_.settings->passwords;
   auto login = first_server();
   if (!login) return;
   if (!listed.empty()) {
     login->user = listed.front();
   } else if (!known.empty()) {
-    login->user = known.begin()->first;
+    login->user = known.user(0);
   }
   const Result<std::string>* token = connector_.token(*login);
   if (token == nullptr)

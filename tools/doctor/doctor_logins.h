@@ -49,6 +49,8 @@ private:
   std::optional<SetupConnection> connect_as_forced_user(const std::string& label,
                                                         security::ServiceLogin login,
                                                         const config::DatabaseRoute& route);
+  void check_entry_login(const std::string& entry, const config::DatabaseRoute& route,
+                         security::ServiceLogin login, bool checks_catalog);
   void check_entry_lookup(const std::string& entry);
   // Also puts the password of `secret` into `login`.
   std::optional<SetupConnection>
