@@ -85,6 +85,10 @@ public:
   void set_oversize_facts(const FactsPtr& facts);
   // The next batch depends on this one's result.
   void forbid_pipelining() { now_.barrier = true; }
+  // The connection has the settings of its image, which need not be the session's, and an error
+  // may roll some back. So the next batch needs its own set-up.
+  void keep_image() { now_.keeps_image = now_.barrier = true; }
+  bool keeps_image() const { return now_.keeps_image; }
   // Behind a BEGIN that may still fail, the next batch would commit by itself.
   bool allows_pipelining() const { return !now_.barrier && !now_.guards_begin && !opening(); }
   // True, once, if the server needs a Flush to send the outstanding replies.
@@ -132,6 +136,7 @@ private:
     bool ended_transaction = false;
     bool guards_begin = false;
     bool barrier = false;
+    bool keeps_image = false;
     bool may_write = false;
     bool client_flushed = false;
     bool flushed = false;

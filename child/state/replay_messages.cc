@@ -125,13 +125,15 @@ ReplayMessages replay_messages(const Replay& replay) {
   return messages;
 }
 
-std::string prelude_messages(const Replay& replay) {
+std::string prelude_messages(const Replay& replay, PreludeCommit commit) {
   std::string out;
   add_settings(out, replay);
-  // Without a Sync only a block can be committed quietly. It begins last, so that a refusal leaves
-  // none open.
-  wire::encode_run(out, "START TRANSACTION");
-  wire::encode_run(out, "END");
+  if (commit == PreludeCommit::BeforeBatch) {
+    // Without a Sync only a block can be committed quietly. It begins last, so that a refusal
+    // leaves none open.
+    wire::encode_run(out, "START TRANSACTION");
+    wire::encode_run(out, "END");
+  }
   wire::encode_close(out, 'S', "");
   return out;
 }

@@ -17,11 +17,16 @@ struct ReplayMessages {
 
 ReplayMessages replay_messages(const Replay& replay);
 
+enum class PreludeCommit : std::uint8_t {
+  // No error of the client's undoes the prelude, default_transaction_* count for the client's
+  // transaction, and VACUUM and its like may follow. This takes two more statements.
+  BeforeBatch,
+  WithBatch, // an error of the batch undoes it
+};
+
 // The same, but for DISCARD ALL, to stand in front of a client's batch: without a Sync, and with
-// one Close, which is its end. It is committed before the batch begins: no error of the client's
-// undoes it, default_transaction_* count for the client's transaction, and VACUUM and its like may
-// follow.
-std::string prelude_messages(const Replay& replay);
+// one Close, which is its end.
+std::string prelude_messages(const Replay& replay, PreludeCommit commit);
 
 // Sets those of PARAMETERS again that a RESET has taken back to the server's values, and those of
 // LOCAL until the end of the block; what the client has set itself since stays. One ReadyForQuery,

@@ -63,7 +63,8 @@ public:
     // The batch is then kept for a retry, in case the server has lost the statement.
     if (plain_.read().form() == PlainRead::Form::Prepared)
       batch.items.front().naming = Naming::Shared;
-    if (auto query = setup_.next_settings_query(backend, batch)) return Step::run(std::move(query));
+    if (auto query = setup_.next_settings_query(backend, batch, runs_code()))
+      return Step::run(std::move(query));
     return core_.attempt.node() == backend.node() ? Step::Next : Step::Restart;
   }
   // The remaining functions are for any batch.

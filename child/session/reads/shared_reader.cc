@@ -69,7 +69,7 @@ bool SharedReader::open_channel(Backend& backend) {
   // The time and the reports of a prelude say nothing about the statement.
   if (sync_.in_prelude()) statement_ = 0;
   const bool may_write = plain_.read().calls_user_functions() && client_.is_writable(backend);
-  if (!work_us_ || may_write || sync_.in_prelude()) return false;
+  if (!work_us_ || may_write || sync_.in_prelude() || !sync_.is_current(backend)) return false;
   ReadChannels& channels = client_.services.read_channels;
   if (!channels.is_worth_opening(backend, sync_.image().get(), client_.number, *work_us_) ||
       !may_enter())

@@ -69,7 +69,10 @@ void BatchSender::send(Backend& backend, Batch& batch, const RoutePlan& plan) {
   if (core_.exchange.idle() && !skipped && batch.complete())
     core_.exchange.retain(retention(backend, batch));
   if (plan.is_general()) note_hazards(batch, plan);
-  if (plan.path != RoutePlan::Path::LoneRead) note_effects(backend, batch, plan);
+  if (plan.path != RoutePlan::Path::LoneRead)
+    note_effects(backend, batch, plan);
+  else if (backend.applied == Backend::kAsImage)
+    core_.exchange.keep_image();
   if (!skipped) {
     report_statements(core_, batch, backend);
     meter_.on_sent(backend, batch);

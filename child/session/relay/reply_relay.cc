@@ -320,6 +320,10 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes me
   auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const bool fatal = is_one_of(fields.severity, "FATAL", "PANIC");
   if (fields.sqlstate == sqlstate::kQueryCanceled) backend.commit_canceled = false;
+  if (core_.exchange.keeps_image()) { // the settings may be those of the previous client again
+    backend.image = unknown_image();
+    compare_parameters_ = false;
+  }
   const bool changed_type =
       types_.on_error(backend, progress) && fields.sqlstate == sqlstate::kInvalidSqlStatementName;
   if (changed_type) fields.sqlstate = sqlstate::kFeatureNotSupported;
@@ -427,8 +431,9 @@ bool ReplyRelay::on_ready(Backend& backend) {
     backend.applied = core_.state.block_version();
     core_.output.ready('E');
   } else {
-    backend.applied = core_.transaction.on_ready(backend.status, core_.exchange.failed(),
-                                                 backend.node(), client_.is_home(backend));
+    const StateVersion reached = core_.transaction.on_ready(
+        backend.status, core_.exchange.failed(), backend.node(), client_.is_home(backend));
+    if (!core_.exchange.keeps_image()) backend.applied = reached;
   }
   const bool changed = std::exchange(state_changed_, false);
   // SET DateStyle may change only half of the value. The server has reported all of it.

@@ -177,6 +177,11 @@ void ConnectionSetup::plan_prelude(Backend& backend, const Batch& batch, const R
   if (sequences) backend.drawn_by = 0;
 }
 
+bool ConnectionSetup::set_up_read(Backend& backend, const Batch& batch) {
+  return !listen_.active() && preparer_.has_statements(backend, batch, kNoPlan) &&
+         sync_.set_up_read(backend, batch);
+}
+
 // BatchSender can put the deferred BEGIN into the batch's write.
 bool ConnectionSetup::opens_with_batch(const Batch& batch) const {
   using enum parser::StatementKind;

@@ -23,12 +23,15 @@ public:
   // The next round trip. If null, send the batch, unless the attempt now has another node.
   SetupQueryPtr next_query(Backend& backend, const Batch& batch, const RoutePlan& plan);
   // The same for a batch that depends only on the settings and the catalog.
-  SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch) {
+  SetupQueryPtr next_settings_query(Backend& backend, const Batch& batch, bool runs_code) {
     if (auto query = definitions.next_query(backend, batch, kNoPlan);
         query || core_.attempt.node() < 0)
       return query;
-    if (!sync_.is_current(backend)) plan_prelude(backend, batch, kNoPlan);
-    if (auto query = sync_.replay(backend, batch)) return query;
+    const bool is_current = sync_.is_current(backend);
+    if (is_current || runs_code || !set_up_read(backend, batch)) {
+      if (!is_current) plan_prelude(backend, batch, kNoPlan);
+      if (auto query = sync_.replay(backend, batch)) return query;
+    }
     definitions.add_guard(backend, batch, kNoPlan);
     return nullptr;
   }
@@ -61,6 +64,7 @@ private:
   SetupQueryPtr discard_plans(Backend& backend);
   SetupQueryPtr check_role(Backend& backend);
   void plan_prelude(Backend& backend, const Batch& batch, const RoutePlan& plan);
+  bool set_up_read(Backend& backend, const Batch& batch);
   bool opens_with_batch(const Batch& batch) const;
   Backend* abandoned() const;
   bool lifts_idle_timeout() const;

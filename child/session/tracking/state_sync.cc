@@ -1,5 +1,6 @@
 #include "child/session/tracking/state_sync.h"
 
+#include "child/state/driver_settings.h"
 #include "child/state/overruled_state.h"
 #include "child/state/replay_messages.h"
 #include "common/base/ascii.h"
@@ -56,11 +57,28 @@ bool is_used_after_reset(const Batch& batch, const std::string& parameter) {
   });
 }
 
+PreludeCommit commit_for_read(const Backend& backend, const Batch& batch) {
+  if (batch.extended()) return PreludeCommit::WithBatch;
+  // From that version on, a Query does not end the transaction that an Execute has begun.
+  constexpr long kFirstWithPipelineBlocks = 18;
+  const auto version = backend.parameters.find("server_version");
+  const bool query_commits =
+      version != backend.parameters.end() &&
+      std::strtol(version->second.c_str(), nullptr, 10) < kFirstWithPipelineBlocks;
+  // Applications compare it with now() to find out whether a transaction is open.
+  const bool sees_start = batch.any_executed([](const parser::Statement& statement) {
+    return std::ranges::any_of(statement.functions,
+                               [](const auto& one) { return one.name == "statement_timestamp"; });
+  });
+  return query_commits && !sees_start ? PreludeCommit::WithBatch : PreludeCommit::BeforeBatch;
+}
+
 } // namespace
 
 void StateSync::update_image() {
   image_ = client_.services.backends.images().intern(core_.state.image());
   image_version_ = core_.state.version();
+  trusts_defaults_until_ = {};
 }
 
 Replay StateSync::missing(const Backend& backend) {
@@ -74,12 +92,15 @@ Replay StateSync::missing(const Backend& backend) {
   return difference(backend.image.get(), wanted.get());
 }
 
-Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
+bool StateSync::allows_prelude(const Backend& backend) const {
   const bool dispensable =
       backend.applied == Backend::kAsImage || backend.applied == 0 || !client_.is_home(backend);
-  if (!dispensable || fallback_ != Fallback::None || client_.identity.is_replication() ||
-      !core_.parameters.knows_defaults(backend) || prelude_refused_ == core_.state.version())
-    return {};
+  return dispensable && fallback_ == Fallback::None && !client_.identity.is_replication() &&
+         core_.parameters.knows_defaults(backend) && prelude_refused_ != core_.state.version();
+}
+
+Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
+  if (!allows_prelude(backend)) return {};
   Replay replay = missing(backend);
   if (replay.discard_all) return {};
   if (discard_sequences) replay.statements.emplace_back("DISCARD SEQUENCES");
@@ -87,10 +108,44 @@ Replay StateSync::prelude_for(const Backend& backend, bool discard_sequences) {
 }
 
 void StateSync::start_prelude(Backend& backend, Replay replay) {
-  prelude_ = std::make_unique<Prelude>(
-      Prelude{prelude_messages(with_baseline(backend, std::move(replay)))});
+  prelude_ = std::make_unique<Prelude>(Prelude{
+      prelude_messages(with_baseline(backend, std::move(replay)), PreludeCommit::BeforeBatch)});
   backend.applied = wanted_version();
   backend.prepared.erase(std::string());
+}
+
+// Another client's setting can stay if it has the value that this client knows as the default.
+// But it hides a new default in postgresql.conf, which only a RESET shows. The other direction
+// cannot be left out: that client's statement would get the new default before any report of it.
+std::optional<StateImage> StateSync::image_with_repeats(const Backend& backend) {
+  constexpr std::chrono::seconds kResetEvery{1};
+  const auto is_default = [&](std::string_view name) {
+    const auto reported = backend.parameters.find(name);
+    return reported != backend.parameters.end() && reported->second == core_.parameters.value(name);
+  };
+  auto repeating = with_repeated_defaults(backend.image.get(), image().get(), is_default);
+  if (!repeating || client_.now() < trusts_defaults_until_) return repeating;
+  trusts_defaults_until_ = client_.now() + kResetEvery;
+  return std::nullopt;
+}
+
+bool StateSync::set_up_read(Backend& backend, const Batch& batch) {
+  const bool has_only_image =
+      backend.applied == Backend::kAsImage && backend.baseline.kind == Baseline::Kind::Login;
+  const bool is_released_next = client_.shares_connections() && core_.transaction.idle() &&
+                                batch.complete() && !batch.more_follows;
+  if (!has_only_image || !is_released_next || !allows_prelude(backend) ||
+      !differ_only_in_driver_settings(backend.image.get(), image().get()))
+    return false;
+  std::optional<StateImage> repeating = image_with_repeats(backend);
+  const Replay replay = difference(backend.image.get(), repeating ? &*repeating : image().get());
+  if (replay.empty()) return repeating.has_value();
+  prelude_ =
+      std::make_unique<Prelude>(Prelude{prelude_messages(replay, commit_for_read(backend, batch))});
+  backend.image =
+      repeating ? client_.services.backends.images().intern(*std::move(repeating)) : image();
+  backend.prepared.erase(std::string());
+  return true;
 }
 
 void StateSync::add_guard(Guard guard) {

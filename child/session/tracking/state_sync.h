@@ -29,6 +29,10 @@ public:
   Replay prelude_for(const Backend& backend, bool discard_sequences);
   // From now on the connection counts as current, and the batch must be its next message.
   void start_prelude(Backend& backend, Replay replay);
+  // In place of those two and replay(), for a plain read that runs no user-defined code. True if
+  // the connection differs only in driver settings, and the read must be its next message. Its
+  // `image` then describes it, also after the read: see Exchange::keep_image().
+  bool set_up_read(Backend& backend, const Batch& batch);
   // A check that fails on the server unless the batch may run. It goes before the settings.
   struct Guard {
     std::string messages;
@@ -95,6 +99,8 @@ private:
     return before_begin() ? core_.state.block_version() : core_.state.version();
   }
   Replay missing(const Backend& backend);
+  bool allows_prelude(const Backend& backend) const;
+  std::optional<StateImage> image_with_repeats(const Backend& backend);
   SetupQueryPtr replay_missing(Backend& backend, const Batch& batch);
   SetupQueryPtr replay_rest(Backend& backend, const Batch& batch);
   SetupOutcome on_refused(const Backend& backend, const Batch& batch, Error& error);
@@ -107,6 +113,7 @@ private:
   std::unique_ptr<Prelude> prelude_;
   StateVersion prelude_refused_ = 0;
   StateVersion rest_version_ = 0;
+  Monotonic trusts_defaults_until_{}; // see image_with_repeats()
   Fallback fallback_ = Fallback::None;
 };
 

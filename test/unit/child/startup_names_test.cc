@@ -16,8 +16,7 @@ TEST(StartupNames, ApplicationNameFollowsTheServerVersion) {
 TEST(StartupNames, OnlyAListedUserKeepsALongName) {
   const std::string listed(70, 'u');
   const std::string other = listed + 'x';
-  auth::PasswordFile passwords;
-  passwords.users[listed];
+  const auth::PasswordFile passwords = auth::parse_password_file("file", listed + ":", "");
   wire::StartupMessage packet;
   packet.params = {{"user", listed}};
   EXPECT_EQ(read_startup_request(packet, passwords).value().key.user, listed);
