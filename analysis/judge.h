@@ -69,4 +69,14 @@ private:
   const shmem::CatalogView& catalog_;
 };
 
+// Gives what Judge::judge() would.
+class JudgementSource {
+public:
+  // The result lives until the next call.
+  virtual const Judgement& judge(NameUse use, const parser::Name& name) = 0;
+
+protected:
+  ~JudgementSource() = default;
+};
+
 } // namespace weir::lb

@@ -2,6 +2,7 @@
 #include "analysis/builtin.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <utility>
 
 #include "analysis/catalog/catalog_graph.h"
@@ -80,11 +81,24 @@ bool may_write(const Judgement& judgement) {
 }
 
 // A guessed name that does not exist runs nothing.
-Judgement judge_use(const Judge& judge, const Unverified& use) {
-  Judgement judgement = judge.judge(use.use, use.name);
+const Judgement& judge_use(JudgementSource& source, const Unverified& use) {
+  static const Judgement nothing;
+  const Judgement& judgement = source.judge(use.use, use.name);
   const bool absent = judgement.effect == Verification::Unknown && !judgement.must_ask;
-  return absent && use.guessed ? Judgement{} : judgement;
+  return absent && use.guessed ? nothing : judgement;
 }
+
+class FreshJudgements final : public JudgementSource {
+public:
+  explicit FreshJudgements(const Judge& judge) : judge_(judge) {}
+  const Judgement& judge(NameUse use, const Name& name) override {
+    return last_ = judge_.judge(use, name);
+  }
+
+private:
+  Judge judge_;
+  Judgement last_;
+};
 
 bool only_sets_locals(const Unverified& use, const Judgement& judgement) {
   if (use.use != NameUse::Function) return false;
@@ -96,9 +110,8 @@ bool only_sets_locals(const Unverified& use, const Judgement& judgement) {
 
 class Resolver {
 public:
-  Resolver(const ResolveInput& input, const ObjectLists& policy, const shmem::CatalogView& catalog,
-           bool fields_known)
-      : judge_(input, policy, catalog), policy_(policy), relations_(policy.relations()),
+  Resolver(const ObjectLists& policy, JudgementSource& source, bool fields_known)
+      : source_(source), policy_(policy), relations_(policy.relations()),
         fields_known_(fields_known) {
     out_.verdict = Verdict::Plain;
     out_.reason = Reason::PlainRead;
@@ -149,7 +162,7 @@ private:
       if (names_.size() == kMaxNames) return note_too_many();
       names_.push_back(entry);
     }
-    const Judgement judgement = judge_use(judge_, entry);
+    const Judgement& judgement = judge_use(source_, entry);
     if (judgement.verdict == Verdict::Doubt) note_doubt(judgement.reason);
     has_other_doubt_ |= judgement.verdict != Verdict::Plain && !only_sets_locals(entry, judgement);
     if (judgement.verdict == Verdict::Unknown && out_.verdict == Verdict::Plain) {
@@ -169,7 +182,9 @@ private:
     note_reach(use, name, judgement);
     if (out_.cacheability.bar == CacheBar::None) note_cacheability(use, name, judgement);
     if (judgement.effect == Verification::Unknown) parser::add_once(out_.unverified, entry);
-    for (const std::string& function : judgement.row_functions) {
+    // A copy, because the judgement does not outlive the next one.
+    const std::vector<std::string> row_functions = judgement.row_functions;
+    for (const std::string& function : row_functions) {
       if (!fields_known_ ||
           std::ranges::count(statement_->fields, parser::field_hash(function)) > 0)
         this->use(NameUse::Function, Name{{}, function});
@@ -240,7 +255,7 @@ private:
     out_.reason = reason;
   }
 
-  Judge judge_;
+  JudgementSource& source_;
   const ObjectLists& policy_;
   const ObjectRelations& relations_;
   const bool fields_known_;
@@ -248,21 +263,28 @@ private:
   Resolved out_;
   parser::CodeEffects own_code_;
   bool has_other_doubt_ = false; // than the local settings
-  std::vector<Unverified> names_;
+  boost::container::small_vector<Unverified, 8> names_;
 };
 
 } // namespace
 
 Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input,
                  const ObjectLists& policy, const shmem::CatalogView& catalog) {
-  Resolver resolver(input, policy, catalog, facts.fields_known);
+  FreshJudgements source(Judge(input, policy, catalog));
+  return resolve(facts, policy, source);
+}
+
+Resolved resolve(const parser::StatementFacts& facts, const ObjectLists& policy,
+                 JudgementSource& source) {
+  Resolver resolver(policy, source, facts.fields_known);
   for (const Statement& statement : facts.statements) resolver.add(statement);
   return resolver.take();
 }
 
 Verified verify(const Unverified& use, const ResolveInput& input, const ObjectLists& policy,
                 const shmem::CatalogView& catalog, std::vector<Missing>* missing) {
-  const Judgement judgement = judge_use(Judge(input, policy, catalog), use);
+  FreshJudgements source(Judge(input, policy, catalog));
+  const Judgement& judgement = judge_use(source, use);
   if (judgement.must_ask && missing != nullptr) add_missing_of(*missing, use.use, use.name);
   Verified verdict{judgement.effect,
                    judgement.effect == Verification::Unknown && !judgement.must_ask,

@@ -123,6 +123,9 @@ struct Resolved {
 
 Resolved resolve(const parser::StatementFacts& facts, const ResolveInput& input,
                  const ObjectLists& policy, const shmem::CatalogView& catalog);
+class JudgementSource;
+Resolved resolve(const parser::StatementFacts& facts, const ObjectLists& policy,
+                 JudgementSource& source);
 
 // Harmless: runs PostgreSQL's own code only. Opaque: may change the session's state in ways that
 // nobody sees.

@@ -57,32 +57,12 @@ std::optional<lb::Target> plain_target(const Resolution& resolution, const lb::T
   return whole ? std::optional(target) : std::nullopt;
 }
 
-// Reports each fact that it returns to the watch.
-class WatchedCatalog : public shmem::CatalogView {
-public:
-  WatchedCatalog(const shmem::SharedCatalog& catalog, CatalogWatch& watch, CatalogWatch::Uses& uses)
-      : catalog_(catalog), watch_(watch), uses_(uses), epoch_(catalog.epoch()) {}
-
-  shmem::CatalogAnswer find(std::string_view database, shmem::FactKind kind,
-                            std::string_view name) const override {
-    shmem::CatalogAnswer answer = catalog_.find(database, kind, name);
-    const auto [versions, learnt] = catalog_.origin();
-    watch_.add(uses_, versions, Monotonic(std::chrono::seconds(learnt)), epoch_);
-    return answer;
-  }
-
-private:
-  const shmem::SharedCatalog& catalog_;
-  CatalogWatch& watch_;
-  CatalogWatch::Uses& uses_;
-  std::uint64_t epoch_;
-};
-
 } // namespace
 
 Resolver::Resolver(Runtime& runtime, CatalogLookup& lookup)
     : runtime_(runtime), lookup_(lookup), unclassified_(entry_of(parser::Statement())),
-      catalog_(shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region())) {}
+      catalog_(shmem::CatalogFacts::attach(runtime.context().mapping->catalog_region())),
+      judgements_(catalog_, lookup.watch()) {}
 
 FactsPtr Resolver::own_command(std::string_view text) {
   auto own = parser::read_own_command(text, true);
@@ -139,8 +119,8 @@ void Resolver::fill(Resolution& resolution, ContextId context) {
   catalog_.set_max_age(static_cast<std::uint32_t>(runtime_.config().relcache_expire));
   resolution.at = fact_time(runtime_.loop().now());
   resolution.uses = {watched_[context], {}};
-  resolution.resolved = lb::resolve(facts, input(context), runtime_.policy(),
-                                    WatchedCatalog(catalog_, lookup_.watch(), resolution.uses));
+  resolution.resolved = judgements_.resolve(facts, {context, input(context), resolution.at},
+                                            runtime_.policy(), resolution.uses);
   CatalogWatch::on_use(resolution.uses, runtime_.loop().now());
   resolution.effects = lb::effects(facts, resolution.resolved);
   resolution.sequences = lb::sequence_use(facts, resolution.resolved, false);
@@ -225,6 +205,7 @@ void Resolver::catalog_changed() {
 void Resolver::forget() {
   facts_memory_ = 0;
   last_ = {};
+  judgements_.clear();
   runtime_.loop().destroy_later(
       std::make_unique<decltype(resolutions_)>(std::exchange(resolutions_, {})));
 }

@@ -18,6 +18,7 @@
 #include "analysis/sequence_use.h"
 #include "child/protocol/prepared.h"
 #include "child/routing/action.h"
+#include "child/routing/catalog_judgements.h"
 #include "child/routing/catalog_watch.h"
 #include "child/routing/recent_tables.h"
 #include "child/runtime/runtime.h"
@@ -99,7 +100,8 @@ public:
   // The catalog's epoch at the last refresh(). Resolutions are no older than that.
   std::uint64_t epoch() const { return epoch_; }
   // Lives until the end of this turn of the event loop; unknown names are asked for, old answers
-  // asked again. The result's facts may lack the values that the text gives to custom parameters.
+  // asked again. The result's facts may lack the values that the text gives to custom parameters,
+  // and the names of its savepoints.
   const Resolution& resolve(const FactsPtr& text, ContextId context);
   // For facts that no other text will have: lives until the next call.
   const Resolution& resolve_once(const FactsPtr& facts, ContextId context);
@@ -147,6 +149,7 @@ private:
   Resolution once_;
   std::uint64_t epoch_ = 0;
   shmem::SharedCatalog catalog_;
+  CatalogJudgements judgements_;
   bool has_seen_folding_ = false;
 };
 
