@@ -56,8 +56,7 @@ bool is_modification(const Message& message) {
 
 // The WITH clause of MESSAGE, whatever statement that is; null if it has none.
 const PgQuery__WithClause* with_clause(const Message& message) {
-  if (is<PgQuery__Node>(message)) return nullptr; // a node that holds one is no statement
-  for (const ProtobufCFieldDescriptor& field : fields_in_use(message)) {
+  for (const ProtobufCFieldDescriptor& field : fields_of(message)) {
     if (field.descriptor == kType<PgQuery__WithClause>)
       return static_cast<const PgQuery__WithClause*>(pointers_in(message, field).front());
   }
@@ -117,13 +116,17 @@ void FactWalker::visit(const Message& message, bool target) {
     return;
   }
   ++depth_;
-  collect(message, target);
-  // What FOR UPDATE OF names are aliases.
-  if (!is<PgQuery__LockingClause>(message)) visit_children(message, target);
+  if (const auto* node = as<PgQuery__Node>(message)) {
+    if (const Message* content = message_in(node)) visit(*content, target);
+  } else {
+    collect(message, target);
+    // What FOR UPDATE OF names are aliases.
+    if (!is<PgQuery__LockingClause>(message)) visit_children(message);
+  }
   --depth_;
 }
 
-void FactWalker::visit_children(const Message& message, bool target) {
+void FactWalker::visit_children(const Message& message) {
   // A WITH clause names what the rest of its statement may refer to.
   const PgQuery__WithClause* with = with_clause(message);
   const std::size_t scope = ctes_.size();
@@ -131,7 +134,7 @@ void FactWalker::visit_children(const Message& message, bool target) {
   for_each_child(
       message,
       [&](const Message& child) {
-        if (with == nullptr || &child != &with->base) visit(child, writes(message, child, target));
+        if (with == nullptr || &child != &with->base) visit(child, writes(message, child));
       },
       [&](std::string_view text) { on_text(text); });
   ctes_.resize(scope);
@@ -152,8 +155,7 @@ void FactWalker::visit_with(const PgQuery__WithClause& with) {
   --cte_depth_;
 }
 
-bool FactWalker::writes(const Message& parent, const Message& child, bool parent_is_target) const {
-  if (is<PgQuery__Node>(parent)) return parent_is_target;
+bool FactWalker::writes(const Message& parent, const Message& child) const {
   // REINDEX, CLUSTER, REFRESH: no trigger runs, and what they name may be an index.
   if (statement_.kind == StatementKind::OtherWrite) return false;
   if (is<PgQuery__TruncateStmt, PgQuery__LockStmt>(parent)) return true; // lists of nodes
@@ -166,7 +168,6 @@ bool FactWalker::writes(const Message& parent, const Message& child, bool parent
 }
 
 void FactWalker::collect(const Message& message, bool target) {
-  if (is<PgQuery__Node>(message)) return;
   if (!collect_name(message, target) && !collect_operator(message)) collect_feature(message);
 }
 

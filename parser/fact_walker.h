@@ -26,13 +26,13 @@ public:
 private:
   // TARGET: if MESSAGE is a relation it is written, not read.
   void visit(const Message& message, bool target);
-  void visit_children(const Message& message, bool target);
+  void visit_children(const Message& message);
   void visit_with(const PgQuery__WithClause& with);
   void collect(const Message& message, bool target);
   bool collect_name(const Message& message, bool target);
   bool collect_operator(const Message& message);
   void collect_feature(const Message& message);
-  bool writes(const Message& parent, const Message& child, bool parent_is_target) const;
+  bool writes(const Message& parent, const Message& child) const;
 
   void on_range_var(const PgQuery__RangeVar& relation, bool target);
   void on_function(const PgQuery__FuncCall& call);

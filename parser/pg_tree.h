@@ -7,6 +7,7 @@
 #include <pg_query.pb-c.h>
 
 #include <memory_resource>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,9 +16,11 @@ namespace weir::parser {
 using Message = ProtobufCMessage;
 using MessageType = ProtobufCMessageDescriptor;
 
+// To be destroyed in the thread that has made it.
 class PgTree {
 public:
   explicit PgTree(const std::string& text);
+  ~PgTree();
   PgTree(const PgTree&) = delete;
   PgTree& operator=(const PgTree&) = delete;
 
@@ -25,7 +28,9 @@ public:
   const PgQuery__ParseResult* get() const { return tree_; }
 
 private:
-  std::pmr::monotonic_buffer_resource memory_{8192}; // of the whole tree
+  void* context_ = nullptr; // a static library's memory context, which holds all below root_
+  std::optional<PgQuery__ParseResult> root_;
+  std::pmr::monotonic_buffer_resource memory_{8192}; // holds the tree of a shared library
   PgQuery__ParseResult* tree_ = nullptr;
 };
 

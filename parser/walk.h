@@ -10,15 +10,12 @@
 #include <span>
 #include <string_view>
 
+#include "parser/pg_tree.h"
+
 namespace weir::parser {
 
-// The fields that can have a value. A Node has one for each kind of node, and only one is set.
-inline std::span<const ProtobufCFieldDescriptor> fields_in_use(const ProtobufCMessage& message) {
-  const ProtobufCMessageDescriptor* type = message.descriptor;
-  if (type != &pg_query__node__descriptor) return {type->fields, type->n_fields};
-  const ProtobufCFieldDescriptor* field = protobuf_c_message_descriptor_get_field(
-      type, reinterpret_cast<const PgQuery__Node&>(message).node_case);
-  return {field, field != nullptr ? 1U : 0U};
+inline std::span<const ProtobufCFieldDescriptor> fields_of(const ProtobufCMessage& message) {
+  return {message.descriptor->fields, message.descriptor->n_fields};
 }
 
 // The messages or strings in that field; they may be null. Empty for a field of another type.
@@ -40,7 +37,12 @@ inline std::span<const void* const> pointers_in(const ProtobufCMessage& message,
 // TEXT(std::string_view) for each string field, in the order of the fields.
 template <typename Visit, typename Text>
 void for_each_child(const ProtobufCMessage& message, Visit&& visit, Text&& text) {
-  for (const ProtobufCFieldDescriptor& field : fields_in_use(message)) {
+  // It has a field for each kind of node, and only one is set.
+  if (const auto* node = as<PgQuery__Node>(message)) {
+    if (const Message* content = message_in(node)) visit(*content);
+    return;
+  }
+  for (const ProtobufCFieldDescriptor& field : fields_of(message)) {
     for (const void* value : pointers_in(message, field)) {
       if (value == nullptr) continue;
       if (field.type == PROTOBUF_C_TYPE_MESSAGE) {
