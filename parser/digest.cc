@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <initializer_list>
 #include <span>
 #include <utility>
 #include <vector>
@@ -23,22 +22,26 @@ struct Piece {
   bool quoted = false;   // a Value that was a string
 
   bool is(char symbol) const { return kind == Kind::Symbol && text.front() == symbol; }
-  bool is_word(std::initializer_list<std::string_view> words) const {
+  // With the lengths known, most words take one comparison.
+  template <std::size_t... kSizes> bool is_word(const char (&... words)[kSizes]) const {
     return kind == Kind::Word &&
-           std::ranges::any_of(words, [this](auto word) { return is_same_word(text, word); });
+           ((text.size() == kSizes - 1 && is_same_word(text, {words, kSizes - 1})) || ...);
   }
   bool matches(const Piece& other) const { return kind == other.kind && text == other.text; }
 };
 using Pieces = std::vector<Piece>;
+constexpr std::size_t kUsualPieces = 32;
 
 bool ends_operand(const Piece& piece) {
   if (piece.kind == Piece::Kind::Symbol) return piece.is(')') || piece.is(']');
-  return !piece.is_word({"select", "where", "and", "or", "between", "when", "then", "else", "to"});
+  return !piece.is_word("select", "where", "and", "or", "between", "when", "then", "else", "to");
 }
 
 // Turns tokens into pieces, and shortens lists as they grow.
 class DigestBuilder {
 public:
+  DigestBuilder() { pieces_.reserve(kUsualPieces); }
+
   void add(const Token& token) {
     switch (token.kind) {
     case TokenKind::Blank:
@@ -72,18 +75,18 @@ private:
   bool is_generated_name(const Piece& word) const {
     if (statement().empty()) return false;
     const Piece& verb = statement().front();
-    if (verb.is_word({"savepoint", "release", "deallocate", "close", "rollback"}))
-      return !word.is_word({"savepoint", "prepare", "prepared", "all", "to", "work", "transaction",
-                            "and", "no", "chain"});
-    if (verb.is_word({"fetch", "move"}))
-      return !word.is_word({"next", "prior", "first", "last", "absolute", "relative", "all",
-                            "forward", "backward", "from", "in"});
-    return verb.is_word({"declare"}) && statement().size() == 1;
+    if (verb.is_word("savepoint", "release", "deallocate", "close", "rollback"))
+      return !word.is_word("savepoint", "prepare", "prepared", "all", "to", "work", "transaction",
+                           "and", "no", "chain");
+    if (verb.is_word("fetch", "move"))
+      return !word.is_word("next", "prior", "first", "last", "absolute", "relative", "all",
+                           "forward", "backward", "from", "in");
+    return verb.is_word("declare") && statement().size() == 1;
   }
 
   bool is_constant(const Piece& word) const {
-    if (!word.is_word({"true", "false", "null"}) || pieces_.empty()) return false;
-    return !pieces_.back().is_word({"is", "not"});
+    if (!word.is_word("true", "false", "null") || pieces_.empty()) return false;
+    return !pieces_.back().is_word("is", "not");
   }
 
   void add_word(const Piece& word) {
@@ -92,7 +95,7 @@ private:
       return;
     if (in_set_value_ || is_constant(word) || is_generated_name(word)) return add_value(false);
     push(word);
-    if (word.is_word({"to"})) on_assignment();
+    if (word.is_word("to")) on_assignment();
   }
 
   // The value of SET needs no quotes.
@@ -101,9 +104,9 @@ private:
     // As in ALTER ROLE r SET a.b = value.
     std::size_t name = pieces.size() - std::min<std::size_t>(pieces.size(), 2);
     while (name >= 2 && pieces[name - 1].is('.')) name -= 2;
-    const bool is_clause = pieces.front().is_word({"alter", "create"}) && name > 0 &&
-                           pieces[name - 1].is_word({"set"});
-    in_set_value_ |= pieces.front().is_word({"set"}) || is_clause;
+    const bool is_clause =
+        pieces.front().is_word("alter", "create") && name > 0 && pieces[name - 1].is_word("set");
+    in_set_value_ |= pieces.front().is_word("set") || is_clause;
   }
 
   void add_symbol(std::string_view symbol) {
@@ -140,8 +143,8 @@ private:
 
   bool opens_list() const {
     const std::size_t size = pieces_.size();
-    return size >= 2 && ((ends_with('(') && pieces_[size - 2].is_word({"in"})) ||
-                         (ends_with('[') && pieces_[size - 2].is_word({"array"})));
+    return size >= 2 && ((ends_with('(') && pieces_[size - 2].is_word("in")) ||
+                         (ends_with('[') && pieces_[size - 2].is_word("array")));
   }
   bool continues_list() const {
     const std::size_t size = pieces_.size();
@@ -163,9 +166,10 @@ private:
     const std::span row = std::span(pieces_).last(length);
     const std::span before = std::span(pieces_).subspan(size - (2 * length) - 1, length);
     const Piece& opener = pieces_[size - (2 * length) - 2];
-    const bool in_list = opener.is_word({"values"}) || opener.is('(');
-    if (in_list && std::ranges::equal(row, before, &Piece::matches))
-      pieces_.resize(size - length - 1);
+    const bool in_list = opener.is_word("values") || opener.is('(');
+    if (!in_list || !std::ranges::equal(row, before, &Piece::matches)) return;
+    pieces_.resize(size - length - 1);
+    start_ = std::min(start_, pieces_.size()); // the row may have had a semicolon
   }
 
   Pieces pieces_;
@@ -213,20 +217,22 @@ std::string displayed_text(std::string text) {
 
 // In a text that the parser rejects, any token after this one may be a mistyped secret.
 bool may_precede_secret(const Piece* previous, const Piece& piece) {
-  if (piece.quoted || piece.is_word({"password", "identified", "options", "connection"}))
-    return true;
+  if (piece.quoted || piece.is_word("password", "identified", "options", "connection")) return true;
   const bool is_first = previous == nullptr || previous->is(';');
-  if (is_first) return piece.is_word({"set"});
+  if (is_first) return piece.is_word("set");
   // A pasted URI or shell assignment.
   if (piece.is('/') && previous->is(':')) return true;
   if (piece.is('=') && lower(previous->text).ends_with("password")) return true;
-  return previous->is_word({"alter", "create"}) &&
-         piece.is_word({"role", "user", "group", "database", "system", "server", "subscription"});
+  return previous->is_word("alter", "create") &&
+         piece.is_word("role", "user", "group", "database", "system", "server", "subscription");
 }
 
 std::string render_pieces(const Pieces& pieces, bool is_rejected) {
   const Piece* previous = nullptr;
   std::string text;
+  std::size_t size = 0;
+  for (const Piece& piece : pieces) size += (piece.text.empty() ? 5 : piece.text.size()) + 1;
+  text.reserve(size);
   int values = 0;
   for (const Piece& piece : pieces) {
     // Dropping a token must not join its neighbors.
@@ -235,7 +241,7 @@ std::string render_pieces(const Pieces& pieces, bool is_rejected) {
     if (!text.empty() && (piece.spaced || joins)) text += ' ';
     text += piece.text;
     if (piece.kind == Piece::Kind::More) text += ", ...";
-    if (piece.kind == Piece::Kind::Value) (text += '$') += std::to_string(++values);
+    if (piece.kind == Piece::Kind::Value) (text += '$') += fmt::format_int(++values).c_str();
     if (is_rejected && may_precede_secret(std::exchange(previous, &piece), piece))
       return text + " ...";
   }

@@ -38,7 +38,7 @@ std::size_t continuation_length(std::string_view text) {
 
 } // namespace
 
-std::size_t comment_length(std::string_view text, bool& closed) {
+[[gnu::noinline]] std::size_t comment_length(std::string_view text, bool& closed) {
   closed = true;
   if (text.starts_with("--")) return std::min(text.find_first_of("\r\n"), text.size());
   if (!text.starts_with("/*")) return 0;
@@ -60,12 +60,12 @@ std::size_t comment_length(std::string_view text, bool& closed) {
 }
 
 Token Lexer::take(TokenKind kind, std::size_t length) {
-  const Token token{kind, text_.substr(0, length)};
+  const Token token{kind, {text_.data(), length}};
   text_.remove_prefix(length);
   return token;
 }
 
-Token Lexer::quoted(TokenKind kind, std::size_t prefix, bool escapes) {
+[[gnu::noinline]] Token Lexer::quoted(TokenKind kind, std::size_t prefix, bool escapes) {
   const char quote = text_[prefix];
   std::size_t i = prefix + 1;
   while (i < text_.size()) {
@@ -84,8 +84,8 @@ Token Lexer::quoted(TokenKind kind, std::size_t prefix, bool escapes) {
   return take(TokenKind::Broken, text_.size());
 }
 
-Token Lexer::word() {
-  // One letter glued to a quote is a kind of literal; a longer word is a word.
+[[gnu::noinline]] Token Lexer::letter() {
+  // One letter glued to a quote is a kind of literal.
   if (text_.size() > 1 && text_[1] == '\'' && is_one_of(text_[0], "eEbBxXnN")) {
     return quoted(TokenKind::String, 1, text_[0] == 'e' || text_[0] == 'E');
   }
@@ -93,10 +93,10 @@ Token Lexer::word() {
     if (text_[2] == '\'') return quoted(TokenKind::String, 2, false);
     if (text_[2] == '"') return quoted(TokenKind::Name, 2, false);
   }
-  return take(TokenKind::Word, end_of_run<is_word_part>(text_, 1));
+  return take(TokenKind::Word, 1);
 }
 
-Token Lexer::number() {
+[[gnu::noinline]] Token Lexer::number() {
   std::size_t i = end_of_run<is_digit>(text_, 1);
   if (i < text_.size() && text_[i] == '.') i = end_of_run<is_digit>(text_, i + 1);
   if (i < text_.size() && is_one_of(text_[i], "eE")) {
@@ -108,7 +108,7 @@ Token Lexer::number() {
   return take(TokenKind::Number, i);
 }
 
-Token Lexer::dollar() {
+[[gnu::noinline]] Token Lexer::dollar() {
   if (text_.size() > 1 && is_digit(text_[1]))
     return take(TokenKind::Parameter, end_of_run<is_digit>(text_, 1));
   const std::size_t tag = dollar_tag(text_);
@@ -118,11 +118,19 @@ Token Lexer::dollar() {
   return take(TokenKind::String, end + tag);
 }
 
-Token Lexer::next() {
+// Words, blanks and symbols are most of the tokens. The attributes leave them without any call.
+[[gnu::flatten]] Token Lexer::next() {
   if (text_.empty()) return {};
   const char c = text_[0];
-  if (is_word_start(c)) return word();
-  if (is_space(c)) return take(TokenKind::Blank, end_of_run<is_space>(text_, 1));
+  if (is_word_start(c)) {
+    const std::size_t length = end_of_run<is_word_part>(text_, 1);
+    return length > 1 ? take(TokenKind::Word, length) : letter();
+  }
+  return is_space(c) ? take(TokenKind::Blank, end_of_run<is_space>(text_, 1)) : other();
+}
+
+Token Lexer::other() {
+  const char c = text_[0];
   if (is_digit(c)) return number();
   if (c == '\'') return quoted(TokenKind::String, 0, false);
   if (c == '"') return quoted(TokenKind::Name, 0, false);
@@ -135,10 +143,12 @@ Token Lexer::next() {
   return take(TokenKind::Symbol, 1);
 }
 
-Token Lexer::next_code() {
-  Token token = next();
-  while (token.kind == TokenKind::Blank || token.kind == TokenKind::Comment) token = next();
-  return token;
+[[gnu::flatten]] Token Lexer::next_code() {
+  while (true) {
+    text_.remove_prefix(end_of_run<is_space>(text_, 0));
+    const Token token = next();
+    if (token.kind != TokenKind::Comment) return token;
+  }
 }
 
 std::string_view without_tail(std::string_view text) {

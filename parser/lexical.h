@@ -3,6 +3,7 @@
 // what everything that does not parse needs.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -30,14 +31,29 @@ struct Token {
   std::string_view text; // lives as long as the lexer's text
 };
 
+// Whether each byte passes the test. A table is several times as fast as the test itself.
+template <typename Test> constexpr std::array<bool, 256> byte_table(Test test) {
+  std::array<bool, 256> table{};
+  for (std::size_t c = 0; c < table.size(); ++c) table[c] = test(static_cast<char>(c));
+  return table;
+}
+
+inline constexpr auto kWordStarts = byte_table(
+    [](char c) { return is_letter(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80; });
 constexpr bool is_word_start(char c) {
-  return is_letter(c) || c == '_' || static_cast<unsigned char>(c) >= 0x80;
+  return kWordStarts[static_cast<unsigned char>(c)];
 }
+
+inline constexpr auto kWordParts =
+    byte_table([](char c) { return is_word_start(c) || is_digit(c) || c == '$'; });
 constexpr bool is_word_part(char c) {
-  return is_word_start(c) || is_digit(c) || c == '$';
+  return kWordParts[static_cast<unsigned char>(c)];
 }
+
+inline constexpr auto kOperatorParts = byte_table(
+    [](char c) { return std::string_view("+-*/<>=~!@#%^&|`?").find(c) != std::string_view::npos; });
 constexpr bool is_operator_part(char c) {
-  return std::string_view("+-*/<>=~!@#%^&|`?").find(c) != std::string_view::npos;
+  return kOperatorParts[static_cast<unsigned char>(c)];
 }
 
 class Lexer {
@@ -48,7 +64,8 @@ public:
 
 private:
   Token take(TokenKind kind, std::size_t length);
-  Token word();
+  Token other();
+  Token letter();
   Token number();
   Token dollar();
   Token quoted(TokenKind kind, std::size_t prefix, bool escapes);

@@ -129,6 +129,7 @@ bool same_everywhere(std::string_view parameter) {
 bool contains_temp(std::string_view text) {
   constexpr std::string_view kBefore = "pg";
   constexpr std::string_view kAfter = "temp";
+  if (text.size() <= kBefore.size() + kAfter.size()) return false;
   std::size_t from = kBefore.size();
   while (true) {
     const std::size_t at = text.find('_', from);

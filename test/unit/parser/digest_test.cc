@@ -32,6 +32,7 @@ TEST(Digest, HasNoValuesOrComments) {
       {"UPDATE t SET a = b", "UPDATE t SET a = b"},
       {"SAVEPOINT \"s140_x1\"", "SAVEPOINT $1"},
       {"ROLLBACK TO SAVEPOINT s1", "ROLLBACK TO SAVEPOINT $1"},
+      {"VALUES (a; b), (a; b) c", "VALUES (a; b) c"},
       {"DECLARE c1 CURSOR FOR SELECT a", "DECLARE $1 CURSOR FOR SELECT a"},
       {"FETCH FORWARD 100 FROM c1", "FETCH FORWARD $1 FROM $2"},
       {"DO $$BEGIN PERFORM 'a'; END$$", "DO $1"},
