@@ -10,11 +10,14 @@ namespace weir::parser {
 namespace {
 
 constexpr std::size_t kMaxOperator = 64; // the server refuses longer ones
-// With three, the first and the last of the values that are told have the same neighbors as before.
-constexpr std::size_t kMaxRepeatedValues = 3;
 
-bool ends_value(char c) {
-  return c == ',' || c == ')' || c == ':';
+// The length of the integer or simple string with which `bytes` begin, if no further byte can
+// continue it. Otherwise 0.
+std::size_t simple_value_length(std::string_view bytes) {
+  std::size_t end = 0;
+  while (end < bytes.size() && is_digit(bytes[end])) ++end;
+  if (bytes.front() == '\'') end = std::min(bytes.find('\'', 1), bytes.size()) + 1;
+  return end < bytes.size() && (bytes[end] == ',' || bytes[end] == ')') ? end : 0;
 }
 
 bool is_line_end(char c) {
@@ -47,50 +50,49 @@ void StreamLexer::grow(char c) {
 }
 
 void StreamLexer::feed(std::string_view bytes) {
-  for (std::size_t i = 0; i < bytes.size() && !broken_; ++i) {
-    const bool between_tokens = state_ == State::Normal && !after_string_;
-    i += between_tokens ? read_plain_tokens(bytes.substr(i)) : skip(bytes.substr(i));
-    if (i < bytes.size()) step(bytes[i]);
+  while (!bytes.empty()) {
+    bytes.remove_prefix(read_to_comma(bytes));
+    if (!bytes.empty()) bytes.remove_prefix(read_plain_items(bytes));
   }
 }
 
-// A shortcut for the tokens that make up bulk data. It stops before any other, and before one that
-// the next bytes could continue. Returns how many bytes it has read.
-std::size_t StreamLexer::read_plain_tokens(std::string_view bytes) {
-  std::size_t at = 0;
-  std::size_t commas = 0; // of a list in which all values so far are of the kind `last`
-  StreamToken last = StreamToken::Symbol;
-  while (at < bytes.size()) {
-    const char c = bytes[at];
-    std::size_t end = at + 1;
-    if (ends_value(c) || c == '(') {
-      sink_.on_token(StreamToken::Symbol, {&bytes[at], 1});
-      commas = 0;
-    } else if (is_digit(c) || c == '\'') {
-      while (c != '\'' && end < bytes.size() && is_digit(bytes[end])) ++end;
-      if (c == '\'') end = std::min(bytes.find('\'', end), bytes.size()) + 1;
-      if (end >= bytes.size() || !ends_value(bytes[end])) break;
-      const StreamToken value = c == '\'' ? StreamToken::String : StreamToken::Number;
-      const bool continues = bytes[end] == ',';
-      if (std::exchange(last, value) != value || !continues) commas = 0;
-      if (commas < kMaxRepeatedValues) {
-        sink_.on_token(value, {});
-        if (continues) sink_.on_token(StreamToken::Symbol, ",");
-      }
-      commas += continues ? 1 : 0;
-      end += continues ? 1 : 0;
-    } else if (c == ' ' || c == '\n') {
-      if (blank_ != '\n') blank_ = c;
-      at = end;
-      continue;
-    } else {
-      break;
+// Reads up to and including the next comma that is a token, or else all. Returns that length.
+[[gnu::flatten]] std::size_t StreamLexer::read_to_comma(std::string_view bytes) {
+  for (std::size_t i = 0; i < bytes.size() && !broken_; ++i) {
+    if (state_ != State::Normal) {
+      i += skip(bytes.substr(i));
+    } else if (const std::size_t length =
+                   after_string_ ? 0 : simple_value_length(bytes.substr(i))) {
+      sink_.on_token(bytes[i] == '\'' ? StreamToken::String : StreamToken::Number, {});
+      keep(bytes.substr(i, length));
+      i += length;
     }
-    if (kept_whole_) keep(bytes.substr(at, end - at));
-    blank_ = 0;
-    at = end;
+    if (i == bytes.size()) break;
+    step(bytes[i]);
+    if (bytes[i] == ',' && state_ == State::Normal) return i + 1;
   }
-  return at;
+  return bytes.size();
+}
+
+// Reads the plain items after a comma, and returns their length. The first is always reported, so
+// that a list of three or more items never looks like one of two.
+std::size_t StreamLexer::read_plain_items(std::string_view bytes) {
+  using enum PlainItems::Blanks;
+  std::string_view rest = bytes;
+  for (bool is_first = true;; is_first = false) {
+    for (; !rest.empty() && is_space(rest.front()); rest.remove_prefix(1)) normal(rest.front());
+    const std::size_t known =
+        is_first ? 0 : plain_items_.known_length(rest, kept_whole_ ? Single : Any);
+    if (known > 0) {
+      keep(rest.substr(0, known));
+      rest.remove_prefix(known);
+      continue;
+    }
+    std::string_view item = rest.substr(0, plain_items_.learn(rest));
+    if (item.empty()) return bytes.size() - rest.size();
+    rest.remove_prefix(item.size());
+    while (!item.empty()) item.remove_prefix(read_to_comma(item));
+  }
 }
 
 // Most of a long text is literals and comments: how many bytes of it mean nothing?
@@ -108,7 +110,7 @@ std::size_t StreamLexer::skip(std::string_view bytes) {
 }
 
 void StreamLexer::step(char c) {
-  if (in_literal(c) || in_token(c) || broken_) return;
+  if (state_ != State::Normal && (in_literal(c) || in_token(c) || broken_)) return;
   normal(c);
 }
 
@@ -340,6 +342,7 @@ void StreamLexer::normal(char c) {
     token_.assign(1, c);
     state_ = State::Tag;
   } else {
+    if (c == ';') plain_items_.clear();
     sink_.on_token(StreamToken::Symbol, std::string_view(&c, 1));
   }
 }

@@ -1,13 +1,16 @@
 // Tokens of SQL text that streams by and may be cut anywhere, as the server's scanner finds them
-// with standard_conforming_strings on and an ASCII-safe encoding. Of a list of numbers or strings,
-// only a few may be told. The lexer also keeps the beginning of the text without comments, so that
-// a text that is long only for its comments can be parsed.
+// with standard_conforming_strings on and an ASCII-safe encoding. Items of a list that add
+// nothing (plain_items.h) may be left out; which ones depends on where the text is cut. The lexer
+// also keeps the beginning of the text without comments, so that a text that is long only for its
+// comments can be parsed.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
+
+#include "parser/plain_items.h"
 
 namespace weir::parser {
 
@@ -68,7 +71,8 @@ private:
     Operator,
   };
 
-  std::size_t read_plain_tokens(std::string_view bytes);
+  std::size_t read_to_comma(std::string_view bytes);
+  std::size_t read_plain_items(std::string_view bytes);
   std::size_t skip(std::string_view bytes);
   void step(char c);
   bool in_literal(char c);
@@ -88,6 +92,7 @@ private:
   void grow(char c);
 
   StreamSink& sink_;
+  PlainItems plain_items_;
   State state_ = State::Normal;
   std::string token_;       // of a word, name or operator; the delimiter of a dollar quote
   std::size_t matched_ = 0; // of that delimiter

@@ -267,6 +267,16 @@ TEST(LongText, IrregularRowsAndChainsStayExact) {
   EXPECT_EQ(shown(look(selects)), "insert w:t r:u");
 }
 
+TEST(LongText, ANameLateInPlainRowsIsFound) {
+  std::string rows = "VALUES (0)";
+  for (int row = 0; row < 1000; ++row) rows += ", (1, 'some text'::a, NULL)";
+  const std::string late = ", (1, 'x'::a, f()), (1, 'x'::ab, 2), (3)";
+  EXPECT_EQ(shown(look("INSERT INTO t " + rows + late, 4096)), "insert w:t f:f t:a ab");
+  // Each statement has its own names.
+  EXPECT_EQ(shown(look("INSERT INTO t " + rows + "; VALUES (0), (1), (1::a), (2)")),
+            "insert w:t t:a; select t:a = 0x1 1x1");
+}
+
 TEST(LongText, TooManyDifferentItemsAreGuessed) {
   std::string text = "SELECT f(0)";
   for (int i = 0; i < 6000; ++i) text += ", 1 AS column_" + std::to_string(i);

@@ -36,24 +36,97 @@ TEST(ShortForm, drops_values_and_repeated_items) {
     EXPECT_EQ(without_blanks(short_form(text)), without_blanks(form)) << text;
 }
 
+struct Lexed {
+  std::string form;
+  std::string kept;
+};
+
+Lexed lex_in_pieces(std::string_view text, std::size_t piece) {
+  ShortForm form;
+  StreamLexer lexer(form);
+  for (std::size_t at = 0; at < text.size(); at += piece) lexer.feed(text.substr(at, piece));
+  EXPECT_TRUE(lexer.finish()) << text;
+  return {std::string(form.text()), std::string(lexer.kept())};
+}
+
+constexpr const char* kPlainValues[] = {"1",
+                                        "-2.5",
+                                        "3e-4",
+                                        "5.E+6",
+                                        "$7",
+                                        "NULL",
+                                        "default",
+                                        "True",
+                                        "FALSE",
+                                        "'a'",
+                                        "'b'',(c'",
+                                        R"('\')",
+                                        R"(E'\',f(1),\\')",
+                                        "'d'::date",
+                                        "-8::int",
+                                        "$9::app.\"T\"[]",
+                                        "NULL::numeric(10, 2)",
+                                        "'e'::time",
+                                        "'e'::timestamp(3) with time zone",
+                                        "CAST('f' AS money)",
+                                        "now()",
+                                        "CURRENT_TIMESTAMP"};
+
 // A single byte never takes the lexer's shortcut.
-TEST(ShortForm, the_values_that_the_lexer_skips_change_nothing) {
-  const char* const pieces[] = {"1,",  "22, ",  "3,4,5,6,", "'a',",   "'b','c','d','e',", "7)", "(",
-                                "-8,", "9::t,", "a,",       " FROM ", "'f''g',",          "\n"};
-  for (unsigned seed = 1; seed <= 50; ++seed) {
+TEST(ShortForm, the_items_that_the_lexer_skips_hide_nothing) {
+  const char* const others[] = {"g(1)",
+                                "h()",
+                                "nullx()",
+                                "'a'::u",
+                                "'a'::dates",
+                                "CAST(1 AS v)",
+                                "1 % 2",
+                                "-$1",
+                                "(SELECT 1, 2, 3::w, 4 FROM x)",
+                                "$$'$$ || i('$$')",
+                                "1 /* ' */ * j('*/')",
+                                "1 -- '\n / k('')",
+                                "E'a'\n'\\',1,' < l('')",
+                                R"('\' > m(''))",
+                                "n(1, 2, 3, 4::y, 5)",
+                                "\"o,1,'\"('')"};
+  const char* const commas[] = {",", ", ", ", ", ",\n", " ,\t ", ",\r\n  "};
+  for (unsigned seed = 1; seed <= 60; ++seed) {
     std::mt19937 random(seed);
-    std::string text = "SELECT ";
-    for (int i = 0; i < 300; ++i) text += pieces[random() % std::size(pieces)];
-    ShortForm slow;
-    StreamLexer lexer(slow);
-    for (const char& c : text) lexer.feed({&c, 1});
-    ASSERT_TRUE(lexer.finish()) << seed;
-    ShortForm fast;
-    StreamLexer whole(fast);
-    whole.feed(text);
-    ASSERT_TRUE(whole.finish()) << seed;
-    EXPECT_EQ(fast.text(), slow.text()) << seed;
-    EXPECT_EQ(whole.kept(), lexer.kept()) << seed;
+    const auto one_of = [&](const auto& list) { return list[random() % std::size(list)]; };
+    const auto value = [&] { return random() % 40 == 0 ? one_of(others) : one_of(kPlainValues); };
+    std::string text = "INSERT INTO t VALUES (0)";
+    for (int row = 0; row < 40; ++row) {
+      (text += one_of(commas)) += '(';
+      for (auto more = random() % 7; more > 0; --more) (text += value()) += one_of(commas);
+      (text += value()) += ')';
+    }
+    const Lexed slow = lex_in_pieces(text, 1);
+    const Statement expected = classify(slow.form).statements.at(0);
+    ASSERT_EQ(expected.kind, StatementKind::Insert) << text;
+    for (const std::size_t piece : {text.size(), 50 + std::size_t{seed}}) {
+      const Lexed fast = lex_in_pieces(text, piece);
+      EXPECT_EQ(classify(fast.form).statements.at(0), expected) << text;
+      EXPECT_EQ(fast.kept, slow.kept);
+    }
+  }
+}
+
+TEST(ShortForm, plain_rows_and_values_give_no_tokens) {
+  struct Counter final : StreamSink {
+    void on_token(StreamToken /*token*/, std::string_view /*text*/) override { ++tokens; }
+    int tokens = 0;
+  };
+  const auto tokens_of = [](const std::string& item, int count) {
+    std::string text = "INSERT INTO t VALUES (0)";
+    for (int i = 0; i < count; ++i) text += ",\n    " + item;
+    Counter counter;
+    StreamLexer(counter).feed(text);
+    return counter.tokens;
+  };
+  for (const std::string value : kPlainValues) {
+    for (const std::string& item : {value, "(1, " + value + ", 'x')"})
+      EXPECT_EQ(tokens_of(item, 50), tokens_of(item, 3)) << item;
   }
 }
 
