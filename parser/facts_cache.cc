@@ -40,6 +40,12 @@ bool has_literal(std::string_view text) {
   return false;
 }
 
+// Such a statement never shares the facts of its skeleton. It is only a guess from the first bytes.
+bool begins_like_set_or_savepoint(std::string_view text) {
+  const std::string_view start = text.substr(0, 3);
+  return is_same_word(start, "set") || is_same_word(start, "sav") || is_same_word(start, "rel");
+}
+
 std::size_t bytes_of(const std::vector<Name>& names) {
   std::size_t bytes = names.capacity() * sizeof(Name);
   for (const Name& name : names) bytes += name.name.capacity() + name.schema.capacity();
@@ -120,7 +126,8 @@ std::size_t FactsCache::Hash::operator()(std::string_view text) const {
 FactsCache::Table::Table(std::size_t max_entries, std::size_t max_bytes, const Hash& hash)
     : max_entries_(max_entries), max_bytes_(max_bytes), index_(0, hash) {}
 
-const std::shared_ptr<const Entry>* FactsCache::Table::find(std::string_view text) {
+[[gnu::flatten]] const std::shared_ptr<const Entry>*
+FactsCache::Table::find(std::string_view text) {
   const auto it = index_.find(text);
   if (it == index_.end()) return nullptr;
   if (it->second != lines_.begin()) lines_.splice(lines_.begin(), lines_, it->second);
@@ -155,42 +162,48 @@ bool FactsCache::seen_before(std::string_view text) {
 
 std::shared_ptr<const Entry> FactsCache::get_by_pattern(std::string_view text) {
   if (!values_.read(text)) return nullptr;
-  auto& entry = *std::find_if(filled_.begin(), filled_.end() - 1,
-                              [](const auto& one) { return one.use_count() <= 1; });
-  if (entry.use_count() != 1) entry = std::make_shared<Entry>();
-  if (const auto* known = exact_.find(values_.pattern())) {
-    entry->pattern = *known;
-  } else {
+  std::shared_ptr<const Entry> parsed;
+  const auto* pattern = exact_.find(values_.pattern());
+  if (pattern == nullptr) {
     ++counters_.misses;
-    entry->pattern = parse_entry(values_.pattern());
-    exact_.insert(values_.pattern(), entry->pattern);
+    parsed = parse_entry(values_.pattern());
+    exact_.insert(values_.pattern(), parsed);
+    pattern = &parsed;
   }
-  entry->facts = entry->pattern->facts;
-  return values_.fill(entry->facts) ? entry : nullptr;
+  const std::shared_ptr<Entry>& entry = filled_.take(*pattern);
+  if (!values_.fill(entry->pattern->facts, entry->facts)) return nullptr;
+  // Some frameworks use the same few names for all their savepoints.
+  if (values_.has_only_names() && seen_before(text))
+    exact_.insert(text, std::make_shared<Entry>(*entry));
+  return entry;
 }
 
 std::shared_ptr<const Entry> FactsCache::get(std::string_view text) {
-  const bool kept = text.size() <= kMaxText;
-  std::string_view key;
-  bool marked = false;
-  if (kept) {
-    if (const auto* hit = exact_.find(text)) {
-      ++counters_.exact;
-      return *hit;
-    }
-    key = skeleton(text, scratch_);
-    const auto* hit = key.empty() ? nullptr : skeletons_.find(key);
-    if (hit != nullptr && *hit != hangs_on_literals_) {
-      ++counters_.skeletons;
-      return *hit;
-    }
-    marked = hit != nullptr;
+  if (text.size() > kMaxText) {
+    ++counters_.misses;
+    return parse_entry(text);
+  }
+  if (const auto* hit = exact_.find(text)) {
+    ++counters_.exact;
+    return *hit;
+  }
+  const bool tries_pattern_first = begins_like_set_or_savepoint(text);
+  if (tries_pattern_first) {
+    if (auto filled = get_by_pattern(text)) return filled;
+  }
+  const std::string_view key = skeleton(text, scratch_);
+  const auto* hit = key.empty() ? nullptr : skeletons_.find(key);
+  const bool marked = hit != nullptr && *hit == hangs_on_literals_;
+  if (hit != nullptr && !marked) {
+    ++counters_.skeletons;
+    return *hit;
+  }
+  if (!tries_pattern_first) {
     if (auto filled = get_by_pattern(text)) return filled;
   }
   ++counters_.misses;
   auto entry =
       !key.empty() && text.size() > kSmallText ? parse_short_form(text) : parse_entry(text);
-  if (!kept) return entry;
   if (!key.empty() && !entry->facts.exact_text_only) {
     skeletons_.insert(key, entry);
     return entry;

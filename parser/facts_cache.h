@@ -1,6 +1,6 @@
 // Bounded cache text -> facts: by the exact text, then by the text without literals, then by the
-// text without the values that it sets, then libpg_query. A hit allocates nothing. One a process;
-// not for several threads.
+// text without the values that it sets and the names of its savepoints, then libpg_query. A hit
+// allocates nothing. One a process; not for several threads.
 #pragma once
 
 #include <array>
@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "parser/digest.h"
+#include "parser/entry_pool.h"
 #include "parser/facts.h"
 #include "parser/settings/set_values.h"
 
@@ -22,7 +23,8 @@ namespace weir::parser {
 // Facts as they are shared by all texts that have them. They never change.
 struct Entry {
   StatementFacts facts;
-  // If set, a lasting entry that differs only in the values given to custom parameters.
+  // If set, a lasting entry that differs only in the values given to custom parameters and in the
+  // names of savepoints.
   std::shared_ptr<const Entry> pattern{};
   Digest digest{}; // an entry with a pattern has none of its own
 };
@@ -99,7 +101,7 @@ private:
   std::array<std::uint64_t, 1024> sighted_{}; // hashes of texts seen once and not kept
   std::string scratch_;
   SetValues values_;
-  std::array<std::shared_ptr<Entry>, 32> filled_{}; // reused when the caller has dropped them
+  EntryPool filled_;
   Counters counters_;
 };
 

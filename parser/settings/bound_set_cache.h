@@ -6,7 +6,9 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <vector>
 
+#include "parser/entry_pool.h"
 #include "parser/facts_cache.h"
 #include "parser/settings/bound_sets.h"
 
@@ -26,6 +28,8 @@ private:
 
   boost::unordered_flat_map<std::string, Pattern> patterns_;
   std::string key_;
+  std::vector<SetChange> sets_;
+  EntryPool filled_;
 };
 
 } // namespace weir::parser

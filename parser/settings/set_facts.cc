@@ -18,9 +18,17 @@ namespace {
 using Isolation = TransactionModes::Isolation;
 
 // A server still knows two of its parameters by their old names.
+void assign_parameter(std::string& name, std::string_view written) {
+  name = written;
+  for (char& c : name) c = lower(c);
+  if (std::string_view(name) == "sort_mem") name = "work_mem";
+  if (std::string_view(name) == "vacuum_mem") name = "maintenance_work_mem";
+}
+
 std::string parameter_named(std::string_view written) {
-  std::string name = lower(written);
-  return name == "sort_mem" ? "work_mem" : name == "vacuum_mem" ? "maintenance_work_mem" : name;
+  std::string name;
+  assign_parameter(name, written);
+  return name;
 }
 
 Isolation isolation_of(std::string_view level) {
@@ -84,15 +92,17 @@ void read_set_transaction(const PgQuery__VariableSetStmt& set, std::string_view 
 
 // A literal of the server: quotes doubled, backslashes only in the E'' form, which means the same
 // everywhere.
-std::string sql_quoted(std::string_view text) {
-  const bool escapes = text.find('\\') != std::string_view::npos;
-  std::string out = escapes ? "E'" : "'";
-  for (char c : text) {
-    if (c == '\'' || c == '\\') out += c;
-    out += c;
+void append_quoted(std::string& out, std::string_view text) {
+  if (text.find('\\') != std::string_view::npos) out += 'E';
+  out += '\'';
+  while (true) {
+    const auto* special = std::ranges::find_if(text, [](char c) { return c == '\'' || c == '\\'; });
+    out += std::string_view(text.begin(), special);
+    if (special == text.end()) break;
+    out.append(2, *special);
+    text = {special + 1, text.end()};
   }
   out += '\'';
-  return out;
 }
 
 const PgQuery__FuncCall* call_of(const PgQuery__Node* node) {
@@ -140,9 +150,10 @@ std::optional<SetConfigCall> read_call(const PgQuery__FuncCall& call) {
 }
 
 // A Boolean parameter comes as text or as one byte.
-Tristate boolean_of(const std::string& value) {
-  if (value == "t" || value == "\x01") return Tristate::Yes;
-  return value == "f" || value == std::string(1, '\0') ? Tristate::No : tristate_of(lower(value));
+Tristate boolean_of(std::string_view value) {
+  if (value == "true" || value == "t" || value == "\x01") return Tristate::Yes;
+  if (value == "false" || value == "f" || value == std::string_view("\0", 1)) return Tristate::No;
+  return tristate_of(lower(value));
 }
 
 std::optional<SetConfigCall> read_list_call(const PgQuery__SelectStmt& select) {
@@ -156,24 +167,46 @@ std::optional<SetConfigCall> read_list_call(const PgQuery__SelectStmt& select) {
   return list;
 }
 
-// All arguments must be constants.
-std::optional<SetChange> change_of(const SetConfigCall& call) {
-  const Tristate local = boolean_of(call.is_local.value.value_or(""));
-  const std::optional<std::string>& value = call.value.value;
-  if (call.name.parameter + call.value.parameter > 0 || !call.name.value ||
-      local == Tristate::Unset || (!value && local == Tristate::Yes))
-    return std::nullopt;
-  SetChange change;
-  change.parameter = parameter_named(*call.name.value);
-  if (is_transaction_setting(change.parameter) || change.parameter == "seed") return std::nullopt;
+// Overwrites every member that a call of set_config() can change.
+bool assign_change(const SetConfigCall& call, std::span<const BoundValue> values,
+                   SetChange& change) {
+  const int last = std::max({call.name.parameter, call.value.parameter, call.is_local.parameter});
+  if (std::cmp_greater(last, values.size())) return false;
+  const auto value_of = [&](const SetConfigCall::Argument& argument) {
+    const auto number = static_cast<std::size_t>(argument.parameter);
+    return number > 0 ? values[number - 1] : BoundValue(argument.value);
+  };
+  const BoundValue name = value_of(call.name);
+  const BoundValue value = value_of(call.value);
+  const Tristate local = boolean_of(value_of(call.is_local).value_or(""));
+  if (!name || local == Tristate::Unset || (!value && local == Tristate::Yes)) return false;
+  assign_parameter(change.parameter, *name);
+  const std::string_view parameter = change.parameter;
+  if (is_transaction_setting(parameter) || parameter == "seed") return false;
   change.action = value ? SetAction::Value : SetAction::Reset;
   change.scope = local == Tristate::Yes ? SetScope::Local : SetScope::Session;
   change.has_literal = value.has_value();
   change.literal = value.value_or("");
-  change.replay = "SELECT pg_catalog.set_config(" + sql_quoted(*call.name.value) + ", " +
-                  (value ? sql_quoted(*value) : "NULL") +
-                  (local == Tristate::Yes ? ", true)" : ", false)");
-  return change;
+  change.replay.clear();
+  append_quoted(change.replay += "SELECT pg_catalog.set_config(", *name);
+  change.replay += ", ";
+  if (value) append_quoted(change.replay, *value);
+  if (!value) change.replay += "NULL";
+  change.replay += local == Tristate::Yes ? ", true)" : ", false)";
+  return true;
+}
+
+bool assign_changes(const std::vector<SetConfigCall>& calls, std::span<const BoundValue> values,
+                    std::vector<SetChange>& sets) {
+  sets.resize(calls.size());
+  for (std::size_t i = 0; i < calls.size(); ++i) {
+    if (!assign_change(calls[i], values, sets[i])) return false;
+  }
+  return true;
+}
+
+bool sets_list(const Statement& select) {
+  return !select.bound_sets.empty() && select.bound_sets.front().is_list();
 }
 
 // The schemas of SET search_path as set_config would take them; false if one of them cannot be said
@@ -301,32 +334,26 @@ std::vector<const PgQuery__FuncCall*> read_set_config(const PgQuery__SelectStmt&
   return calls;
 }
 
+bool bind_changes(const Statement& select, std::span<const BoundValue> values,
+                  std::vector<SetChange>& sets) {
+  if (!sets_list(select)) return assign_changes(select.bound_sets, values, sets);
+  const auto text_of_list = [&](const SetConfigCall::Argument& argument) {
+    const auto number = static_cast<std::size_t>(argument.parameter);
+    return number <= values.size() ? values[number - 1].value_or("") : std::string_view();
+  };
+  const SetConfigCall& call = select.bound_sets.front();
+  const auto calls = read_bound_list(call.list, text_of_list(call.name), text_of_list(call.value));
+  return calls && assign_changes(*calls, values, sets);
+}
+
 std::optional<Statement> bind_set_config(const Statement& select,
                                          std::span<const BoundValue> values) {
-  Statement bound = select;
-  if (!select.bound_sets.empty() && select.bound_sets.front().is_list()) {
-    const auto text_of_list = [&](const SetConfigCall::Argument& argument) {
-      const auto number = static_cast<std::size_t>(argument.parameter);
-      return number <= values.size() ? values[number - 1].value_or("") : std::string_view();
-    };
-    const SetConfigCall& call = select.bound_sets.front();
-    auto calls = read_bound_list(call.list, text_of_list(call.name), text_of_list(call.value));
-    if (!calls) return std::nullopt;
-    bound = {}; // its other names only take the list apart
-    bound.kind = StatementKind::Select;
-    bound.bound_sets = std::move(*calls);
-  }
-  for (SetConfigCall call : std::exchange(bound.bound_sets, {})) {
-    for (SetConfigCall::Argument* argument : {&call.name, &call.value, &call.is_local}) {
-      const auto number = static_cast<std::size_t>(argument->parameter);
-      if (number > values.size()) return std::nullopt;
-      if (number > 0) *argument = {0, std::optional<std::string>(values[number - 1])};
-    }
-    std::optional<SetChange> change = change_of(call);
-    if (!change) return std::nullopt;
-    bound.mentions_temp |= contains_temp(change->literal);
-    bound.sets.push_back(std::move(*change));
-  }
+  // The other names of a list's statement only take the list apart.
+  Statement bound = sets_list(select) ? Statement() : select;
+  if (!bind_changes(select, values, bound.sets)) return std::nullopt;
+  bound.kind = StatementKind::Select;
+  bound.bound_sets.clear();
+  for (const SetChange& change : bound.sets) bound.mentions_temp |= contains_temp(change.literal);
   bound.opaque_effects = false;
   bound.code = {};
   return bound;

@@ -12,17 +12,64 @@ namespace {
 
 constexpr std::string_view kQuotedMarker = "'\x01'";
 constexpr std::string_view kMarker = kQuotedMarker.substr(1, 1);
+constexpr std::string_view kNameMarker = "\"\x01\"";
 constexpr std::size_t kLongestSet = 4096;
+constexpr std::size_t kLongestName = 63; // the parser cuts longer ones
 
-// The last four tokens, the nearest first.
-using Preceding = std::array<Token, 4>;
+enum class Verb : std::uint8_t { Other, Set, Savepoint };
 
-bool is_set_value(const Token& token, const Preceding& before) {
+Verb verb_of(std::string_view word) {
+  if (is_same_word(word, "set")) return Verb::Set;
+  const bool names_savepoint = is_same_word(word, "savepoint") || is_same_word(word, "release") ||
+                               is_same_word(word, "rollback");
+  return names_savepoint ? Verb::Savepoint : Verb::Other;
+}
+
+// Spares most new statements the search for values.
+bool is_ordinary_statement(std::string_view text) {
+  if (text.empty() || !is_letter(text.front()) || text.find(';') < text.size() - 1) return false;
+  if (verb_of({text.begin(), std::ranges::find_if_not(text, is_word_part)}) != Verb::Other)
+    return false;
+  constexpr std::string_view kEnd = "_config";
+  for (std::size_t at = text.find('_'); at != text.npos; at = text.find('_', at + 1)) {
+    if (is_same_word(text.substr(at, kEnd.size()), kEnd)) return false;
+  }
+  return true;
+}
+
+// The last four tokens.
+class Preceding {
+public:
+  void add(std::string_view token) { tokens_[++last_ % tokens_.size()] = token; }
+  // 0 is the nearest.
+  std::string_view operator[](std::size_t distance) const {
+    return tokens_[(last_ - distance) % tokens_.size()];
+  }
+
+private:
+  std::array<std::string_view, 4> tokens_;
+  std::size_t last_ = 0;
+};
+
+bool is_set_value(const Token& token, const Preceding& before, Verb verb) {
   if (token.kind != TokenKind::String && token.kind != TokenKind::Number) return false;
-  if (before[2].text == ".") return before[0].text == "=" || is_same_word(before[0].text, "to");
-  return token.kind == TokenKind::String && before[0].text == "," && before[2].text == "(" &&
-         before[1].text.find('.') != std::string_view::npos &&
-         is_same_word(before[3].text, "set_config");
+  if (verb == Verb::Set)
+    return before[2] == "." && (before[0] == "=" || is_same_word(before[0], "to"));
+  return token.kind == TokenKind::String && before[0] == "," && before[2] == "(" &&
+         before[1].find('.') != std::string_view::npos && is_same_word(before[3], "set_config");
+}
+
+// It cannot be a keyword, of which none has a digit, and no other fact depends on it.
+bool is_plain_name(const Token& token) {
+  std::string_view name = token.text;
+  if (token.kind == TokenKind::Name) {
+    name = name.substr(1, name.size() - 2);
+    if (name.empty() || name.find('"') != std::string_view::npos) return false;
+  } else if (token.kind != TokenKind::Word || std::none_of(name.rbegin(), name.rend(), is_digit) ||
+             !is_ascii(name)) {
+    return false;
+  }
+  return name.size() <= kLongestName && !contains_temp(name);
 }
 
 // The parser returns it as written, and no other fact depends on it.
@@ -51,47 +98,79 @@ void assign_unquoted(std::string& out, std::string_view written) {
   out += written;
 }
 
+void assign_name(std::string& out, std::string_view written) {
+  const bool is_quoted = written.front() == '"';
+  out = is_quoted ? written.substr(1, written.size() - 2) : written;
+  if (!is_quoted) std::ranges::transform(out, out.begin(), [](char c) { return lower(c); });
+}
+
+bool assign_value(const SetChange& pattern, std::string_view written, SetChange& change) {
+  const std::string_view replay = pattern.replay;
+  const std::size_t at = replay.find(kQuotedMarker);
+  // pgweir acts on the values of its own parameters.
+  if (at == std::string::npos || pattern.parameter.starts_with("pgweir.")) return false;
+  change.replay.clear();
+  change.replay.append(replay.substr(0, at)).append(written);
+  change.replay.append(replay.substr(at + kQuotedMarker.size()));
+  assign_unquoted(change.literal, written);
+  return true;
+}
+
 } // namespace
 
-bool SetValues::read(std::string_view text) {
+[[gnu::flatten]] bool SetValues::read(std::string_view text) {
   pattern_.clear();
   values_.clear();
-  if (text.size() > kLongestSet || text.find(kMarker) != std::string_view::npos) return false;
+  names_ = 0;
+  if (text.size() > kLongestSet || is_ordinary_statement(text)) return false;
+  if (text.find(kMarker.front()) != std::string_view::npos) return false;
   if (text.find('\0') != std::string_view::npos) return false; // classify() rejects such a text
   Lexer lexer(text);
   Preceding before;
   const char* copied = text.data();
+  const auto replace = [&](std::string_view value, std::string_view marker) {
+    pattern_.append(std::string_view(copied, value.data())).append(marker);
+    copied = value.data() + value.size();
+    values_.push_back(value);
+  };
   bool starts_statement = true;
-  bool in_set = false;
+  Verb verb = Verb::Other;
   for (Token token = lexer.next_code(); token.kind != TokenKind::End; token = lexer.next_code()) {
     if (may_have_escapes(token)) return false;
-    if (starts_statement) in_set = is_same_word(token.text, "set");
-    starts_statement = token.text == ";";
-    if (is_set_value(token, before) && in_set == (before[2].text == ".")) {
+    if (starts_statement) {
+      verb = verb_of(token.text);
+    } else if (verb == Verb::Savepoint && before[0] != "&" && is_plain_name(token)) {
+      replace(token.text, kNameMarker); // after U&, its quotes would make a valid name
+      ++names_;
+    } else if (is_set_value(token, before, verb)) {
       if (!is_plain_value(token)) return false;
-      pattern_.append(copied, token.text.data()).append(kQuotedMarker);
-      copied = token.text.data() + token.text.size();
-      values_.push_back(token.text);
+      replace(token.text, kQuotedMarker);
     }
-    before = {token, before[0], before[1], before[2]};
+    starts_statement = token.text == ";";
+    before.add(token.text);
   }
-  pattern_.append(copied, text.data() + text.size());
-  return !values_.empty();
+  if (values_.empty()) return false;
+  pattern_.append(std::string_view(copied, text.data() + text.size()));
+  return true;
 }
 
-bool SetValues::fill(StatementFacts& facts) const {
+[[gnu::flatten]] bool SetValues::fill(const StatementFacts& pattern, StatementFacts& facts) const {
+  using enum StatementKind;
   auto value = values_.begin();
-  for (Statement& statement : facts.statements) {
-    if (statement.kind != StatementKind::Set && statement.kind != StatementKind::Select) continue;
-    for (SetChange& change : statement.sets) {
-      if (change.literal != kMarker) continue;
-      const std::size_t at = change.replay.find(kQuotedMarker);
-      // pgweir acts on the values of its own parameters.
-      if (value == values_.end() || at == std::string::npos ||
-          change.parameter.starts_with("pgweir."))
+  auto statement = facts.statements.begin();
+  for (const Statement& marked : pattern.statements) {
+    Statement& filled = *statement++;
+    const StatementKind kind = marked.kind;
+    if ((kind == Savepoint || kind == Release || kind == RollbackTo) &&
+        marked.identifier == kMarker) {
+      if (value == values_.end()) return false;
+      assign_name(filled.identifier, *value++);
+    }
+    if (kind != Set && kind != Select) continue;
+    for (std::size_t i = 0; i < marked.sets.size(); ++i) {
+      if (marked.sets[i].literal != kMarker) continue;
+      if (value == values_.end() || !assign_value(marked.sets[i], *value++, filled.sets[i]))
         return false;
-      change.replay.replace(at, kQuotedMarker.size(), *value);
-      assign_unquoted(change.literal, *value++);
     }
   }
   return value == values_.end();

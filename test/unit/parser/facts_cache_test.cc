@@ -8,6 +8,7 @@
 #include <string>
 
 #include "parser/classify.h"
+#include "parser/settings/bound_set_cache.h"
 #include "test/unit/parser/describe.h"
 
 namespace {
@@ -120,6 +121,66 @@ TEST(FactsCache, ValuesOfCustomParametersGiveTheParsersFacts) {
     EXPECT_EQ(entry->facts.statements, classify(text).statements) << text;
     EXPECT_FALSE(entry->pattern != nullptr && text.starts_with("SET pgweir.")) << text;
   }
+}
+
+TEST(FactsCache, NewSavepointNamesNeedNoParseAndNoAllocation) {
+  for (const std::string before : {"SAVEPOINT ", "release savepoint ", "ROLLBACK TO "}) {
+    FactsCache cache;
+    const auto pattern = cache.get(before + "\"s140737353971520_x1000\"")->pattern;
+    const std::string texts[] = {before + "\"s140737353971520_x2\"", before + "active_record_3"};
+    const long allocated = allocations;
+    for (const std::string& text : texts) EXPECT_EQ(cache.get(text)->pattern, pattern);
+    EXPECT_EQ(allocations - allocated, 0);
+    EXPECT_EQ(cache.counters().misses, 1U);
+  }
+}
+
+TEST(FactsCache, SavepointNamesGiveTheParsersFactsAndDigest) {
+  const std::string_view forms[] = {
+      "SAVEPOINT @",
+      "RELEASE@;",
+      "ROLLBACK WORK TO SAVEPOINT /* c */ @",
+      "ROLLBACK @",
+      "ROLLBACK PREPARED @",
+      "SAVEPOINT @ x1",
+      "SAVEPOINT @\"x\"",
+      "RELEASE U&@",
+      "BEGIN; SAVEPOINT @; SET LOCAL a.b = 5; RELEASE b2",
+      "SELECT 1 AS @; SAVEPOINT c3",
+      "CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1; SAVEPOINT @; END"};
+  const std::string long_name(70, '1');
+  const std::string names[] = {
+      "s1",           " Sp_2",     "\"A b\"", "\"select\"",    "select",
+      "current_user", "savepoint", "\"\"",    R"("a""1")",     "pg_temp_1",
+      "\xc3\x84_1",   "\"\x01\"",  "'s1'",    "s" + long_name, '"' + long_name + '"'};
+  FactsCache cache;
+  std::vector<std::pair<std::string, std::shared_ptr<const Entry>>> held;
+  for (const std::string_view form : forms) {
+    for (const std::string& name : names) {
+      const std::string text = std::string(form).replace(form.find('@'), 1, name);
+      for (int sight = 0; sight < 3; ++sight) held.emplace_back(text, cache.get(text));
+    }
+  }
+  for (const auto& [text, entry] : held) {
+    const StatementFacts expected = classify(text);
+    EXPECT_EQ(entry->facts.statements, expected.statements) << text;
+    EXPECT_EQ((entry->pattern != nullptr ? entry->pattern : entry)->digest.fingerprint,
+              make_digest(text, expected).fingerprint)
+        << text;
+  }
+}
+
+TEST(FactsCache, NewBoundValuesNeedNoAllocation) {
+  FactsCache facts;
+  BoundSetCache cache;
+  const auto select = facts.get("SELECT set_config('app.tenant', $1, true)");
+  const BoundValue values[] = {"a value that is too long for a short string", "it's"};
+  const auto held = cache.get(select, {&values[0], 1});
+  for (int i = 0; i < 3; ++i) cache.get(select, {&values[0], 1});
+  const long allocated = allocations;
+  EXPECT_EQ(cache.get(select, {&values[1], 1})->facts.statements[0].sets[0].literal, "it's");
+  EXPECT_EQ(allocations - allocated, 0);
+  EXPECT_EQ(held->facts.statements[0].sets[0].literal, values[0]);
 }
 
 TEST(FactsCache, AWordThatMattersIsNotHiddenByOneThatDoesNot) {
