@@ -218,9 +218,19 @@ void encode_negotiate_protocol_version(std::string& out, std::int32_t minor,
 
 void encode_run(std::string& out, std::string_view sql,
                 const std::vector<std::optional<std::string_view>>& values) {
+  const auto bind_and_execute = [](std::string& to, std::span<const TextValue> bound) {
+    encode_bind(to, "", "", bound);
+    encode_execute(to, "", 0);
+  };
   encode_parse(out, "", sql);
-  encode_bind(out, "", "", values);
-  encode_execute(out, "", 0);
+  if (!values.empty()) return bind_and_execute(out, values);
+  // The reset of a connection has six of these.
+  static const std::string without_values = [&] {
+    std::string messages;
+    bind_and_execute(messages, {});
+    return messages;
+  }();
+  out += without_values;
 }
 
 std::string end_runs(std::string messages) {
