@@ -134,6 +134,13 @@ std::vector<Dialogue> typical_dialogues() {
        one_by_one({begin, read, savepoint, write, error, roll_back, write, commit})},
       {"setting", Other, one_by_one({set, read_setting})},
       {"tenant", Other, one_by_one({begin, set_local, read_setting, write, read_setting, commit})},
+      // Routine statements of each form, between statements that take the general path.
+      {"routine_statements",
+       Other,
+       {Batch().parse("u", write).sync(), simple({begin}), Batch().execute("u", new_value()).sync(),
+        Batch().execute("u", new_value()).sync(), simple({savepoint}), simple({set}),
+        Batch().run(read_setting).sync(), simple({roll_back}), Batch().run(set_local).sync(),
+        simple({{Sql::Release, "one"}}), Batch().run(commit).sync(), Batch().close("u").sync()}},
       {"pipeline",
        Other,
        {pipelined(Batch().run(write).run(write).sync(), Batch().run(read).sync())}},

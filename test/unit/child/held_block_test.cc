@@ -75,6 +75,18 @@ TEST(HeldBlock, OnlyWhatMayBeHeld) {
             Kind::Server);
 }
 
+TEST(HeldBlock, ModesThatAStandbyAccepts) {
+  const auto accepts = [](const char* sql) {
+    return any_server_accepts(parser::classify(sql).statements.front());
+  };
+  for (const char* sql : {"BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL REPEATABLE READ",
+                          "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"})
+    EXPECT_TRUE(accepts(sql)) << sql;
+  for (const char* sql : {"BEGIN READ WRITE", "BEGIN ISOLATION LEVEL SERIALIZABLE, READ ONLY",
+                          "SET TRANSACTION READ WRITE", "SET transaction_read_only = off"})
+    EXPECT_FALSE(accepts(sql)) << sql;
+}
+
 TEST(HeldBlock, ASavepointThatDoesNotExist) {
   const BlockAnswer answer =
       answer_in_block(kAborted, parser::classify("ROLLBACK TO s").statements.front(), true, false);

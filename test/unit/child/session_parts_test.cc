@@ -19,7 +19,7 @@ struct SessionParts : ComponentFixture {
   }
   Step admit(const std::string& sql) {
     EXPECT_EQ(route(sql).kind, Step::Next);
-    return admission.admit(reader.batch(), plan, false);
+    return admission.admit(reader.batch(), plan);
   }
 };
 
