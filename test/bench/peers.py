@@ -25,6 +25,7 @@ class Peer:
     users = (ROLE,)
     aliases = ()  # further names of DATABASE, each with its own pool
     node_count = None  # all
+    wrapper: tuple[str, ...] = ()  # a command that runs the proxy
 
     def __init__(self, runner, cluster, port):
         self.runner, self.cluster, self.port = runner, cluster, port
@@ -78,7 +79,7 @@ class Peer:
         self.login = login
         self.runner.environment["PGSSLMODE"] = "require" if login == "tls" else "disable"
         self.runner.run(["mkdir", "-p", self.folder])
-        command = self.command(clients)
+        command = [*self.wrapper, *self.command(clients)]
         self.process = self.runner.start(command, f"{self.folder}/log")
         try:
             wait_for(f"{self.name} to be ready", self._ready)

@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import bench
@@ -262,14 +263,14 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def main() -> None:
-    options = parse_options()
+def run_all(make: Callable[[str], Shapes]) -> None:
+    """`make` takes the folder for the servers and the proxies."""
     signal.signal(signal.SIGTERM, bench.interrupt)
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     folder, run = bench.make_folder(), None
     try:
-        run = Shapes(options, folder)
+        run = make(folder)
         run.start()
         run.run()
     except (servers.Failure, OSError, ValueError, KeyboardInterrupt) as error:
@@ -281,4 +282,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    run_all(partial(Shapes, parse_options()))
