@@ -152,6 +152,7 @@ void Worker::apply_control() {
   if (state.shutdown != shmem::PoolerAction::None) begin_shutdown();
   if (state.shutdown == shmem::PoolerAction::WaitForServers) {
     sessions_.for_each([](ClientSession& session) {
+      session.publish_phase(); // the parent waits for a deferred BEGIN too
       if (session.waits() && session.held().empty()) session.kill("server shutting down");
     });
   }

@@ -1,5 +1,6 @@
 #include "parent/pooler_control.h"
 
+#include "common/admin/console_names.h"
 #include "common/admin/pooler_rules.h"
 #include "common/base/log.h"
 
@@ -37,6 +38,15 @@ void log_limit(const shmem::StatementOverride& limit, std::string_view asked_by)
              value, asked_by);
 }
 
+// A transaction that has sent only BEGIN has no server connection yet.
+bool has_open_transaction(std::span<const shmem::SessionSlot> sessions) {
+  shmem::SessionRow row;
+  return std::ranges::any_of(sessions, [&row](const shmem::SessionSlot& slot) {
+    return slot.read(row) && row.in_use && row.status == 'T' &&
+           !admin::is_console(row.database.view());
+  });
+}
+
 } // namespace
 
 Status PoolerControl::apply(const shmem::PoolerRequest& request, std::string_view asked_by) {
@@ -65,6 +75,7 @@ bool PoolerControl::may_exit() const {
             ? std::ranges::any_of(row.connections, [](const auto& count) { return count > 0; })
             : row.clients > 0)
       return false;
+    if (has_open_transaction(context_.mapping->used_session_rows(slot))) return false;
   }
   return true;
 }

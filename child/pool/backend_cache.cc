@@ -218,7 +218,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
   notice_limits();
   const Monotonic now = services_.runtime.loop().now();
   UsageCounts::Hold hold = shares_->on_request(wanted, request);
-  const bool held = wanted.held && !request.holds_another;
+  const bool held = wanted.held && !request.finishes_work;
   const bool is_first = wanted.waiters.empty() && !held;
   // A request that joins the queue is judged again when its turn comes.
   if (shares_->follows_deferred(wanted, request) ||
@@ -261,7 +261,7 @@ BackendCache::Acquired BackendCache::acquire(AcquireRequest request, BackendWait
 BackendCache::Acquired BackendCache::open_or_enqueue(Group& group, Waiting waiting) {
   using enum Leases::Answer;
   ledger::LeaseId lease = -1;
-  const bool is_first = group.held ? waiting.request.holds_another : group.waiters.empty();
+  const bool is_first = group.held ? waiting.request.finishes_work : group.waiters.empty();
   const auto answer = is_first ? may_open(group, waiting, lease) : Wait;
   if (answer != Granted && !waiting.request.may_wait) return {nullptr, true};
   ++waiting_;

@@ -67,8 +67,9 @@ struct AcquireRequest {
   bool fresh = false; // a new login, not a cached connection (to verify a password)
   // Set for a login check (rule 47): how many idle connections it may close on a full server.
   std::optional<std::uint8_t> evictions{};
-  // The session holds another connection. PAUSE waits for that one, so it must not hold this up.
-  bool holds_another = false;
+  // The session holds another connection, or has a transaction for which a shutdown waits. PAUSE
+  // and that shutdown wait for the session, so they must not hold this up.
+  bool finishes_work = false;
   // A read that a shared connection has declined. It queues before those that have had no turn.
   bool has_had_turn = false;
   // the state that is wanted: a connection that has it is taken before all others

@@ -116,7 +116,7 @@ void BackendCache::serve_waiters(Group& group, bool ask) {
   bool may_ask = ask || services_.runtime.loop().now() >= group.ask_at;
   for (std::size_t i = 0; i < group.waiters.size() && (may_ask || !group.idle.empty());) {
     Waiting& next = group.waiters[i];
-    if (group.held && !next.request.holds_another) {
+    if (group.held && !next.request.finishes_work) {
       ++i;
       continue;
     }

@@ -296,7 +296,7 @@ std::vector<Connector::Waiting> Connector::take_pausable_waiters(const BackendGr
   for (Attempt& attempt : attempts_) {
     if (attempt.backend->home != &group || attempt.waiting.waiter == nullptr) continue;
     const AcquireRequest& request = attempt.waiting.request;
-    if (request.may_wait && !request.holds_another) taken.push_back(take_waiter(attempt));
+    if (request.may_wait && !request.finishes_work) taken.push_back(take_waiter(attempt));
   }
   return taken;
 }

@@ -52,7 +52,7 @@ std::int32_t PoolShares::capacity(BackendGroup& group) {
 bool PoolShares::has_share(const BackendGroup& group, const AcquireRequest& request) const {
   // A session that holds a connection must not wait for other sessions (rule 12), and a read that
   // may not wait would move to the primary.
-  const bool may_be_deferred = request.may_wait && !request.holds_another;
+  const bool may_be_deferred = request.may_wait && !request.finishes_work;
   // On a node that is failing, the request must reach the queue to learn that.
   return services_.runtime.config().fair_pool_sharing && request.statement.does_work &&
          may_be_deferred && services_.cluster.node_accepts(group.key.node);
@@ -179,7 +179,7 @@ std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
     return AcquireFailure{.kind = AcquireFailure::Kind::Timeout, .login = {}};
   // A request whose hold has a statement has been admitted, and is about to get its connection.
   const bool is_excess =
-      !waiting.hold.has_statement() && !waiting.no_room && !request.holds_another;
+      !waiting.hold.has_statement() && !waiting.no_room && !request.finishes_work;
   if (found.culprit == 0 || !is_excess) return std::nullopt;
   report(group, found.culprit, found.usage);
   const bool is_culprit = found.culprit == request.statement.fingerprint;

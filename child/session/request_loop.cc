@@ -105,8 +105,7 @@ Step::Kind RequestLoop::request_connection(int node) {
   if (core.connections.acquiring()) set_phase(ClientState::AwaitBackend);
   if (core.connections.acquiring() && reads.active()) reads.on_queued();
   pooling.on_unserved(got.queued);
-  if (core.connections.empty() &&
-      client_.services.control.state().shutdown == shmem::PoolerAction::WaitForServers)
+  if (core.connections.empty() && core.transaction.idle() && client_.refuses_new_transactions())
     kill("server shutting down");
   return Step::Wait;
 }

@@ -55,6 +55,10 @@ struct ClientContext {
   const lb::Policy& policy() const { return services.runtime.policy(); }
   const shmem::NodeView& nodes() const { return servers->nodes(); }
   bool has_other_nodes() const { return servers->has_readers(); }
+  // A shutdown waits for the open transactions.
+  bool refuses_new_transactions() const {
+    return services.control.state().shutdown == shmem::PoolerAction::WaitForServers;
+  }
   const std::string& catalog() const { return servers->catalog(); }
   bool is_rerouted() const { return servers != login->servers; }
   const shmem::Node& node(int id) const { return nodes().nodes[static_cast<std::size_t>(id)]; }

@@ -32,7 +32,7 @@ void return_to_pool(BackendCache& pool, std::unique_ptr<Backend> backend, StateV
 
 BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, StateImagePtr image,
                                               const Attempt& attempt, PoolStatement statement,
-                                              BackendWaiter& waiter) {
+                                              bool in_transaction, BackendWaiter& waiter) {
   const bool has_no_alternative = node == client_.nodes().primary || client_.standby_only;
   // A session that holds no connection cannot deadlock, so it queues for its standby (rule 12). In
   // session pooling a connection rarely becomes free.
@@ -56,7 +56,7 @@ BackendCache::Acquired ConnectionSet::request(int node, Monotonic deadline, Stat
        .may_wait = has_no_alternative || queues,
        .has_alternative = queues,
        .lent = client_.shares_connections(),
-       .holds_another = !empty(),
+       .finishes_work = !empty() || (in_transaction && client_.refuses_new_transactions()),
        .has_had_turn = attempt.was_declined(),
        .image = std::move(image),
        .session = client_.number,

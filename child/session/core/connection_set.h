@@ -47,7 +47,7 @@ public:
   // possibly before this returns. Follow with add(), request_failed() or withdraw().
   BackendCache::Acquired request(int node, Monotonic deadline, StateImagePtr image,
                                  const Attempt& attempt, PoolStatement statement,
-                                 BackendWaiter& waiter);
+                                 bool in_transaction, BackendWaiter& waiter);
   bool acquiring() const { return waiter_ != nullptr; }
   // While acquiring().
   int requested_node() const { return requested_node_; }

@@ -76,9 +76,9 @@ PoolStatement PoolingPart::pool_statement() {
 BackendCache::Acquired PoolingPart::request(int node, bool is_own, BackendWaiter& waiter) {
   const bool shares = client_.shares_connections();
   const PoolStatement statement = shares && !is_own ? pool_statement() : PoolStatement{};
-  BackendCache::Acquired got = core_.connections.request(node, core_.wait_deadline(),
-                                                         shares ? tracking_.sync.image() : nullptr,
-                                                         core_.attempt, statement, waiter);
+  BackendCache::Acquired got = core_.connections.request(
+      node, core_.wait_deadline(), shares ? tracking_.sync.image() : nullptr, core_.attempt,
+      statement, !core_.transaction.idle(), waiter);
   if (got.queued && core_.attempt.is_balanced() && shares) {
     client_.services.cluster.on_read_queued();
     client_.services.replay_queue.early_odds().on_crowded();

@@ -464,6 +464,7 @@ Router::Choice Router::choose_node() {
 
 bool Router::may_defer(const parser::Statement& begin) const {
   if (!core_.transaction.idle() || client_.pool_mode == PoolMode::Statement) return false;
+  if (client_.refuses_new_transactions()) return false;
   // The first statement then chooses the standby. One that refuses the modes must say so at once.
   if (client_.standby_only) return any_server_accepts(begin);
   // It saves a round trip, and the connection is taken later. The only server may be a standby.
