@@ -25,16 +25,20 @@ bool suits(const Backend& backend, const BackendGroup& group, const AcquireReque
 } // namespace
 
 void BackendCache::withdraw(BackendWaiter& waiter, Group& group) {
-  const auto is_own = [&waiter](const Waiting& one) { return one.waiter == &waiter; };
-  if (const auto entry = std::ranges::find_if(group.waiters, is_own);
-      entry != group.waiters.end()) {
-    group.waiters.erase(entry);
+  // It is usually the first. std::erase_if() would move all the others.
+  const auto remove_from = [&](std::deque<Waiting>& queue) {
+    const auto entry = std::ranges::find(queue, &waiter, &Waiting::waiter);
+    if (entry == queue.end()) return false;
+    queue.erase(entry);
     --waiting_;
+    return true;
+  };
+  // admit_deferred() removes a queue that has become empty.
+  const auto remove_deferred = [&](auto& one) { return remove_from(one.second); };
+  if (remove_from(group.waiters)) {
     leases_.waiters_changed(group);
-  } else {
+  } else if (std::ranges::none_of(group.deferred, remove_deferred)) {
     waiting_ -= connector_.withdraw(waiter); // the login goes on: the connection will be cached
-    // admit_deferred() removes a queue that has become empty.
-    for (auto& [statement, queue] : group.deferred) waiting_ -= std::erase_if(queue, is_own);
   }
   services_.rows.set_waiting(waiting_);
 }
