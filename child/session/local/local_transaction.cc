@@ -1,6 +1,7 @@
 #include "child/session/local/local_transaction.h"
 
 #include "child/protocol/held_block.h"
+#include "common/base/ascii.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 #include "common/wire/frontend.h"
@@ -18,6 +19,28 @@ bool begins_with_rollback(const Batch& batch) {
     return first.kind == parser::StatementKind::Rollback && !first.transaction.chain;
   }
   return false;
+}
+
+// The end of the transaction may change what the client was told.
+bool end_changes_settings(const SessionCore& core) {
+  const SessionState& state = core.state;
+  return state.has_local() ||
+         (!core.transaction.idle() && state.version() != state.block_version());
+}
+
+// Only a server reports a byte that its encoding lacks, or a name that is cut. pgbench waits for
+// the pool at its prepared BEGIN without blocking, and would block all its clients at a later
+// Parse.
+bool is_better_on_server(const Batch& batch) {
+  constexpr std::size_t kLongestName = 63;
+  return batch.any([&batch](const BatchItem& item) {
+    const parser::Statement* only = item.executes() ? only_statement(item.text_facts()) : nullptr;
+    if (only == nullptr) return false;
+    const bool is_prepared = item.statement != nullptr;
+    if (is_prepared && is_begin(*only) && !item.statement->name.empty()) return true;
+    return only->identifier.size() >= kLongestName ||
+           !is_ascii(is_prepared ? item.statement->text() : batch.query(item));
+  });
 }
 
 } // namespace
@@ -44,11 +67,15 @@ std::optional<Error> LocalTransaction::fatal_loss(const Batch& batch) const {
   return make_fatal(sqlstate::kConnectionFailure, loss->message, loss->detail, loss->hint);
 }
 
+// A server could answer as well, and nothing depends on a choice between servers.
+bool LocalTransaction::only_saves_time() const {
+  return !client_.has_other_nodes() && !client_.standby_only && !core_.transaction.lost() &&
+         !sync_.defers_begin();
+}
+
 LocalReply LocalTransaction::execute(const Batch& batch, std::string& out) {
-  // The end of the transaction may change what the client was told.
-  const SessionState& state = core_.state;
-  if (state.has_local() || (!core_.transaction.idle() && state.version() != state.block_version()))
-    core_.parameters.invalidate();
+  if (only_saves_time() && is_better_on_server(batch)) return LocalReply::NeedsServer;
+  if (end_changes_settings(core_)) core_.parameters.invalidate();
   Draft draft{out, core_.transaction.deferred() ? HeldBlock::Held : HeldBlock::None};
   if (core_.transaction.lost()) draft.block = HeldBlock::Aborted;
   std::size_t answered = 0;

@@ -34,6 +34,7 @@ private:
   struct Draft;
   // These return false if a server is needed.
   bool add_message(const Batch& batch, const BatchItem& item, Draft& draft);
+  bool only_saves_time() const;
   bool add_statement(const FactsPtr& facts, Draft& draft);
   void add_error(const Error& error, Draft& draft);
   void apply(const Draft& draft);
