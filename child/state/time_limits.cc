@@ -77,16 +77,22 @@ Error time_error(TimeOver over, const TimeLimits& limits, std::string_view user)
         code, message,
         fmt::format("{} is {} s for user \"{}\". {}", name, limit.count(), user, consequence));
   };
+  // These keep their SQLSTATE in every dialect.
+  const auto as_server = [](std::string_view code, const char* message) {
+    Error error = make_fatal(code, message);
+    error.from_server = true;
+    return error;
+  };
   switch (over) {
   case TimeOver::ServerIdleSession:
-    return make_fatal(sqlstate::kIdleSessionTimeout,
-                      "terminating connection due to idle-session timeout");
+    return as_server(sqlstate::kIdleSessionTimeout,
+                     "terminating connection due to idle-session timeout");
   case TimeOver::ServerIdleTransaction:
-    return make_fatal(sqlstate::kIdleInTransactionTimeout,
-                      "terminating connection due to idle-in-transaction timeout");
+    return as_server(sqlstate::kIdleInTransactionTimeout,
+                     "terminating connection due to idle-in-transaction timeout");
   case TimeOver::ServerTransaction:
-    return make_fatal(sqlstate::kTransactionTimeout,
-                      "terminating connection due to transaction timeout");
+    return as_server(sqlstate::kTransactionTimeout,
+                     "terminating connection due to transaction timeout");
   case TimeOver::ClientIdle:
     return exceeded(sqlstate::kIdleSessionTimeout, "client_idle_timeout",
                     "client_idle_limit (client_idle_timeout)", limits.client_idle,

@@ -2,8 +2,9 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <thread>
 
-#include "test/support/pgweir.h"
+#include "test/support/ini_fixture.h"
 
 namespace weir::test {
 namespace {
@@ -92,6 +93,61 @@ TEST(BeginWithOneServer, fails_at_once_if_a_standby_refuses_its_modes) {
         "SET TRANSACTION READ WRITE", "COMMIT", "BEGIN", "SELECT 1", "COMMIT"}) {
     EXPECT_EQ(client.exec(sql).text(), direct.exec(sql).text()) << sql;
     EXPECT_EQ(client.transaction(), direct.transaction()) << sql;
+  }
+}
+
+TEST(BeginWithOneServer, leaves_odd_texts_to_the_server) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, with_host_entry(cluster));
+  Connection client(weir.conninfo());
+  Connection direct(cluster.conninfo(0));
+  const std::string long_name = "SAVEPOINT " + std::string(64, 'x');
+  for (const char* sql : {"BEGIN /* \xff */", "ROLLBACK", "BEGIN", "SAVEPOINT \"\xff\"", "ROLLBACK",
+                          "BEGIN", long_name.c_str(), "ROLLBACK"}) {
+    EXPECT_EQ(client.exec(sql).text(), direct.exec(sql).text()) << sql;
+    EXPECT_EQ(client.notices(), direct.notices()) << sql;
+  }
+}
+
+// So pgbench -M prepared waits for the pool there, where it does not block its other clients.
+TEST(BeginWithOneServer, takes_a_connection_if_it_is_prepared) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, with_host_entry(cluster));
+  Connection client(weir.conninfo());
+  Connection direct(cluster.conninfo(0, "postgres"));
+  client.must("SET application_name = 'prepared begin'");
+  ASSERT_TRUE(client.prepare("begin", "BEGIN").ok());
+  ASSERT_TRUE(client.exec_prepared("begin", {}).ok());
+  EXPECT_EQ(direct.value("SELECT state FROM pg_stat_activity "
+                         "WHERE application_name = 'prepared begin'"),
+            "idle in transaction");
+}
+
+TEST(BeginWithOneServer, keeps_the_sqlstate_of_the_servers_idle_timeout) {
+  IniPgweir weir(Cluster::shared(), "app = @0");
+  Connection client(weir.conninfo());
+  client.must("SET idle_in_transaction_session_timeout = 100");
+  client.must("BEGIN");
+  expect_soon("the timeout", [&] { return weir.logged("idle-in-transaction timeout"); });
+  EXPECT_EQ(client.exec_all("SELECT 1").at(0).sqlstate, "25P03");
+}
+
+TEST(DeferredBegin, is_a_transaction_for_which_a_shutdown_waits) {
+  const Settings admin = {{"admin_users", "'postgres'"}};
+  const Cluster& cluster = Cluster::shared();
+  for (const Settings& settings : {admin, with_host_entry(cluster, admin)}) {
+    Pgweir weir(cluster, settings);
+    Connection client(weir.conninfo());
+    Connection late(weir.conninfo());
+    Connection console(weir.conninfo("postgres", "pgweir"));
+    client.must("BEGIN");
+    console.must("SHUTDOWN WAIT_FOR_SERVERS");
+    std::this_thread::sleep_for(std::chrono::milliseconds(400)); // in which it must not exit
+    EXPECT_FALSE(late.exec("BEGIN").ok());
+    client.must(kRoutineRead);
+    client.must("DELETE FROM written WHERE v = 'routine'");
+    EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+    EXPECT_EQ(weir.wait_end(), 0);
   }
 }
 
