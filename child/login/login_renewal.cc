@@ -44,6 +44,13 @@ bool has_other_defaults(const LoginServices& services, const BackendKey& key,
   return info != nullptr && !info->fingerprint.empty() && role_part(info->fingerprint) != current;
 }
 
+std::string obstacle_in(const Result<QueryRows>& rows) {
+  if (!rows) return rows.error().one_line();
+  const bool has_text = rows->size() == 1 && rows->front().size() == 1;
+  return (has_text ? rows->front()[0] : std::nullopt)
+      .value_or("a query could miss a refusal under this server's configuration");
+}
+
 } // namespace
 
 LoginRenewal::Answer LoginRenewal::renew(const LoginServices& services, const Request& request) {
@@ -111,7 +118,7 @@ void LoginRenewal::ask(const LoginServices& services) {
                      {},
                      ledger::ServiceUse::Lookup};
   // A pooler has its own rules for logins.
-  query.behind_pooler = "SELECT 'pooler'";
+  query.behind_pooler = "SELECT 'the server is a pooler'";
   // A missing privilege should not cause an error in the server's log.
   if (stamp_.empty()) query.if_empty = std::exchange(query.sql, kLacksRenewalPrivilege);
   is_asking_ = true;
@@ -136,8 +143,9 @@ void LoginRenewal::on_answer(const LoginServices& services,
     stamp_.clear();
     no_query_before_ = now + kPauseIfUnusable;
     if (!std::exchange(has_logged_, true))
-      log::info("login checks cannot be renewed together, so each pool needs its own: {}",
-                rows ? "see \"Many pools\" in doc/reference/security.md" : rows.error().one_line());
+      log::info("login checks cannot be renewed together, so each pool needs its own: {}; see "
+                "\"Many pools\" in doc/reference/security.md",
+                obstacle_in(rows));
     return;
   }
   const auto& row = rows->front();

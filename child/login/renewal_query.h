@@ -14,7 +14,8 @@ namespace weir::child {
 // pg_monitor is not enough. After a reload that has found an error in postgresql.conf, a server
 // uses its new pg_hba.conf, but pg_conf_load_time() is unchanged.
 inline constexpr std::string_view kLacksRenewalPrivilege =
-    "SELECT 'lacks privilege' WHERE NOT (pg_has_role('pg_read_all_settings', 'USAGE') "
+    "SELECT 'the check user may not read the configuration files' "
+    "WHERE NOT (pg_has_role('pg_read_all_settings', 'USAGE') "
     "AND has_function_privilege('pg_hba_file_rules()', 'EXECUTE') "
     "AND has_function_privilege('pg_show_all_file_settings()', 'EXECUTE'))";
 

@@ -139,6 +139,7 @@ TEST_F(LoginRenewalTest, each_pool_is_checked_if_the_query_could_miss_a_withdraw
     EXPECT_GE(logins_of_a_round(), kPools) << cause;
   };
   expect_checks("only pg_monitor");
+  EXPECT_TRUE(weir->logged("the check user may not read the configuration files"));
   EXPECT_FALSE(mentions(cluster.log(0), "permission denied for function"));
   grant_files();
   append("pg_hba.conf", "host all +staff 192.0.2.1/32 trust\n");
