@@ -232,10 +232,10 @@ private:
 
   NodeWatch::Targets targets(int id) {
     const config::BackendConfig& backend = config_->backends.at(static_cast<std::size_t>(id));
-    NodeWatch::Targets targets{
-        target(backend, security::ServiceRole::Monitor),
-        target(backend, security::ServiceRole::Health),
-        resolver_.addresses(backend.hostname.empty() ? "/tmp" : backend.hostname)};
+    const std::string host = backend.hostname.empty() ? "/tmp" : backend.hostname;
+    NodeWatch::Targets targets{target(backend, security::ServiceRole::Monitor),
+                               target(backend, security::ServiceRole::Health),
+                               resolver_.addresses(host), resolver_.pending(host)};
     targets.fresh.login_only = true;
     ProbeTarget& kept = targets.kept;
     kept.replication = replication_.wants_rows(id);

@@ -206,7 +206,10 @@ void NodeWatch::take_report() {
 
 void NodeWatch::check() {
   const Targets targets = current_targets();
-  if (targets.kept.address.empty()) return unresolved();
+  // Otherwise the standbys could answer first, and a start would warn that there is no primary.
+  const bool awaits_first_address =
+      targets.is_resolving && monotonic_now() - created_at_ < std::chrono::seconds(1);
+  if (targets.kept.address.empty()) return awaits_first_address ? next_.arm(kOften) : unresolved();
   // that is the check, and says when the next one is due
   if (kept_.connecting() || fresh_.connecting()) return;
   kept_.is_established() ? fresh_.ask(targets.fresh) : kept_.ask(targets.kept);

@@ -32,6 +32,7 @@ public:
     // What the host name lists; empty before the first answer. The watch fills in the addresses of
     // both targets.
     Addresses listed;
+    bool is_resolving = false; // that answer is on its way
   };
   struct Policy {
     Rules rules;
@@ -117,6 +118,7 @@ private:
   LazyCommits lazy_commits_;
   StorageWatch storage_;
   ReplayWatch replay_;
+  Monotonic created_at_ = monotonic_now();
   std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated
   shmem::Observation seen_;
   shmem::Observation published_;
