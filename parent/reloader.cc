@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <malloc.h>
 
 #include <utility>
 
@@ -288,6 +289,7 @@ void Reloader::finish(const Status& outcome) {
   }
   inputs_ = {};
   loaded_ = {};
+  ::malloc_trim(0); // as in security::reload()
   report();
   context_.reloads->end_attempt(outcome);
   context_.wakes->at(process::RoleContext::kPcpWake).notify();

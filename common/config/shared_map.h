@@ -11,11 +11,11 @@
 
 namespace weir::config {
 
+// NOLINTNEXTLINE(cppcoreguidelines-special-member-functions): a move would leave it without a map.
 template <typename Value> class SharedMap {
 public:
   using Map = std::map<std::string, Value, std::less<>>;
 
-  // There is no move, which would leave an object without a map.
   SharedMap() = default;
   SharedMap(const SharedMap&) = default;
   SharedMap& operator=(const SharedMap&) = default;
