@@ -39,6 +39,14 @@ std::size_t copy_renamed(const Batch& batch, const BatchItem& item, std::size_t 
   return item.offset + item.size;
 }
 
+// The same if the item binds a shared statement that the connection has already.
+std::size_t copy_if_shared(Backend& backend, const Batch& batch, const BatchItem& item,
+                           std::size_t copied, std::string& out) {
+  if (item.naming != Naming::Shared) return copied;
+  backend.note_use(item.shared_number());
+  return copy_renamed(batch, item, copied, out);
+}
+
 // Preparing it now gives the same statement.
 bool can_repeat(const ClientStatements& statements, const PreparedStatement& statement,
                 const Batch& batch) {
@@ -254,12 +262,10 @@ void BatchSender::write(Backend& backend, const Batch& batch, const RoutePlan& p
       copied = add_extended(backend, batch, item, copied, out);
       continue;
     }
-    if (!skipped && item.naming == Naming::Shared) {
-      backend.note_use(item.shared_number());
-      copied = copy_renamed(batch, item, copied, out);
-    }
     core_.exchange.sent(item, adds_sync);
-    if (!skipped) statements_.on_sent(item, plan.path == RoutePlan::Path::LoneRead);
+    if (skipped) continue;
+    copied = copy_if_shared(backend, batch, item, copied, out);
+    statements_.on_sent(item, plan.path == RoutePlan::Path::LoneRead);
   }
   if (!out.empty()) out += as_text(batch.bytes.subspan(copied));
   types_.withhold(out);

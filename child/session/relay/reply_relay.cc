@@ -313,17 +313,22 @@ std::optional<ReplyRelay::Event> ReplyRelay::check_memory() {
   return error_ != nullptr ? std::optional(Event::Disconnect) : std::nullopt;
 }
 
+// What an error says about its connection.
+void ReplyRelay::note_error(Backend& backend, std::string_view code) {
+  if (code == sqlstate::kQueryCanceled) backend.commit_canceled = false;
+  if (core_.exchange.keeps_image()) { // the settings may be those of the previous client again
+    backend.image = unknown_image();
+    compare_parameters_ = false;
+  }
+}
+
 std::optional<ReplyRelay::Event> ReplyRelay::on_error(Backend& backend, Bytes message,
                                                       const Progress& progress, Run& run) {
   if (const Bytes sync = core_.exchange.take_withheld_sync(); !sync.empty())
     backend.send_soon(sync);
   auto fields = wire::parse_error_fields(message.subspan(5)).value_or(wire::ErrorFields{});
   const bool fatal = is_one_of(fields.severity, "FATAL", "PANIC");
-  if (fields.sqlstate == sqlstate::kQueryCanceled) backend.commit_canceled = false;
-  if (core_.exchange.keeps_image()) { // the settings may be those of the previous client again
-    backend.image = unknown_image();
-    compare_parameters_ = false;
-  }
+  note_error(backend, fields.sqlstate);
   const bool changed_type =
       types_.on_error(backend, progress) && fields.sqlstate == sqlstate::kInvalidSqlStatementName;
   if (changed_type) fields.sqlstate = sqlstate::kFeatureNotSupported;

@@ -77,6 +77,7 @@ private:
   void amend_signal_reply(char tag, Bytes message, Run& run);
 
   std::optional<Event> on_completed(Backend& backend, char tag, Bytes body);
+  void note_error(Backend& backend, std::string_view code);
   std::optional<Event> on_error(Backend& backend, Bytes message, const Progress& progress,
                                 Run& run);
   bool ends_session(const Backend& backend) const;
