@@ -1,6 +1,8 @@
 // Transactions that pass between the short path and the general one, beside a direct connection.
 #include <gtest/gtest.h>
 
+#include <csignal>
+#include <functional>
 #include <map>
 #include <thread>
 
@@ -132,23 +134,26 @@ TEST(BeginWithOneServer, keeps_the_sqlstate_of_the_servers_idle_timeout) {
   EXPECT_EQ(client.exec_all("SELECT 1").at(0).sqlstate, "25P03");
 }
 
+void expect_shutdown_to_wait(Pgweir& weir, const std::function<void()>& shut_down) {
+  Connection client(weir.conninfo());
+  Connection late(weir.conninfo());
+  client.must("BEGIN");
+  shut_down();
+  expect_soon("the shutdown", [&] { return weir.logged("WAIT_FOR_SERVERS"); });
+  std::this_thread::sleep_for(std::chrono::milliseconds(400)); // in which it must not exit
+  EXPECT_FALSE(late.exec("BEGIN").ok());
+  client.must(kRoutineRead);
+  client.must("DELETE FROM written WHERE v = 'routine'");
+  EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
+  EXPECT_EQ(weir.wait_end(), 0);
+}
+
 TEST(DeferredBegin, is_a_transaction_for_which_a_shutdown_waits) {
-  const Settings admin = {{"admin_users", "'postgres'"}};
-  const Cluster& cluster = Cluster::shared();
-  for (const Settings& settings : {admin, with_host_entry(cluster, admin)}) {
-    Pgweir weir(cluster, settings);
-    Connection client(weir.conninfo());
-    Connection late(weir.conninfo());
-    Connection console(weir.conninfo("postgres", "pgweir"));
-    client.must("BEGIN");
-    console.must("SHUTDOWN WAIT_FOR_SERVERS");
-    std::this_thread::sleep_for(std::chrono::milliseconds(400)); // in which it must not exit
-    EXPECT_FALSE(late.exec("BEGIN").ok());
-    client.must(kRoutineRead);
-    client.must("DELETE FROM written WHERE v = 'routine'");
-    EXPECT_EQ(client.exec("COMMIT").tag, "COMMIT");
-    EXPECT_EQ(weir.wait_end(), 0);
-  }
+  Pgweir split(Cluster::shared(), {{"admin_users", "'postgres'"}});
+  Connection console(split.conninfo("postgres", "pgweir"));
+  expect_shutdown_to_wait(split, [&] { console.must("SHUTDOWN WAIT_FOR_SERVERS"); });
+  IniPgweir single(Cluster::shared(), "app = @0");
+  expect_shutdown_to_wait(single, [&] { single.signal(SIGINT); });
 }
 
 } // namespace
