@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <tuple>
 
 #include "cli/pgbouncer_options.h"
 #include "common/base/version.h"
@@ -90,6 +91,16 @@ void declare(CLI::App& app, Options& options, Words& words) {
       ->type_name("MODE");
   app.add_option("--site", options.site, "with init: the site of this proxy")->type_name("NAME");
   list("--node-sites", options.node_sites, "HOST=SITE,...", "with init: the site of each server");
+  list("--patroni-urls", options.patroni_urls, "URL,...",
+       "with init: Patroni's REST API; default: port 8008 of the servers");
+  for (const auto& [name, file, help] :
+       {std::tuple("--patroni-ca-file", &options.patroni_ca_file, "with init: the CA of that API"),
+        std::tuple("--patroni-cert-file", &options.patroni_cert_file,
+                   "with init: a client certificate for that API"),
+        std::tuple("--patroni-key-file", &options.patroni_key_file, "with init: its key")})
+    app.add_option(name, *file, help)->type_name("FILE");
+  app.add_flag("--haproxy-ports", options.haproxy_ports,
+               "with init: listen on port 5000, and on 5001 for the standbys only");
   app.add_flag("--apply", options.apply, "with init: run the SQL instead of printing it");
   list("--members", options.members, "HOST,HOST",
        "with init: the proxies that share a virtual IP, including this machine");

@@ -67,9 +67,10 @@ void ClusterContext::note_patroni() {
 
 shmem::FailoverMode ClusterContext::failover_mode() const {
   using enum shmem::FailoverMode;
+  const bool has_command = config::fails_over_by_command(config());
+  if (managed_by_patroni() && !has_command) return nodes.patroni().paused ? PatroniPaused : Patroni;
   if (host.holds_failover() || pause.paused() || drains.holds_failover()) return Paused;
-  if (config::fails_over_by_command(config())) return Command;
-  if (managed_by_patroni()) return Patroni;
+  if (has_command) return Command;
   return config().auto_promote && config().backends.size() > 1 ? Armed : Off;
 }
 

@@ -53,14 +53,14 @@ public:
   void check(int node);
   void check_all();
 
-  // Some check has seen Patroni. That holds until pgweir restarts, because Patroni may be stopped
-  // for maintenance.
-  bool managed_by_patroni() const { return saw_patroni_; }
+  // patroni_urls is set, or some check has seen Patroni. The latter holds until pgweir restarts,
+  // because Patroni may be stopped for maintenance.
+  bool managed_by_patroni() const { return saw_patroni_ || !config().patroni_urls.empty(); }
   void note_patroni();
   bool has_script(NodeEvent event) const { return NodeCommands::has(config(), event); }
   // This member is alone, and may still promote after it has stopped the other one.
   bool can_fence_peer() const { return coordinator->alone() && !config().wd_fence_command.empty(); }
-  // Off, Paused, Patroni, Command or Armed.
+  // Off, Paused, Patroni, PatroniPaused, Command or Armed.
   shmem::FailoverMode failover_mode() const;
   FailoverPolicy failover_policy() const;
   // Off under Patroni, and until every member has the mode.

@@ -233,6 +233,13 @@ groups:
         annotations:
           summary: "A member without the virtual IP has served a write, which reads through the holder can miss."
           manual: doc/reference/problems.md#machine-and-configuration
+      - alert: PgweirPatroniSilent
+        expr: pgweir_warning{code="patroni_silent"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Patroni's API gives no valid reply, so pgweir may not follow its next failover. SHOW WARNINGS has the cause."
+          manual: doc/patroni.md#when-the-api-is-silent
       - alert: PgweirRestartPending
         expr: pgweir_warning{code="restart_pending"} == 1
         for: 15m
@@ -249,7 +256,7 @@ groups:
           summary: "pgweir reports {{ $labels.code }}. SHOW WARNINGS has the cause and the remedy."
           manual: doc/troubleshooting.md#first-steps
       - alert: PgweirWarning
-        expr: pgweir_warning{code=~"auto_promote_unset|budget_disconnected|check_login_fails|check_query_fails|database_disabled|descriptor_limit|failover_paused|failover_risk|logical_slot|member_absent|member_disk_low|node_avoided|node_full|paused|replay_blocked|standby_refuses_login|statement_limited|work_dir_unwritable"} == 1
+        expr: pgweir_warning{code=~"auto_promote_unset|budget_disconnected|check_login_fails|check_query_fails|database_disabled|descriptor_limit|failover_paused|failover_risk|logical_slot|member_absent|member_disk_low|node_avoided|node_full|paused|replay_blocked|standby_refuses_login|standby_unlisted|statement_limited|work_dir_unwritable"} == 1
         for: 15m
         labels: {severity: warning}
         annotations:

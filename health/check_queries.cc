@@ -300,13 +300,16 @@ constexpr std::array kQueryTexts{
           answer.facts.lost_slots.assign(row.text(0));
           answer.facts.awaited_slots.assign(row.text(1));
         }},
-    QueryText{CheckQuery::Patroni, "look for Patroni's sessions",
-              "SELECT pg_catalog.count(*) > 0, EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - "
-              "pg_catalog.max(a.state_change)) * 1000 {}",
-              [](ResultRow row, ProbeAnswer& answer) {
-                answer.facts.has_patroni = row.is_true(0);
-                answer.facts.patroni_idle_ms = row.duration(1);
-              }},
+    QueryText{
+        CheckQuery::Patroni, "look for Patroni's sessions",
+        // Base backups and pg_receivewal replay nothing, and a logical sender has a database.
+        "SELECT pg_catalog.count(*) > 0, CASE WHEN pg_catalog.count(*) > 0 THEN (SELECT pg_catalog.count(*) "
+        "FROM pg_catalog.pg_stat_get_wal_senders() w, pg_catalog.pg_stat_get_activity(w.pid) s "
+        "WHERE w.state = 'streaming' AND w.replay_lsn IS NOT NULL AND s.datid IS NULL) END {}",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.facts.has_patroni = row.is_true(0);
+          answer.facts.streaming_standbys = row.number<std::int32_t>(1);
+        }},
     // only those that the role may terminate
     QueryText{CheckQuery::Terminate, "terminate the server processes of a crashed child process",
               "SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a "

@@ -9,7 +9,8 @@ bool has_role(const shmem::NodeView& view, int id, Candidates candidates) {
   const shmem::Node& node = view.nodes[static_cast<std::size_t>(id)];
   if (node.port == 0) return false;
   if (id == view.primary) return candidates == Candidates::Readable;
-  return node.role == shmem::NodeRole::Standby && !node.not_following() && !node.defaults_differ;
+  const bool gets_no_reads = node.not_following() || node.defaults_differ || node.no_load_balance;
+  return node.role == shmem::NodeRole::Standby && !gets_no_reads;
 }
 
 bool any_is_well(const shmem::NodeView& view) {

@@ -44,6 +44,8 @@ void add_no_primary(const Snapshot& now, Problems& out) {
   const auto refused = std::ranges::find_if(now.nodes, &NodeState::needs_force);
   if (next_step.empty() && refused != now.nodes.end())
     next_step = fmt::format("Node {} is not used, because {}.", refused->id, refused->reason);
+  if (next_step.empty() && now.patroni.paused)
+    next_step = "Patroni is in maintenance mode. Start the primary, or run \"patronictl resume\".";
   if (next_step.empty() && now.failover.has_patroni)
     next_step = "Patroni chooses the next primary. If none appears, run \"patronictl list\", and "
                 "choose one with \"patronictl failover\".";
@@ -129,10 +131,23 @@ void check_failover(const Snapshot& now, Problems& out) {
 }
 
 void check_pauses(const Snapshot& now, Problems& out) {
-  if (now.failover_mode == "paused") add<FailoverPaused>(out);
+  if (now.failover_mode == "paused" && !now.failover.has_patroni) add<FailoverPaused>(out);
+  if (now.patroni.paused) add<PatroniPaused>(out);
   for (const std::string& database : now.paused_databases)
     database.empty() ? add<AllPaused>(out) : add<DatabasePaused>(out, database);
   for (const std::string& database : now.disabled_databases) add<DatabaseDisabled>(out, database);
+}
+
+void check_patroni(const Snapshot& now, Problems& out) {
+  if (!now.patroni.problem.view().empty()) add<PatroniSilent>(out, now.patroni.problem.view());
+  if (now.discovers_nodes) return;
+  int streaming = 0;
+  for (const NodeState& node : now.nodes) streaming += node.streaming_standbys;
+  const auto listed = std::ssize(now.nodes) - 1;
+  if (streaming > std::max<std::ptrdiff_t>(listed, 0))
+    add<UnlistedStandby>(out, streaming, listed,
+                         now.needs_node_list ? "Add it with pgweir add-node."
+                                             : "Set patroni_urls, or add it with pgweir add-node.");
 }
 
 void check_commits(const shmem::FailoverStatus& now, Problems& out) {
@@ -277,6 +292,7 @@ std::vector<Problem> find_problems(const Snapshot& now) {
   if (!now.not_ready.empty()) add<NotReady>(out, now.not_ready);
   if (!has_wrong_primary) check_failover(now, out);
   check_pauses(now, out);
+  check_patroni(now, out);
   check_statements(now, out);
   for (const NodeState& node : now.nodes) {
     if (!has_wrong_primary) check_node(now, node, out);

@@ -13,6 +13,7 @@
 #include "common/base/clock.h"
 #include "common/base/utf8.h"
 #include "common/config/database_route.h"
+#include "common/config/discovered.h"
 #include "common/config/effective.h"
 #include "common/config/tenants.h"
 #include "monitor/readiness.h"
@@ -139,6 +140,7 @@ void add_last_check(const config::Config& config, const shmem::Node& node,
   if (!state.up()) return;
   state.flagged_standby = node.always_primary && seen.is_known_standby();
   state.streams = seen.streams;
+  state.streaming_standbys = seen.replication.streaming_standbys;
   const shmem::ReplicationFacts& facts = seen.replication;
   state.replay_paused = facts.replay_paused && facts.can_replay() && !facts.has_recovery_target;
   if (seen.refuses_check_user && needs_check_login(config))
@@ -244,6 +246,9 @@ Snapshot SnapshotReader::read_cluster(const config::Config& config) {
   out.failover_mode = admin::failover_mode_name(out.failover.mode);
   out.reads_await_primary = config.load_balance_mode && config.causal_reads != "off" &&
                             config.causal_reads_outage_timeout < 0;
+  status.patroni.read(out.patroni);
+  out.discovers_nodes = config::discovery_mode(config) != config::DiscoveryMode::Off;
+  out.needs_node_list = config.use_watchdog || config::shares_budget(config);
   status.warnings.read(out.warnings);
   out.unwritable_work_dir = unwritable_work_dir(config);
   add_budget(out);

@@ -39,6 +39,7 @@ struct NodeState {
   bool second_primary = false;   // it is writable, although another node is the primary
   bool flagged_standby = false;  // it has the flag ALWAYS_PRIMARY, and is in recovery
   bool streams = false;          // it is a standby with a WAL receiver
+  int streaming_standbys = 0;    // from this node; counted only under Patroni
   std::string check_login_error; // empty unless the server refuses the check user
   bool replay_paused = false;    // by an operator
   bool fenced = false;
@@ -127,6 +128,8 @@ struct Snapshot {
   std::string budget_shortage; // see BudgetBoard
   bool has_budget = false;     // other than the default
   bool has_tenants = false;
+  bool discovers_nodes = false;
+  bool needs_node_list = false;      // discovery cannot run beside the watchdog or a shared budget
   bool reads_await_primary = false;  // by causal_reads and causal_reads_outage_timeout
   bool primary_is_read_only = false; // outside a switchover
   std::string unwritable_work_dir;   // usually empty
@@ -134,7 +137,8 @@ struct Snapshot {
   bool quorum = false;
   bool holds_vip = false;
   std::string_view failover_mode;
-  shmem::FailoverStatus failover; // these two may have invalid UTF-8
+  shmem::FailoverStatus failover; // these three may have invalid UTF-8
+  shmem::PatroniStatus patroni;
   shmem::Warnings warnings{};
   std::uint64_t primary_changes = 0;
   std::uint64_t reloads = 0;

@@ -5,6 +5,7 @@
 
 #include "common/admin/route_reasons.h"
 #include "common/admin/show_failover.h"
+#include "common/base/utf8.h"
 #include "common/base/version.h"
 #include "monitor/problems.h"
 
@@ -130,6 +131,21 @@ json::value watchdog_object(const Snapshot& now) {
                       {"members", objects_of(now.members, member_object)}};
 }
 
+json::value patroni_object(const Snapshot& now) {
+  if (!now.failover.has_patroni) return nullptr;
+  const auto member_object = [](const shmem::PatroniStatus::Member& one) {
+    return json::object{{"name", valid_utf8(one.name.view())},
+                        {"role", valid_utf8(one.role.view())},
+                        {"state", valid_utf8(one.state.view())},
+                        {"node", known_or_null(one.node >= 0, one.node)},
+                        {"noloadbalance", one.no_load_balance}};
+  };
+  const shmem::PatroniStatus& api = now.patroni;
+  return json::object{{"answers", known_or_null(api.is_followed, api.problem.view().empty())},
+                      {"paused", known_or_null(api.count > 0, api.paused)},
+                      {"members", objects_of(api.members(), member_object)}};
+}
+
 json::object login_failures_object(const Snapshot& now) {
   json::object out;
   for (std::size_t i = 0; i < kLoginFailureNames.size(); ++i)
@@ -201,6 +217,7 @@ std::string status_api(const Snapshot& now, json::object statements) {
                    {"pools", objects_of(now.pools, pool_object)},
                    {"budget", budget_object(now)},
                    {"watchdog", watchdog_object(now)},
+                   {"patroni", patroni_object(now)},
                    {"login_failures", login_failures_object(now)},
                    {"certificates", objects_of(now.certificates, certificate_object)},
                    {"events", objects_of(now.events, event_object)}});

@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "cluster/patroni/patroni_api.h"
 #include "common/base/findings.h"
 #include "common/base/log.h"
 #include "common/base/sqlstate.h"
@@ -53,6 +54,8 @@ Result<Accepted> accept_config(std::shared_ptr<const config::Config> config,
                                const security::Settings* running) {
   auto settings = security::load(*config, inputs, password_key, running);
   if (!settings) return fail(settings.error());
+  if (const auto access = cluster::patroni_access(*config, (*settings)->patroni_tls); !access)
+    return fail(access.error());
   auto libpq_tls = security::LibpqTls::create(**settings);
   if (!libpq_tls) return fail(libpq_tls.error());
   return Accepted{std::move(config), *std::move(settings), *std::move(libpq_tls)};

@@ -165,6 +165,8 @@ int Server::run() {
   reloader_ = std::make_unique<Reloader>(
       loop_, context_, [this](Accepted accepted) { reloaded(std::move(accepted)); });
   start_discovery();
+  patroni_.configure(*config_, context_.security->patroni_tls, reloader_->discovered());
+  follow_patroni();
   watch_signals();
   cluster_->start(flags_.discard_status);
   supervisor_->start();
@@ -191,13 +193,27 @@ int Server::run() {
 
 // The stored nodes must be part of the configuration before the status file is read.
 void Server::start_discovery() {
-  discovery_ = std::make_unique<cluster::Discovery>(loop_, *reloader_);
+  discovery_ = std::make_unique<cluster::Discovery>(loop_, *reloader_, patroni_);
   if (config::discovery_mode(*config_) == config::DiscoveryMode::Off) return;
   Result<Accepted> accepted = reloader_->load_again(
       flags_.discard_status ? config::Discovered{} : cluster::read_discovered(*config_));
   if (!accepted) return log::error("discovery: {}", accepted.error().one_line());
   adopt(*std::move(accepted));
   cluster_->nodes().expect_system(reloader_->discovered().system);
+}
+
+void Server::follow_patroni() {
+  cluster::NodeTableWriter& nodes = cluster_->nodes();
+  const bool was_followed = nodes.patroni().api != cluster::PatroniOrders::Api::Unused;
+  if (!was_followed && !config::follows_patroni(*config_)) return;
+  const auto node_of = [&](const config::ServerAddress& server) {
+    // After a reload, the node table is behind the configuration for a moment.
+    const int listed = config::node_number(*config_, server);
+    return listed >= 0 ? listed : discovery_->node_of(server, nodes);
+  };
+  nodes.follow(patroni_.orders(node_of));
+  context_.mapping->status().patroni.publish(patroni_.status(node_of));
+  patroni_.set_urgent(nodes.view().primary < 0);
 }
 
 void Server::watch_signals() {
@@ -316,6 +332,7 @@ void Server::run_request(const shmem::NodeRequest& request, const cluster::Answe
 }
 
 void Server::update_cluster() {
+  follow_patroni();
   cluster_->update();
   problems_->follow_cluster(cluster_->nodes().view().epoch);
   inbox_.deliver();
@@ -405,6 +422,8 @@ void Server::reloaded(Accepted accepted) {
   context_.config_generation = context_.mapping->status().config_generation.fetch_add(1) + 1;
   supervisor_->signal_all(SIGHUP);
   cluster_->nodes().expect_system(reloader_->discovered().system);
+  patroni_.configure(*config_, context_.security->patroni_tls, reloader_->discovered());
+  follow_patroni();
   cluster_->reloaded();
   report_warnings();
   problems_->reloaded();

@@ -49,6 +49,7 @@ private:
   Status open_sockets(pid_t replaced);
   void prepare_cluster();
   void start_discovery();
+  void follow_patroni();
   void watch_signals();
   void on_sigterm();
   void on_pgbouncer_signal(int number);
@@ -94,6 +95,7 @@ private:
     if (supervisor_ != nullptr) supervisor_->signal_all(SIGUSR1);
   }};
   std::unique_ptr<Reloader> reloader_;
+  cluster::PatroniWatch patroni_{loop_, [this] { update_cluster(); }};
   std::unique_ptr<cluster::Discovery> discovery_;
   std::optional<TokenRenewer> token_renewer_;
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;

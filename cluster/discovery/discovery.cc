@@ -48,7 +48,7 @@ void Discovery::tick(const config::Config& config, const shmem::NodeView& view,
   if (!owner_.accepts_discovered()) return;
   const Monotonic now = monotonic_now();
   std::erase_if(problems_, [&](const auto& entry) { return now - entry.second > kProblemMemory; });
-  const bool is_requested = config.backend_discovery != "off";
+  const bool is_requested = config::wants_discovery(config);
   if (!is_requested && !stored_) return;
   const std::string path = discovered_path(config);
   if (const std::string_view obstacle = discovery_obstacle(config); obstacle.empty()) {
@@ -62,9 +62,17 @@ void Discovery::tick(const config::Config& config, const shmem::NodeView& view,
   store(path);
 }
 
+int Discovery::node_of(const config::ServerAddress& server, const NodeTableWriter& nodes) const {
+  const int node = node_at(nodes.view(), server);
+  const std::optional<ServerIdentity> identity = probes_.identity_of(server);
+  return node < 0 && identity ? node_with(nodes.observations(), *identity) : node;
+}
+
 void Discovery::discover(DiscoveryFacts facts, const security::ServiceCredentials& credentials) {
-  const SourceListing listing = sources_.listing(facts.config, facts.view);
-  sources_.refresh(facts.config, facts.view, credentials);
+  const bool by_patroni = config::discovery_mode(facts.config) == config::DiscoveryMode::Patroni;
+  const SourceListing listing = by_patroni ? list_members(patroni_.current(), facts.view)
+                                           : sources_.listing(facts.config, facts.view);
+  by_patroni ? sources_.reset() : sources_.refresh(facts.config, facts.view, credentials);
   for (const config::ServerAddress& server : config::entry_servers(facts.config))
     facts.candidates.push_back({server, DiscoveryCandidate::Origin::Entry});
   facts.candidates.resize(std::min(facts.candidates.size(), kMostCandidates / 2));

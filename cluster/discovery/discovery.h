@@ -1,4 +1,4 @@
-// Runs backend_discovery in the parent: gathers the facts, applies plan_discovery(), logs, and
+// Runs discovery in the parent: gathers the facts, applies plan_discovery(), logs, and
 // keeps the result in the file discovered_nodes in work_dir.
 #pragma once
 
@@ -10,6 +10,8 @@
 #include "cluster/discovery/discovery_plan.h"
 #include "cluster/discovery/discovery_probes.h"
 #include "cluster/discovery/discovery_sources.h"
+#include "cluster/nodes/node_table_writer.h"
+#include "cluster/patroni/patroni_watch.h"
 
 namespace weir::cluster {
 
@@ -29,14 +31,16 @@ config::Discovered read_discovered(const config::Config& config);
 
 class Discovery {
 public:
-  Discovery(EventLoop& loop, DiscoveredNodeOwner& owner)
-      : owner_(owner), sources_(loop), probes_(loop) {}
+  Discovery(EventLoop& loop, DiscoveredNodeOwner& owner, const PatroniWatch& patroni)
+      : owner_(owner), patroni_(patroni), sources_(loop), probes_(loop) {}
 
   // Call it once a second. `view` and `seen` must match `config`. It may replace all three, through
   // the owner.
   void tick(const config::Config& config, const shmem::NodeView& view,
             const std::vector<shmem::Observation>& seen,
             const security::ServiceCredentials& credentials);
+  // The node that leads to this server, possibly under another address; -1 if there is none.
+  int node_of(const config::ServerAddress& server, const NodeTableWriter& nodes) const;
 
 private:
   void discover(DiscoveryFacts facts, const security::ServiceCredentials& credentials);
@@ -45,6 +49,7 @@ private:
   void warn_once(const std::string& problem);
 
   DiscoveredNodeOwner& owner_;
+  const PatroniWatch& patroni_;
   DiscoverySources sources_;
   DiscoveryProbes probes_;
   DiscoveryMemory memory_;

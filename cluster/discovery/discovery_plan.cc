@@ -53,6 +53,14 @@ private:
   const shmem::Observation& seen(int id) const {
     return facts_.seen.at(static_cast<std::size_t>(id));
   }
+  // The source lists every server, and not only the standbys that stream.
+  bool lists_all_servers() const {
+    return config::discovery_mode(facts_.config) != config::DiscoveryMode::Replication;
+  }
+  std::string_view source_name() const {
+    const bool is_patroni = config::discovery_mode(facts_.config) == config::DiscoveryMode::Patroni;
+    return is_patroni ? "patroni_urls" : "backend_discovery_host";
+  }
   bool is_discovered(int id) const { return plan_.discovered.nodes.contains(id); }
 
   bool is_named(int id) const {
@@ -105,29 +113,30 @@ private:
       return stored;
     const std::uint64_t found = system_of_candidates();
     if (found == 0 || found == stored) return stored;
-    plan_.changes.push_back(fmt::format(
-        "no node has answered for {} s, and backend_discovery_host lists only another cluster, "
-        "which replaces the earlier one (system identifier {} instead of {})",
-        kRemovalDelay.count(), found, stored));
+    plan_.changes.push_back(
+        fmt::format("no node has answered for {} s, and {} lists only another cluster, "
+                    "which replaces the earlier one (system identifier {} instead of {})",
+                    kRemovalDelay.count(), source_name(), found, stored));
     is_replaced_ = true;
     return found;
   }
 
   // Without any node, the candidates must agree.
   std::uint64_t system_of_candidates() {
-    const bool by_dns = config::discovery_mode(facts_.config) == config::DiscoveryMode::Dns;
     std::set<std::uint64_t> systems;
     for (const DiscoveryCandidate& candidate : facts_.candidates) {
       if (!candidate.identity) continue;
-      const bool counts = by_dns ? candidate.origin == Origin::Source
-                                 : !candidate.identity->standby && candidate.identity->has_senders;
+      const bool counts = lists_all_servers()
+                              ? candidate.origin == Origin::Source
+                              : !candidate.identity->standby && candidate.identity->has_senders;
       if (counts) systems.insert(candidate.identity->system);
     }
     if (systems.size() > 1)
-      plan_.problems.push_back(fmt::format(
-          "{} belong to several clusters; choose one with backend_hostname0 and "
-          "backend_port0, or with PGWEIR_BACKENDS",
-          by_dns ? "the addresses of backend_discovery_host" : "the primaries in [databases]"));
+      plan_.problems.push_back(
+          fmt::format("{} belong to several clusters; choose one with backend_hostname0 and "
+                      "backend_port0, or with PGWEIR_BACKENDS",
+                      lists_all_servers() ? fmt::format("the addresses of {}", source_name())
+                                          : "the primaries in [databases]"));
     return systems.size() == 1 ? *systems.begin() : 0;
   }
 
@@ -138,8 +147,7 @@ private:
     const bool listed =
         std::ranges::count(facts_.candidates, server, &DiscoveryCandidate::server) > 0;
     const bool writable = answers && seen(id).in_recovery == 0;
-    if (config::discovery_mode(facts_.config) == config::DiscoveryMode::Dns)
-      return !listed && !writable;
+    if (lists_all_servers()) return !listed && !writable;
     if (seen(id).answer == shmem::Answer::Starting) return false;
     // Only the health check can tell the standbys of one host apart, because they share an address.
     return !answers || !(listed || writable || seen(id).streams);
@@ -227,7 +235,7 @@ private:
       return false;
     }
     plan_.memory.removed.erase(*id);
-    plan_.discovered.nodes[*id] = {candidate.server, candidate.application_name};
+    plan_.discovered.nodes[*id] = {candidate.server, candidate.application_name, candidate.api_url};
     plan_.changes.push_back(fmt::format("added node {} ({})", *id, candidate.server.text()));
     return true;
   }
@@ -259,15 +267,19 @@ DiscoveryPlan plan_discovery(const config::Discovered& discovered, const Discove
   return DiscoveryPlanner(discovered, memory, facts).run();
 }
 
-bool is_node_address(const shmem::NodeView& view, const config::ServerAddress& server) {
-  return std::any_of(view.nodes.begin(), view.nodes.begin() + view.count, [&](const auto& node) {
-    return node.port == server.port &&
-           (node.hostname.view() == server.host || node.address.view() == server.host);
-  });
+int node_at(const shmem::NodeView& view, const config::ServerAddress& server) {
+  for (int id = 0; id < view.count; ++id) {
+    const shmem::Node& node = view.at(id);
+    const bool has_host = node.hostname.view() == server.host || node.address.view() == server.host;
+    if (has_host && node.port == server.port) return id;
+  }
+  return -1;
 }
 
-bool is_node_identity(const std::vector<shmem::Observation>& seen, const ServerIdentity& identity) {
-  return std::ranges::any_of(seen, [&](const auto& one) { return has_identity(one, identity); });
+int node_with(const std::vector<shmem::Observation>& seen, const ServerIdentity& identity) {
+  const auto found =
+      std::ranges::find_if(seen, [&](const auto& one) { return has_identity(one, identity); });
+  return found != seen.end() ? static_cast<int>(found - seen.begin()) : -1;
 }
 
 std::optional<int> port_in_application_name(std::string_view name) {

@@ -36,6 +36,7 @@ struct DiscoveryCandidate {
   Origin origin = Origin::Source;
   std::string application_name{};
   std::optional<ServerIdentity> identity{};
+  std::string api_url{}; // of a Patroni member
 };
 
 struct DiscoveryFacts {
@@ -65,10 +66,17 @@ struct DiscoveryPlan {
 DiscoveryPlan plan_discovery(const config::Discovered& discovered, const DiscoveryMemory& memory,
                              const DiscoveryFacts& facts);
 
-// Whether a node has this host, as its name or its address, and this port.
-bool is_node_address(const shmem::NodeView& view, const config::ServerAddress& server);
-// Whether a node always leads to the server with this identity.
-bool is_node_identity(const std::vector<shmem::Observation>& seen, const ServerIdentity& identity);
+// The node that has this host, as its name or its address, and this port; -1 if there is none.
+int node_at(const shmem::NodeView& view, const config::ServerAddress& server);
+inline bool is_node_address(const shmem::NodeView& view, const config::ServerAddress& server) {
+  return node_at(view, server) >= 0;
+}
+// The node that always leads to the server with this identity; -1 if there is none.
+int node_with(const std::vector<shmem::Observation>& seen, const ServerIdentity& identity);
+inline bool is_node_identity(const std::vector<shmem::Observation>& seen,
+                             const ServerIdentity& identity) {
+  return node_with(seen, identity) >= 0;
+}
 
 // The port at the end of an application_name such as "replica:5433".
 std::optional<int> port_in_application_name(std::string_view name);

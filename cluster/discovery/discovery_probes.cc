@@ -114,6 +114,14 @@ std::vector<std::string> DiscoveryProbes::update(DiscoveryFacts& facts,
   return failures;
 }
 
+std::optional<ServerIdentity>
+DiscoveryProbes::identity_of(const config::ServerAddress& server) const {
+  const auto probe = probes_.find(server);
+  if (probe == probes_.end() || !probe->second.answer || !*probe->second.answer)
+    return std::nullopt;
+  return **probe->second.answer;
+}
+
 bool DiscoveryProbes::awaits_first_answer() const {
   return std::ranges::any_of(probes_, [](const auto& entry) { return !entry.second.answer; });
 }

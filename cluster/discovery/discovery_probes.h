@@ -24,6 +24,8 @@ public:
                                   const security::ServiceCredentials& credentials);
   // Whether the first probe of some candidate is still running.
   bool awaits_first_answer() const;
+  // The last that a probe has read, however long ago.
+  std::optional<ServerIdentity> identity_of(const config::ServerAddress& server) const;
   void reset() { probes_.clear(); }
 
 private:

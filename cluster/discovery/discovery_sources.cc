@@ -49,6 +49,18 @@ bool has_hidden_standbys(const std::vector<DiscoveryCandidate>& senders,
 
 } // namespace
 
+SourceListing list_members(const PatroniCluster* cluster, const shmem::NodeView& view) {
+  if (cluster == nullptr) return {};
+  SourceListing listing{.candidates = {}, .works = true, .problems = {}};
+  for (const PatroniMember& member : cluster->members) {
+    // A member that is being created would only fail its probes.
+    if (!member.server || (!member.runs() && !is_node_address(view, *member.server))) continue;
+    listing.candidates.push_back(
+        {.server = *member.server, .application_name = member.name, .api_url = member.api_url});
+  }
+  return listing;
+}
+
 void DiscoverySources::refresh(const config::Config& config, const shmem::NodeView& view,
                                const security::ServiceCredentials& credentials) {
   if (config::discovery_mode(config) == config::DiscoveryMode::Replication)

@@ -1,5 +1,5 @@
-// Lists the addresses at which the cluster may have servers: the WAL senders of all nodes, or the
-// addresses of a host name. No call waits for a server.
+// Lists the addresses at which the cluster may have servers: the WAL senders of all nodes, the
+// addresses of a host name, or Patroni's members. No call waits for a server.
 #pragma once
 
 #include <map>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cluster/discovery/discovery_plan.h"
+#include "cluster/patroni/patroni_reply.h"
 #include "common/base/io/host_lookup.h"
 #include "common/pgclient/server_query.h"
 #include "common/pgclient/service_login.h"
@@ -20,6 +21,9 @@ struct SourceListing {
   bool works = false;                         // the list is recent and complete
   std::vector<std::string> problems;
 };
+
+// `cluster` is null while the API is silent.
+SourceListing list_members(const PatroniCluster* cluster, const shmem::NodeView& view);
 
 class DiscoverySources {
 public:

@@ -19,15 +19,18 @@ bool all_members_know(const DrainFacts& facts) {
 
 std::string drained_text(const DrainFacts& facts) {
   std::string text = fmt::format("node {} is drained until ATTACH NODE {}", facts.node, facts.node);
+  const bool pauses_failover = facts.is_primary && !facts.has_patroni;
   if (!all_members_know(facts)) {
     text += facts.lacks_quorum || facts.members->unaware < 0
                 ? ", but only on this member, because the other members are unreachable"
                 : fmt::format(", but not on member {}, which has not confirmed it",
                               facts.members->unaware);
-    if (facts.is_primary) text += ". Run PAUSE FAILOVER before you stop the server";
+    if (pauses_failover) text += ". Run PAUSE FAILOVER before you stop the server";
   } else if (facts.is_primary) {
-    text += "; writes wait, and automatic failover is paused";
+    text += pauses_failover ? "; writes wait, and automatic failover is paused" : "; writes wait";
   }
+  if (facts.is_primary && facts.has_patroni)
+    text += ". A drain does not keep Patroni from changing the leader";
   if (!facts.commit_hang.empty())
     text += ". Commits will wait while it is stopped: " + facts.commit_hang;
   if (facts.work.pinned > 0)

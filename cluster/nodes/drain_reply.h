@@ -14,6 +14,7 @@ struct DrainFacts {
   int node = -1;
   shmem::Drain drain;
   bool is_primary = false;
+  bool has_patroni = false; // whose failover a drain does not pause
   NodeWorkSum work;
   bool counted_without_anchors = false; // see shmem::NodeView::abandons_anchors
   NamedClients abandoned;

@@ -177,8 +177,10 @@ std::vector<int> standbys_ahead_of(int node, const ClusterSight& sight) {
 Fitness fitness_of(int node, const ClusterSight& sight) {
   const Observation& server = seen_of(sight, node);
   const RequiredWal& required = sight.required;
-  const bool has_patroni = std::ranges::any_of(
-      sight.seen, [](const Observation& one) { return one.replication.has_patroni; });
+  const bool has_patroni =
+      sight.follows_patroni || std::ranges::any_of(sight.seen, [](const Observation& one) {
+        return one.replication.has_patroni;
+      });
   const bool has_positions = server.lsn != 0 && server.timeline != 0;
   if (has_patroni || !has_positions || sight.view.at(node).always_primary) return Fitness::Fit;
   if (required.timeline == 0) return fitness_without_record(node, sight);

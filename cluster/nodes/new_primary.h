@@ -33,6 +33,7 @@ struct ClusterSight {
   bool is_alone = false; // the other member of the pair cannot be reached
   // A check of a standby from before this time may have missed WAL. 0: any check will do.
   std::int64_t fresh_since_ms = 0;
+  bool follows_patroni = false; // its API names the primary
 };
 
 // `required`, raised by what the checks have found.

@@ -125,6 +125,8 @@ bool NodeDrains::try_answer(Command& command, const config::Config& config,
   facts.node = command.node;
   if (view.has(command.node)) facts.drain = view.at(command.node).drain;
   facts.is_primary = command.node == view.primary;
+  shmem::FailoverStatus failover;
+  facts.has_patroni = mapping_.status().failover.read(failover) && failover.has_patroni;
   facts.work = sum_work(mapping_, command.node);
   facts.counted_without_anchors =
       view.abandons_anchors && all_children_counted(mapping_, view.epoch);

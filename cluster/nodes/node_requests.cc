@@ -6,6 +6,7 @@
 
 #include "cluster/nodes/primary_mark.h"
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -68,6 +69,8 @@ void NodeRequests::run(const shmem::NodeRequest& request, const Answer& answer) 
     return cluster_.coordinator->forward(request, answer);
   if (request.action == PauseFailover || request.action == ResumeFailover) {
     const bool pause = request.action == PauseFailover;
+    if (pause && cluster_.managed_by_patroni() && !config::fails_over_by_command(cluster_.config()))
+      return answer(shmem::refusal("Patroni manages the servers: use \"patronictl pause\""));
     log::info("{} FAILOVER requested by {}", pause ? "PAUSE" : "RESUME", by);
     return cluster_.pause.set(pause, answer);
   }

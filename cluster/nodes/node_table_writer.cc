@@ -29,7 +29,7 @@ bool is_same_table(const shmem::NodeView& a, const shmem::NodeView& b) {
                     n.role_source, n.always_primary, n.allow_to_failover, n.holds_place,
                     n.saturated, n.was_away, n.frozen, n.seen_connected, n.in_transition,
                     n.storage_stalled, n.replay_blocked, n.defaults_differ, n.needs_force,
-                    n.in_other_site, n.endpoint);
+                    n.in_other_site, n.no_load_balance, n.endpoint);
   };
   return a.count == b.count && a.primary == b.primary &&
          std::ranges::equal(a.nodes, b.nodes, {}, row, row);
@@ -74,6 +74,18 @@ void mark_other_defaults(shmem::NodeView& view, const shmem::NodeView& old,
       node.reason.assign(
           fmt::format("it gets no reads while its settings differ from the primary's{}{}",
                       is_known ? ": " : "", fmt::join(names, ", ")));
+  }
+}
+
+// Patroni ignores the tag of its leader.
+void mark_tagged_standbys(shmem::NodeView& view, const std::set<int>& tagged) {
+  for (const int id : tagged) {
+    if (!view.has(id) || id == view.primary) continue;
+    shmem::Node& node = view.at(id);
+    node.no_load_balance = true;
+    node.weight = 0;
+    if (node.usable() && node.reason.view().empty())
+      node.reason.assign("it gets no reads, because it has Patroni's tag noloadbalance");
   }
 }
 
@@ -135,6 +147,7 @@ bool NodeTableWriter::update(const config::Config& config) {
   if (clustering == Clustering::Streaming && config.avoid_blocked_standbys)
     mark_blocked_standbys(*next, seen);
   if (clustering == Clustering::Streaming) mark_other_defaults(*next, view_, seen);
+  mark_tagged_standbys(*next, patroni_.no_load_balance);
   for (int id = 0; id < next->count && !config.site.empty(); ++id)
     next->at(id).in_other_site = config.backends[static_cast<std::size_t>(id)].site != config.site;
   if (next->primary >= 0) {
@@ -173,6 +186,7 @@ void NodeTableWriter::screen_new_primaries(std::vector<shmem::Observation> seen)
     if (verdict.fitness == Fitness::LacksWal) overtaken(id);
     incumbent_.withheld[id] = std::move(verdict.reason);
   }
+  incumbent_.withheld.merge(withheld_by_patroni(patroni_, view_, seen));
 }
 
 void NodeTableWriter::note_primary(const shmem::Node& primary, const shmem::Observation& seen) {

@@ -14,6 +14,7 @@
 #include "cluster/nodes/primary_gate.h"
 #include "cluster/nodes/rival_primary.h"
 #include "cluster/nodes/standby_progress.h"
+#include "cluster/patroni/patroni_leader.h"
 #include "common/base/clock.h"
 #include "common/base/log_alarm.h"
 #include "common/config/config.h"
@@ -61,6 +62,9 @@ public:
   void agree_on(const std::optional<AgreedNodes>& agreed) { agreed_ = agreed; }
   // A discovered node is used only if it has this system identifier.
   void expect_system(std::uint64_t system) { expected_system_ = system; }
+  // Applied by the next update().
+  void follow(PatroniOrders orders) { patroni_ = std::move(orders); }
+  const PatroniOrders& patroni() const { return patroni_; }
   // What health has seen of each node of view().
   std::vector<shmem::Observation> observations() const;
   const shmem::NodeView& view() const { return view_; }
@@ -71,7 +75,13 @@ public:
   const RequiredWal& required_wal() const { return gate_.required(); }
   // `seen`: observations().
   ClusterSight sight(const std::vector<shmem::Observation>& seen) const {
-    return {view_, seen, gate_.required(), incumbent_.node, incumbent_.shared && !agreed_};
+    return {view_,
+            seen,
+            gate_.required(),
+            incumbent_.node,
+            incumbent_.shared && !agreed_,
+            0,
+            patroni_.decides()};
   }
   // Clients are served, if only those that have a connection.
   bool any_serves() const;
@@ -103,6 +113,7 @@ private:
   std::string first_server_;     // the same for Incumbent::first
   Monotonic created_at_ = monotonic_now();
   PrimaryGate gate_;
+  PatroniOrders patroni_;
   StandbyProgress progress_;
   Monotonic transition_until_{};
   bool heeds_standbys_ = false;

@@ -21,7 +21,7 @@ void NodeUpkeep::update(const ChangeState& change) {
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
   heed_patroni(seen);
   const bool decides = cluster_.coordinator->leads() && !change.runs_command();
-  if (decides && config.detach_false_primary) {
+  if (decides && config.detach_false_primary && !config::follows_patroni(config)) {
     for (const int id : false_primaries(view, seen))
       cluster_.nodes.fence(id, "detach_false_primary");
   }
@@ -70,6 +70,7 @@ bool NodeUpkeep::rejoins(int id, const std::vector<shmem::Observation>& seen) {
 
 // No fence may keep Patroni's leader out, because pcp_promote_node is refused.
 void NodeUpkeep::heed_patroni(const std::vector<shmem::Observation>& seen) {
+  admit_patroni_leader(seen);
   for (std::size_t id = 0; id < seen.size(); ++id) {
     const shmem::Observation& server = seen[id];
     if (!server.replication.has_patroni) continue;
@@ -81,6 +82,23 @@ void NodeUpkeep::heed_patroni(const std::vector<shmem::Observation>& seen) {
     if (writable && std::ranges::count_if(seen, is_as_new) == 1)
       cluster_.nodes.release(static_cast<int>(id));
   }
+}
+
+// A replica that was promoted by mistake leaves a later timeline behind. While a server is writable
+// on such a timeline, it may instead be the API that is behind.
+void NodeUpkeep::admit_patroni_leader(const std::vector<shmem::Observation>& seen) {
+  const PatroniOrders& orders = cluster_.nodes.patroni();
+  if (orders.api != PatroniOrders::Api::Answers || !cluster_.view().has(orders.leader)) return;
+  const shmem::Observation& leader = seen.at(NodeId(orders.leader).index());
+  const auto is_writable = [](const shmem::Observation& one) {
+    return one.belief == shmem::Belief::Up && one.in_recovery == 0;
+  };
+  const auto is_newer = [&](const shmem::Observation& other) {
+    return is_writable(other) && other.timeline > leader.timeline;
+  };
+  if (!is_writable(leader) || std::ranges::any_of(seen, is_newer)) return;
+  cluster_.nodes.release(orders.leader);
+  if (cluster_.view().at(orders.leader).overtaken()) cluster_.nodes.admit(orders.leader);
 }
 
 bool NodeUpkeep::promotes_by_sql() const {

@@ -36,6 +36,7 @@ private:
   RivalArbiter::Policy rival_policy(const ChangeState& change) const;
   bool rejoins(int id, const std::vector<shmem::Observation>& seen);
   void heed_patroni(const std::vector<shmem::Observation>& seen);
+  void admit_patroni_leader(const std::vector<shmem::Observation>& seen);
   bool promotes_by_sql() const;
   void check_alter_system(int id, const shmem::ReplicationFacts& server);
   void reopen(int id);

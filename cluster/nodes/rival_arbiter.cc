@@ -7,6 +7,7 @@
 #include "cluster/nodes/rival_primary.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/topology.h"
 
 namespace weir::cluster {
 namespace {
@@ -18,9 +19,12 @@ constexpr std::int64_t kRivalDrainMs = 1000;
 void RivalArbiter::look(Policy policy) {
   const shmem::NodeView& view = cluster_.view();
   const std::vector<shmem::Observation> seen = cluster_.nodes.observations();
-  int found = find_rival(view, seen);
+  // The node table withholds every other server than the leader that Patroni's API names.
+  const bool is_settled = cluster_.nodes.patroni().leader >= 0;
+  int found = is_settled ? -1 : find_rival(view, seen);
   const bool by_patroni =
-      found >= 0 && seen.at(static_cast<std::size_t>(found)).replication.has_patroni;
+      found >= 0 && (seen.at(static_cast<std::size_t>(found)).replication.has_patroni ||
+                     config::follows_patroni(cluster_.config()));
   if (policy == Policy::Ignore && !by_patroni) found = -1;
   if (found != rival_) {
     end();
@@ -55,7 +59,7 @@ void RivalArbiter::look(Policy policy) {
 
 void RivalArbiter::follow_patroni(const std::vector<shmem::Observation>& seen) {
   const int primary = cluster_.view().primary;
-  const PatroniLeader leader = patroni_leader(cluster_.view(), seen, rival_, since_ms_);
+  const PatroniLeader leader = patroni_leader(cluster_.view(), seen, rival_);
   if (leader == PatroniLeader::Rival) {
     log::warning("Patroni has promoted node {}, so it replaces node {}, which is still writable",
                  rival_, primary);
@@ -65,9 +69,11 @@ void RivalArbiter::follow_patroni(const std::vector<shmem::Observation>& seen) {
   const bool holds = leader == PatroniLeader::Unknown;
   const Phase phase = holds ? Phase::AwaitingPatroni : Phase::Confirming;
   if (std::exchange(phase_, phase) == phase) return;
-  log::warning("nodes {} and {} are both writable: {}", primary, rival_,
-               holds ? "writes wait until Patroni's leader is known"
-                     : "Patroni keeps the first as its leader");
+  log::warning(
+      "nodes {} and {} are both writable: {}", primary, rival_,
+      holds
+          ? "writes wait until Patroni's leader is known; with patroni_urls, pgweir would ask Patroni"
+          : "Patroni keeps the first as its leader");
   cluster_.nodes.hold(holds);
 }
 

@@ -3,7 +3,7 @@
 // Nothing is decided until the primary has answered a check that began after the rival appeared, so
 // a promotion by a tool that stops the primary first is not disturbed. Before an adoption, clients
 // are held and the primary is checked again, so that no commit falls between the check and the
-// change. If Patroni runs on the rival, every member follows its leader, whatever the policy.
+// change. If Patroni runs on the rival, every member applies patroni_leader.h, whatever the policy.
 #pragma once
 
 #include <cstdint>

@@ -129,17 +129,6 @@ int find_rival(const shmem::NodeView& view, const std::vector<Observation>& seen
   return -1;
 }
 
-PatroniLeader patroni_leader(const shmem::NodeView& view, const std::vector<Observation>& seen,
-                             int rival, std::int64_t since_ms) {
-  const Observation& primary = seen_of(seen, view.primary);
-  if (seen_of(seen, rival).timeline <= primary.timeline) return PatroniLeader::Primary;
-  const std::int64_t idle_ms = primary.replication.patroni_idle_ms;
-  const bool has_stopped = !primary.replication.has_patroni || idle_ms > kPatroniCycleMs;
-  if (has_stopped || has_follower(view, seen, rival)) return PatroniLeader::Rival;
-  if (idle_ms < 0) return PatroniLeader::Unknown; // hidden from a role without pg_monitor
-  return primary.asked_at_ms - idle_ms > since_ms ? PatroniLeader::Primary : PatroniLeader::Unknown;
-}
-
 bool has_all_commits(const Observation& rival, const Observation& primary) {
   // The insert position includes asynchronous commits that are not written yet.
   return rival.timeline > primary.timeline && primary.insert_lsn != 0 &&

@@ -67,13 +67,4 @@ int find_rival(const shmem::NodeView& view, const std::vector<shmem::Observation
 // The rival has a later timeline, and had replayed all of the primary's WAL at its promotion.
 bool has_all_commits(const shmem::Observation& rival, const shmem::Observation& primary);
 
-// Which of two writable servers is Patroni's leader (rule 48). Patroni queries its server in every
-// cycle, so a deposed leader that is still writable has a Patroni that has stopped. A replica that
-// was promoted by mistake is demoted in its next cycle. `since_ms`: when the rival appeared.
-enum class PatroniLeader : std::uint8_t { Unknown, Primary, Rival };
-inline constexpr std::int64_t kPatroniCycleMs = 12'000; // the default loop_wait, and a margin
-PatroniLeader patroni_leader(const shmem::NodeView& view,
-                             const std::vector<shmem::Observation>& seen, int rival,
-                             std::int64_t since_ms);
-
 } // namespace weir::cluster

@@ -8,7 +8,8 @@ std::string_view failover_mode_name(shmem::FailoverMode mode) {
   switch (mode) {
   case shmem::FailoverMode::Armed:
   case shmem::FailoverMode::Command: return "armed";
-  case shmem::FailoverMode::Paused: return "paused";
+  case shmem::FailoverMode::Paused:
+  case shmem::FailoverMode::PatroniPaused: return "paused";
   case shmem::FailoverMode::Blocked: return "blocked";
   case shmem::FailoverMode::Off:
   case shmem::FailoverMode::Alone:
@@ -23,8 +24,12 @@ std::string_view failover_detail(const shmem::FailoverStatus& status) {
   case shmem::FailoverMode::Command:
     return "pgweir runs the failover command when the primary fails";
   case shmem::FailoverMode::Paused:
+    if (status.has_patroni)
+      return "the failover command is suspended, but Patroni still fails over";
     return "automatic promotion is suspended by PAUSE FAILOVER (until RESUME FAILOVER), by PAUSE (until 10 s after RESUME), or because the primary is drained";
   case shmem::FailoverMode::Patroni: return "Patroni manages the servers";
+  case shmem::FailoverMode::PatroniPaused:
+    return "Patroni manages the servers, and is in maintenance mode until patronictl resume";
   case shmem::FailoverMode::Alone: return "the other member of the pair is absent";
   case shmem::FailoverMode::Blocked: return status.obstacle.view();
   case shmem::FailoverMode::Off: break;

@@ -7,6 +7,8 @@
 #include <set>
 #include <utility>
 
+#include "common/base/io/url_text.h"
+#include "common/base/text.h"
 #include "common/config/database_route.h"
 #include "common/config/foreign_files.h"
 #include "common/config/redirect.h"
@@ -165,6 +167,21 @@ void settle_server_tls(Config& config) {
     config.server_tls_sslmode = "verify-full";
 }
 
+void settle_patroni_login(Config& config) {
+  for (std::string& url : config.patroni_urls) {
+    const std::size_t end = url.rfind('@');
+    if (end == std::string::npos) continue;
+    const std::size_t scheme = url.find("://");
+    const std::size_t begin = scheme < end ? scheme + 3 : 0;
+    std::string_view login = std::string_view(url).substr(begin, end - begin);
+    config.patroni_user = percent_decoded(take_until(login, ':'));
+    config.patroni_password = percent_decoded(login);
+    config.sources.emplace("patroni_user", "patroni_urls");
+    config.sources.emplace("patroni_password", "patroni_urls");
+    url.erase(begin, end + 1 - begin);
+  }
+}
+
 void settle_promotion(Config& config) {
   if (!promotes_standbys(config)) return;
   if (config.sources.emplace("synchronous_mode", "auto_promote").second)
@@ -196,6 +213,7 @@ std::vector<Conflict> settle_on_demand(Config& config) {
   const std::pair<bool, const char*> needs_checks[] = {
       {configured_nodes(config) > 1, "more than one node"},
       {config.backend_discovery != "off", "backend_discovery"},
+      {follows_patroni(config), "patroni_urls"},
       {config.use_watchdog, "use_watchdog"},
       {config.synchronous_mode != "off", "synchronous_mode"}};
   std::vector<Conflict> conflicts;
@@ -233,8 +251,7 @@ std::vector<std::string> find_surprises(const Config& config) {
     return node.is_configured() && node.weight > 0;
   };
   // With a positive primary_weight, reads on the primary alone are deliberate.
-  const bool discovers_readers =
-      config.backend_discovery != "off" && config.backend_discovery_weight > 0;
+  const bool discovers_readers = wants_discovery(config) && config.backend_discovery_weight > 0;
   const bool has_readers = discovers_readers || std::ranges::any_of(config.backends, has_weight);
   if (balances && config.primary_weight <= 0 && !has_readers) {
     notices.emplace_back("every backend_weightN is 0, so all reads go to the "

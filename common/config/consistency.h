@@ -30,6 +30,8 @@ std::vector<std::string> find_surprises(const Config& config);
 void settle_weights(Config& config);
 // As in libpq, the system's CAs make verify-full the default of server_tls_sslmode.
 void settle_server_tls(Config& config);
+// Moves a user and password out of patroni_urls, whose value is shown and logged.
+void settle_patroni_login(Config& config);
 // Where pgweir promotes, synchronous_mode defaults to on.
 void settle_promotion(Config& config);
 

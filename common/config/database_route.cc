@@ -20,6 +20,13 @@ std::string server_text(const DatabaseRoute& route) {
   return text;
 }
 
+// Discovery can find all servers without a node to start from.
+bool lists_servers(const Config& config) {
+  const DiscoveryMode mode = discovery_mode(config);
+  return mode == DiscoveryMode::Patroni ||
+         (mode == DiscoveryMode::Dns && !config.backend_discovery_host.empty());
+}
+
 } // namespace
 
 std::uint64_t DatabaseRoute::fingerprint() const {
@@ -34,10 +41,8 @@ std::string DatabaseRoute::catalog_name() const {
 
 bool has_nodes(const Config& config) {
   // The entries of a pgbouncer.ini keep their own servers until nodes have been discovered.
-  const bool awaits_dns = config.dialect == Dialect::Native &&
-                          !config.backend_discovery_host.empty() &&
-                          discovery_mode(config) == DiscoveryMode::Dns;
-  return awaits_dns || std::ranges::any_of(config.backends, &BackendConfig::is_configured);
+  const bool may_await_nodes = config.dialect == Dialect::Native && lists_servers(config);
+  return may_await_nodes || std::ranges::any_of(config.backends, &BackendConfig::is_configured);
 }
 
 std::optional<DatabaseRoute> database_route(const Config& config, std::string_view name) {
@@ -71,10 +76,7 @@ std::optional<DatabaseRoute> database_route(const Config& config, std::string_vi
 }
 
 int node_of_route(const Config& config, const DatabaseRoute& route) {
-  const auto node = std::ranges::find_if(config.backends, [&](const BackendConfig& one) {
-    return route.hosts.size() == 1 && one.hostname == route.hosts[0] && one.port == route.port;
-  });
-  return node != config.backends.end() ? static_cast<int>(node - config.backends.begin()) : -1;
+  return route.hosts.size() == 1 ? node_number(config, {route.hosts[0], route.port}) : -1;
 }
 
 } // namespace weir::config

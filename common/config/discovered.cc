@@ -11,6 +11,7 @@
 #include "common/config/database_route.h"
 #include "common/config/indexed.h"
 #include "common/config/tenants.h"
+#include "common/config/topology.h"
 
 namespace weir::config {
 namespace {
@@ -82,19 +83,22 @@ std::string ServerAddress::text() const {
 }
 
 DiscoveryMode discovery_mode(const Config& config) {
-  if (config.backend_discovery == "off" ||
-      config.backend_clustering_mode != "streaming_replication" || config.use_watchdog ||
-      shares_budget(config))
+  if (!wants_discovery(config) || config.backend_clustering_mode != "streaming_replication" ||
+      config.use_watchdog || shares_budget(config))
     return DiscoveryMode::Off;
+  if (config.backend_discovery == "off") return DiscoveryMode::Patroni;
   return config.backend_discovery == "dns" ? DiscoveryMode::Dns : DiscoveryMode::Replication;
 }
 
 std::string discovered_text(const Discovered& discovered) {
   std::string text;
   if (discovered.system != 0) text = fmt::format("system\t{}\n", discovered.system);
-  for (const auto& [id, node] : discovered.nodes)
-    text += fmt::format("node\t{}\t{}\t{}\t{}\n", id, node.server.host, node.server.port,
+  for (const auto& [id, node] : discovered.nodes) {
+    text += fmt::format("node\t{}\t{}\t{}\t{}", id, node.server.host, node.server.port,
                         without_control_characters(node.application_name));
+    if (!node.api_url.empty()) text += '\t' + without_control_characters(node.api_url);
+    text += '\n';
+  }
   for (const ServerAddress& server : discovered.entry_servers)
     text += fmt::format("entry\t{}\t{}\n", server.host, server.port);
   return text;
@@ -113,7 +117,8 @@ Discovered parse_discovered(std::string_view text) {
       const auto id = parse_number<std::uint8_t>(fields[1]);
       const auto server = stored_server(fields[2], fields[3]);
       if (id && *id < kNodeNumbers && server)
-        discovered.nodes[*id] = {*server, without_control_characters(fields[4])};
+        discovered.nodes[*id] = {*server, without_control_characters(fields[4]),
+                                 without_control_characters(fields.size() > 5 ? fields[5] : "")};
     }
   }
   return discovered;
@@ -126,6 +131,13 @@ std::set<ServerAddress> entry_servers(const Config& config) {
     if (const auto server = server_of_entry(config, name)) servers.insert(*server);
   }
   return servers;
+}
+
+int node_number(const Config& config, const ServerAddress& server) {
+  const auto node = std::ranges::find_if(config.backends, [&](const BackendConfig& one) {
+    return one.hostname == server.host && one.port == server.port;
+  });
+  return node != config.backends.end() ? static_cast<int>(node - config.backends.begin()) : -1;
 }
 
 std::optional<int> free_node_number(const Config& config, const Discovered& discovered,

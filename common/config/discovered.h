@@ -26,6 +26,7 @@ struct ServerAddress {
 struct DiscoveredNode {
   ServerAddress server;
   std::string application_name{};
+  std::string api_url{}; // of its Patroni, which can answer when those of patroni_urls are gone
   bool operator==(const DiscoveredNode&) const = default;
 };
 
@@ -37,7 +38,7 @@ struct Discovered {
   bool operator==(const Discovered&) const = default;
 };
 
-enum class DiscoveryMode : std::uint8_t { Off, Replication, Dns };
+enum class DiscoveryMode : std::uint8_t { Off, Replication, Dns, Patroni };
 // Off unless the nodes use streaming replication. Also off if other proxies rely on the same node
 // numbers: with use_watchdog or a shared budget.
 DiscoveryMode discovery_mode(const Config& config);
@@ -49,6 +50,9 @@ Discovered parse_discovered(std::string_view text);
 
 // The servers of the entries of a pgbouncer.ini that name exactly one server.
 std::set<ServerAddress> entry_servers(const Config& config);
+
+// The number of the node with exactly this host name and port; -1 if there is none.
+int node_number(const Config& config, const ServerAddress& server);
 
 // A number that neither `config` nor `discovered` uses: `preferred` if possible, then the lowest
 // one above the configured nodes, then any. Nothing if all are in use.

@@ -122,7 +122,8 @@ EnvironmentSettings read_environment(const Variables& variables, const ReadFile&
 
 bool names_a_node(const Variables& variables) {
   return variables.contains(kBackendsVariable) || variables.contains("PGWEIR_BACKEND_HOSTNAME0") ||
-         variables.contains("PGWEIR_BACKEND_DISCOVERY_HOST");
+         variables.contains("PGWEIR_BACKEND_DISCOVERY_HOST") ||
+         variables.contains("PGWEIR_PATRONI_URLS");
 }
 
 SettingPairs defaults_without_file(const EnvironmentSettings& given) {

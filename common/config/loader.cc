@@ -60,6 +60,7 @@ void settle_defaults(Config& config, const LoadRequest& request, LoadReport& rep
   follow_cpu_quota(config, request.cpu_quota);
   keep_pgpool_meanings(config);
   settle_server_tls(config);
+  settle_patroni_login(config);
   settle_promotion(config);
   if (limit_ssl_to_servers(config))
     report.warn(config.file, 0, "ssl: ssl_cert is not set, so only server connections use TLS");

@@ -1,4 +1,5 @@
 #include "common/config/modes.h"
+#include "common/config/topology.h"
 
 #include <algorithm>
 #include <initializer_list>
@@ -32,7 +33,7 @@ Modes modes_of(const Config& config) {
               enum_of<MessageLog>(config.log_backend_messages, {"none", "terse", "verbose"}),
           .client_gets_notices = std::ranges::count(above_notice, config.client_min_messages) == 0,
           .synchronous_commits = config.synchronous_mode != "off",
-          .discovers_nodes = config.backend_discovery != "off",
+          .discovers_nodes = wants_discovery(config),
           .pgbouncer = {.error_texts = config.error_compatibility == "pgbouncer",
                         .log_texts = config.log_format == "pgbouncer",
                         .limits_stats_users = ini,

@@ -179,6 +179,7 @@ std::span<const std::string_view> pgbouncer_names() {
 }
 
 bool is_settable(const Parameter& parameter) {
+  if (parameter.name == "patroni_urls") return false; // they get patroni_password
   return (parameter.kind != Kind::TEXT && parameter.kind != Kind::SECRET) ||
          parameter.name == "connection_budget" ||
          std::ranges::any_of(kPgBouncerNames,

@@ -14,7 +14,7 @@ namespace weir::config {
 namespace {
 
 bool may_have_standbys(const Config& config) {
-  return knows_roles(config) && (configured_nodes(config) > 1 || config.backend_discovery != "off");
+  return knows_roles(config) && (configured_nodes(config) > 1 || wants_discovery(config));
 }
 
 // With these settings, Pgpool-II never fails over.
@@ -41,7 +41,8 @@ bool fails_over_by_command(const Config& config) {
 }
 
 bool promotes_standbys(const Config& config) {
-  return config.auto_promote && may_have_standbys(config) && !has_failover_command(config);
+  return config.auto_promote && may_have_standbys(config) && !has_failover_command(config) &&
+         !follows_patroni(config);
 }
 
 bool repoints_standbys(const Config& config) {
@@ -50,7 +51,8 @@ bool repoints_standbys(const Config& config) {
 }
 
 bool lacks_promotion_choice(const Config& config) {
-  const bool has_choice = config.sources.contains("auto_promote") || has_failover_command(config);
+  const bool has_choice = config.sources.contains("auto_promote") || has_failover_command(config) ||
+                          follows_patroni(config);
   const bool any_may_fail_over = std::ranges::any_of(config.backends, [](const auto& node) {
     return node.is_configured() && node.allow_to_failover;
   });

@@ -11,6 +11,14 @@
 
 namespace weir::config {
 
+inline bool follows_patroni(const Config& config) {
+  return !config.patroni_urls.empty();
+}
+// Whether discovery can also run is up to discovery_mode().
+inline bool wants_discovery(const Config& config) {
+  return config.backend_discovery != "off" || follows_patroni(config);
+}
+
 // The number of nodes, without the gaps in their numbering.
 int configured_nodes(const Config& config);
 

@@ -20,8 +20,6 @@ namespace weir::etcd {
 namespace {
 
 constexpr ev_ssize_t kLongestHeaders = 16 << 10;
-// also all pieces of a stream together: whoever streams begins it anew then
-constexpr ev_ssize_t kLongestBody = 8 << 20;
 constexpr timeval kNever{7 * 86400, 0}; // the library's own time limits: there are ours
 
 std::string_view error_words(evhttp_request_error error) {
@@ -112,7 +110,8 @@ struct HttpClient::Call {
   static void on_piece(evhttp_request* request, void* argument) noexcept;
 };
 
-HttpClient::HttpClient(EventLoop& loop) : loop_(loop), resolver_(loop) {}
+HttpClient::HttpClient(EventLoop& loop, std::size_t longest_body)
+    : loop_(loop), longest_body_(longest_body), resolver_(loop) {}
 
 HttpClient::~HttpClient() {
   *alive_ = false;
@@ -142,6 +141,8 @@ std::unique_ptr<HttpClient::Connection> HttpClient::connect(const Endpoint& endp
     problem = "requires TLS, which is not configured";
     return nullptr;
   } else if (SSL* ssl = SSL_new(tls_.get())) {
+    // Patroni ends a reply by closing the connection, possibly without a TLS alert.
+    SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
     if (!is_ip_literal(endpoint.host)) SSL_set_tlsext_host_name(ssl, endpoint.host.c_str());
     if (check_names_ && is_ip_literal(endpoint.host))
       X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), endpoint.host.c_str());
@@ -162,7 +163,7 @@ std::unique_ptr<HttpClient::Connection> HttpClient::connect(const Endpoint& endp
   }
   evhttp_connection_set_timeout_tv(http, &kNever);
   evhttp_connection_set_max_headers_size(http, kLongestHeaders);
-  evhttp_connection_set_max_body_size(http, kLongestBody);
+  evhttp_connection_set_max_body_size(http, static_cast<ev_ssize_t>(longest_body_));
   auto connection = std::make_unique<Connection>(http);
   connection->address = address;
   return connection;
@@ -243,12 +244,11 @@ void HttpClient::Call::on_answer(evhttp_request* request, void* argument) noexce
     // Without an error of the request there was no connection on which it could have gone.
     answer.end = call->error ? HttpAnswer::End::Unknown : HttpAnswer::End::NotSent;
     answer.problem = call->error ? error_words(*call->error) : "is unreachable";
-    if (const unsigned long tls =
-            request == nullptr ? 0
-                               : bufferevent_get_openssl_error(
-                                     evhttp_connection_get_bufferevent(call->connection->http))) {
-      // A connection that fails below TLS leaves a code too, but one without a reason.
-      if (const char* reason = ERR_reason_error_string(tls))
+    bufferevent* stream = evhttp_connection_get_bufferevent(call->connection->http);
+    // A connection that fails below TLS leaves a code too, but one without a reason.
+    while (const unsigned long tls = bufferevent_get_openssl_error(stream)) {
+      if (const char* reason = ERR_reason_error_string(tls);
+          reason && ERR_GET_LIB(tls) == ERR_LIB_SSL)
         answer.problem = fmt::format("failed the TLS handshake ({})", reason);
     }
     call->connection->closed = true;

@@ -1,5 +1,5 @@
-// HTTP/1.1 requests to etcd, plain or over TLS, each with a deadline of its own. Connections are
-// kept and used again.
+// HTTP/1.1 requests to etcd or Patroni, plain or over TLS, each with a deadline of its own.
+// Connections are kept and used again.
 #pragma once
 
 #include <cstddef>
@@ -58,7 +58,8 @@ public:
   using Done = std::function<void(HttpAnswer)>;
   using Id = std::uint64_t;
 
-  explicit HttpClient(EventLoop& loop);
+  // `longest_body` also limits all pieces of a stream together.
+  explicit HttpClient(EventLoop& loop, std::size_t longest_body = 8U << 20U);
   // Requests that are under way are dropped, and nobody is told.
   ~HttpClient();
   HttpClient(const HttpClient&) = delete;
@@ -85,6 +86,7 @@ private:
   void end_later(Id id, HttpAnswer answer);
 
   EventLoop& loop_;
+  const std::size_t longest_body_;
   HostResolver resolver_;
   TlsContext tls_;
   bool check_names_ = false;

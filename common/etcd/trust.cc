@@ -213,12 +213,12 @@ Result<TlsContext> client_context(const Credentials& credentials) {
     taken += X509_STORE_add_cert(store, each.get());
   }
   ERR_clear_error(); // the end of the text is one
-  if (taken == 0) return invalid_setting("no CA certificate was found for etcd");
+  if (taken == 0) return invalid_setting("no CA certificate was found");
   if (credentials.certificate.empty()) return context;
   const Memory chain = reader(credentials.certificate);
   const Certificate own(PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr));
   if (!own || SSL_CTX_use_certificate(context.get(), own.get()) != 1)
-    return broken("reading the certificate for etcd");
+    return broken("reading the client certificate");
   while (X509* next = PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr)) {
     if (SSL_CTX_add0_chain_cert(context.get(), next) != 1) X509_free(next);
   }
@@ -226,7 +226,7 @@ Result<TlsContext> client_context(const Credentials& credentials) {
   const Key key(PEM_read_bio_PrivateKey(
       reader(credentials.key).get(), nullptr, [](char*, int, int, void*) { return 0; }, nullptr));
   if (!key || SSL_CTX_use_PrivateKey(context.get(), key.get()) != 1)
-    return broken("reading the key for etcd");
+    return broken("reading the client key");
   return context;
 }
 

@@ -8,6 +8,7 @@
 #include "common/base/sqlstate.h"
 #include "common/config/environment.h"
 #include "common/config/foreign_files.h"
+#include "common/security/patroni_tls.h"
 #include "common/security/policy.h"
 #include "common/security/proxy_networks.h"
 #include "common/security/tls_options.h"
@@ -29,6 +30,9 @@ public:
          {&SettingsLoader::tls, &SettingsLoader::ident, &SettingsLoader::hba, &SettingsLoader::ldap,
           &SettingsLoader::passwords, &SettingsLoader::pcp_users})
       WEIR_TRY((this->*step)());
+    Result<PatroniTls> patroni_tls = read_patroni_tls(config_, inputs_);
+    if (!patroni_tls) return fail(patroni_tls.error());
+    settings_.patroni_tls = *std::move(patroni_tls);
     return std::make_shared<const Settings>(std::move(settings_));
   }
 

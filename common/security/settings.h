@@ -28,10 +28,19 @@ struct TlsSide {
   bool required() const { return mode >= SslMode::Require; }
 };
 
+// Texts in PEM. All are empty unless patroni_urls has an https address.
+struct PatroniTls {
+  std::string authority;
+  std::string certificate;
+  std::string key;
+  bool operator==(const PatroniTls&) const = default;
+};
+
 struct Settings {
   TlsSide client_tls;
   TlsSide server_tls;
   TlsOptions server_tls_options;
+  PatroniTls patroni_tls;
 
   std::optional<auth::Hba> hba; // with enable_pool_hba = on or auth_type = hba
   auth::IdentMaps ident;

@@ -34,6 +34,7 @@
 #include "common/shmem/node_request.h"
 #include "common/shmem/node_table.h"
 #include "common/shmem/observations.h"
+#include "common/shmem/patroni_status.h"
 #include "common/shmem/published.h"
 #include "common/shmem/report_desk.h"
 #include "common/shmem/server_reports.h"
@@ -47,8 +48,17 @@
 namespace weir::shmem {
 
 // What happens when the primary fails. Alone: this member of a pair cannot reach or fence the
-// other. Blocked: promotion is configured, but could not succeed now.
-enum class FailoverMode : std::uint8_t { Off, Armed, Command, Paused, Patroni, Alone, Blocked };
+// other. Blocked: promotion is configured, but could not succeed now. Paused is pgweir's own pause.
+enum class FailoverMode : std::uint8_t {
+  Off,
+  Armed,
+  Command,
+  Paused,
+  Patroni,
+  PatroniPaused,
+  Alone,
+  Blocked
+};
 
 struct FailoverStatus {
   FailoverMode mode = FailoverMode::Off;
@@ -80,6 +90,7 @@ struct ServerStatus {
   // The primary has the list of synchronous_mode, from whichever proxy. Writer: the parent.
   std::atomic<bool> has_managed_list{false};
   Published<FailoverStatus> failover;              // writer: the parent
+  Published<PatroniStatus> patroni;                // writer: the parent
   Published<Warnings> warnings;                    // writer: the parent
   Published<ProblemList> problems;                 // writer: the parent
   std::atomic<DiskSpace> disk_space{};             // writer: the parent

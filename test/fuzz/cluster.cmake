@@ -1,2 +1,3 @@
 fuzz_target(status_file weir_cluster)
+fuzz_target(patroni_reply weir_cluster)
 fuzz_target(discovered_nodes weir_config)

@@ -8,6 +8,7 @@
 #include "common/base/findings.h"
 #include "common/base/sqlstate.h"
 #include "common/config/differences.h"
+#include "common/config/discovered.h"
 #include "common/config/foreign_files.h"
 #include "common/config/topology.h"
 #include "common/pgclient/service_login.h"
@@ -22,6 +23,7 @@
 #include "tools/doctor/doctor_instance.h"
 #include "tools/doctor/doctor_logins.h"
 #include "tools/doctor/doctor_machine.h"
+#include "tools/doctor/doctor_patroni.h"
 #include "tools/doctor/doctor_promotion.h"
 #include "tools/doctor/doctor_proxies.h"
 #include "tools/doctor/doctor_rejoin.h"
@@ -39,8 +41,8 @@ constexpr const char* kStreamingStandbys =
 
 class Doctor {
 public:
-  explicit Doctor(const parent::Accepted& accepted)
-      : config_(*accepted.config), credentials_{accepted.security, accepted.libpq_tls} {}
+  Doctor(const config::Config& config, const parent::Accepted& accepted, DoctorReport& report)
+      : config_(config), credentials_{accepted.security, accepted.libpq_tls}, report_(report) {}
 
   int run() {
     if (predecessor_) {
@@ -85,9 +87,11 @@ private:
   // What would happen if the primary failed. Empty if there are no nodes with roles.
   std::string outlook() const {
     if (lacks_check_role_) return "Failover is off, because no check user can log in.";
-    if (!streams() || primaries_.size() != 1 || config_.backend_discovery != "off") return {};
     const bool has_command = config::has_failover_command(config_);
-    if (!has_command && (!config_.auto_promote || failover_.has_patroni()))
+    if (!has_command && (config::follows_patroni(config_) || failover_.has_patroni()))
+      return "If the primary fails, pgweir promotes no standby, and follows Patroni.";
+    if (!streams() || primaries_.size() != 1 || config_.backend_discovery != "off") return {};
+    if (!has_command && !config_.auto_promote)
       return "If the primary fails, pgweir promotes no standby.";
     if (!config_.backends[static_cast<std::size_t>(primaries_.front())].allow_to_failover)
       return "Failover is off, because the primary has DISALLOW_TO_FAILOVER.";
@@ -127,11 +131,12 @@ private:
       report_.problem(
           fmt::format("nodes {} are all writable", fmt::join(primaries_, ", ")),
           "SHOW POOL_NODES names the primary; run pgweir rejoin on the machines of the others");
-    if (primaries_.empty() && unreached_ == 0)
+    if (primaries_.empty() && unreached_ == 0 && standbys_ > 0)
       report_.problem("every node is a standby",
                       "add the primary as a node. If it is lost, promote a standby");
     if (primaries_.size() == 1) failover_.conclude();
-    if (primaries_.size() == 1 && !has_shared_address_ && config_.backend_discovery == "off" &&
+    const bool discovers = config::discovery_mode(config_) != config::DiscoveryMode::Off;
+    if (primaries_.size() == 1 && !has_shared_address_ && !discovers &&
         std::ssize(streaming_) > standbys_ + unreached_ + std::ssize(detached_))
       warn(fmt::format(
           "{} standbys stream from the primary ({}), but the configuration has {}. "
@@ -396,7 +401,7 @@ private:
 
   const config::Config& config_;
   security::ServiceCredentials credentials_;
-  DoctorReport report_;
+  DoctorReport& report_;
   DoctorConnector connector_{config_};
   DoctorLogins logins_{config_, credentials_, connector_, report_};
   const std::optional<Predecessor> predecessor_ = find_predecessor(config_);
@@ -419,7 +424,9 @@ private:
 } // namespace
 
 int run_doctor(const parent::Accepted& accepted) {
-  return Doctor(accepted).run();
+  DoctorReport report;
+  const config::Config config = check_patroni(*accepted.config, *accepted.security, report);
+  return Doctor(config, accepted, report).run();
 }
 
 int conclude_without_checks() {

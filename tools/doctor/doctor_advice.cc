@@ -6,6 +6,7 @@
 
 #include "common/base/sqlstate.h"
 #include "common/command/placeholders.h"
+#include "common/config/topology.h"
 #include "common/security/policy.h"
 
 namespace weir::tools {
@@ -78,7 +79,7 @@ std::string auth_query_fix(const Error& error, const std::string& database,
 }
 
 std::string stale_reads_warning(const config::Config& config) {
-  const bool has_standbys = config.backends.size() > 1 || config.backend_discovery != "off";
+  const bool has_standbys = config.backends.size() > 1 || config::wants_discovery(config);
   const bool reads_on_standbys = has_standbys && config.load_balance_mode &&
                                  config.backend_clustering_mode == "streaming_replication";
   const bool is_local = config.causal_reads == "global" || config.causal_reads == "session";

@@ -13,6 +13,7 @@
 #include "common/process/socket_options.h"
 #include "tools/init/init_files.h"
 #include "tools/init/init_members.h"
+#include "tools/init/init_patroni.h"
 #include "tools/init/init_privileges.h"
 #include "tools/init/init_rejoin.h"
 #include "tools/init/init_servers.h"
@@ -22,6 +23,8 @@ namespace weir::tools {
 namespace {
 
 Status assign_sites(const InitOptions& options, InitPlan& plan) {
+  if (!plan.patroni.urls.empty() && options.members.empty() && !options.node_sites.empty())
+    return rejoin::failure("--node-sites needs a list of nodes, but they come from Patroni");
   plan.site = options.site;
   std::vector<std::string> addresses;
   for (const InitNode& node : plan.nodes)
@@ -80,6 +83,8 @@ Result<InitPlan> discover(const InitConninfo& conninfo, const SetupConnection& p
   const shmem::ReplicationFacts replication = primary.health_check(false).facts;
   plan.has_patroni = replication.has_patroni;
   plan.synchronous_list = replication.synchronous_list.view();
+  plan.haproxy_ports = options.haproxy_ports;
+  WEIR_TRY(add_patroni(options, primary, plan));
   return plan;
 }
 

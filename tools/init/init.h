@@ -18,7 +18,12 @@ struct InitOptions {
   bool apply = false;
   std::string causal_reads; // empty: the default
   std::string site;
-  std::vector<std::string> node_sites; // HOST=SITE or HOST:PORT=SITE
+  std::vector<std::string> node_sites;   // HOST=SITE or HOST:PORT=SITE
+  std::vector<std::string> patroni_urls; // empty: they are looked for, if Patroni runs
+  std::string patroni_ca_file;
+  std::string patroni_cert_file;
+  std::string patroni_key_file;
+  bool haproxy_ports = false;
   std::vector<std::string> members;
   std::string vip;
   std::vector<std::string> vip_names;

@@ -1,6 +1,7 @@
 #include "tools/init/init_files.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -41,6 +42,21 @@ std::string node_lines(const InitPlan& plan) {
     if (!node.application_name.empty() && namesakes == 1)
       out += fmt::format("{}backend_application_name{} = {}\n", node.verified ? "" : "#", id,
                          conf_value(node.application_name));
+  }
+  return out;
+}
+
+std::string patroni_lines(const InitPatroni& patroni) {
+  if (patroni.urls.empty()) return {};
+  std::string out = fmt::format("\n# Patroni names the members, the leader and the tags.\n"
+                                "patroni_urls = {}\n",
+                                conf_value(fmt::to_string(fmt::join(patroni.urls, ", "))));
+  for (const auto& [name, value] : {std::pair{"user", patroni.user},
+                                    {"password", patroni.password},
+                                    {"ca_file", patroni.ca_file},
+                                    {"cert_file", patroni.cert_file},
+                                    {"key_file", patroni.key_file}}) {
+    if (!value.empty()) out += fmt::format("patroni_{} = {}\n", name, conf_value(value));
   }
   return out;
 }
@@ -188,7 +204,7 @@ std::string init_config(const InitPlan& plan) {
       R"(# Written by "pgweir init". Check it with "pgweir doctor". All parameters: pgweir.conf(5).
 
 listen_addresses = {listen}
-port = 9999
+{ports}
 http_port = 9797                  # status page and metrics, on loopback
 {causal_reads}auto_promote = {}                # on: commits wait for a standby, which is promoted if the primary fails
 {}
@@ -205,6 +221,11 @@ recovery_database = {database}
       conf_value(plan.has_monitor_role() ? "pgweir" : plan.user),
       fmt::arg("listen",
                plan.has_members() ? "'*'" : "'localhost'    # '*' for all; set up TLS first"),
+      fmt::arg("ports",
+               plan.haproxy_ports
+                   ? "port = 5000                       # writes, and reads that are never stale\n"
+                     "standby_port = 5001               # only the standbys"
+                   : "port = 9999"),
       fmt::arg("causal_reads", causal_reads_lines(plan)),
       fmt::arg("database", conf_value(plan.database)),
       fmt::arg("authentication", authentication_lines(plan)));
@@ -212,8 +233,9 @@ recovery_database = {database}
                          "unix_socket_directories = '/run/pgweir'\npcp_socket_dir = '/run/pgweir'\n"
                          "work_dir = '/var/lib/pgweir'\nlogfile = '/var/log/pgweir/pgweir.log'\n"
                        : "pid_file_name = 'pgweir.pid'\nlogfile = 'pgweir.log'\n";
-  return out + server_tls_lines(plan.tls) + member_lines(plan.members) +
-         "\n# The standbys share the reads. Writes go to whichever node is the primary.\n" +
+  out += server_tls_lines(plan.tls) + member_lines(plan.members) + patroni_lines(plan.patroni);
+  if (!plan.lists_nodes()) return out;
+  return out + "\n# The standbys share the reads. Writes go to whichever node is the primary.\n" +
          node_lines(plan);
 }
 
@@ -236,12 +258,26 @@ std::string init_sql(const InitPlan& plan, const RoleSecrets& secrets) {
   return out + "COMMIT;\n";
 }
 
+static std::string patroni_note(const InitPlan& plan) {
+  std::string note =
+      "Patroni manages the servers, so auto_promote is off. pgweir follows Patroni's leader.";
+  if (plan.patroni.urls.empty()) {
+    note +=
+        "\nPatroni's REST API was not found on port 8008, so the file lists the nodes, and pgweir will miss new members.\n"
+        "Remove the files and run init with --patroni-urls http://HOST:PORT.";
+  } else if (plan.has_members()) {
+    note +=
+        "\nProxies that share a virtual IP need a list of the nodes. Add each new Patroni member with pgweir add-node.";
+  }
+  return note;
+}
+
 std::vector<std::string> init_notes(const InitPlan& plan) {
   std::vector<std::string> notes;
   const auto note = [&](bool applies, std::string_view text) {
     if (applies) notes.push_back(fmt::format(fmt::runtime(text), fmt::arg("user", plan.user)));
   };
-  note(std::ranges::count_if(plan.nodes, &InitNode::verified) == 1,
+  note(plan.nodes.size() == 1 && !plan.has_patroni,
        "No standby was found. Managed services hide theirs, so name them after the primary:\n"
        "remove the files and run init with host=PRIMARY,STANDBY,STANDBY.");
   note(!plan.has_monitor_role(),
@@ -280,8 +316,7 @@ std::vector<std::string> init_notes(const InitPlan& plan) {
       plan.has_members() && !plan.tls.sslmode.starts_with("verify"),
       "pgweir will not verify the servers' certificates. To change that, remove the files and run init\n"
       "with sslmode=verify-full sslrootcert=FILE in the connection string.");
-  note(plan.has_patroni,
-       "Patroni manages the servers, so auto_promote is off. pgweir follows Patroni's leader.");
+  note(plan.has_patroni, patroni_note(plan));
   note(plan.wants_promotion && !plan.promotes() && !plan.has_patroni,
        plan.has_wal_positions
            ? "auto_promote is off, because the role {user} may not grant the privileges for it.\n"

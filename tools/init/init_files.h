@@ -50,6 +50,16 @@ struct InitMembers {
   std::string authkey;
 };
 
+// The values of the patroni parameters. Empty: not written.
+struct InitPatroni {
+  std::vector<std::string> urls; // empty: its API is not used
+  std::string user;
+  std::string password;
+  std::string ca_file;
+  std::string cert_file;
+  std::string key_file;
+};
+
 // Beside the configuration: the members' certificate and key, and the CA for their clients.
 inline constexpr const char* kCertificateFile = "pgweir.crt";
 inline constexpr const char* kKeyFile = "pgweir.key";
@@ -72,10 +82,14 @@ struct InitPlan {
   std::string causal_reads{}; // see InitOptions
   std::string site{};
   bool has_patroni = false;
+  InitPatroni patroni{};
+  bool haproxy_ports = false;
   std::string synchronous_list; // the primary's synchronous_standby_names
   bool packaged = false;        // use the directories of the systemd unit
 
   bool has_members() const { return !members.hosts.empty(); }
+  // Members need the same node numbers, so they cannot take the nodes from Patroni.
+  bool lists_nodes() const { return patroni.urls.empty() || has_members(); }
   // The role pgweir checks the servers. Otherwise `user` does.
   bool has_monitor_role() const;
   // Clients' passwords are looked up with auth_query. Otherwise they are forwarded to the server.

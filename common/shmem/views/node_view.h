@@ -86,6 +86,7 @@ struct Node {
   bool storage_stalled = false; // it answers, but cannot commit
   bool replay_blocked = false;  // a standby that gets no new reads, by avoid_blocked_standbys
   bool defaults_differ = false; // a standby whose settings would change results; it gets no reads
+  bool no_load_balance = false; // a standby with Patroni's tag noloadbalance; it gets no reads
   bool seen_connected = false;  // a client was served there: Pgpool's "up" as opposed to "waiting"
   std::int64_t changed_at = 0;  // epoch seconds of the last change of status or role
   bool in_transition = false;   // a change of the primary explains why it is out of service

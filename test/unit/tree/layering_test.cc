@@ -68,7 +68,7 @@ std::map<std::string, Rule> with_subfolders(std::map<std::string, Rule> table) {
   add_parts(table, "tools", {"console_client", "deploy", "doctor", "init", "rejoin"});
   add_parts(table, "analysis", {"catalog"});
   add_parts(table, "cluster",
-            {"discovery", "failover", "nodes", "scripts", "standbys", "synchronous"});
+            {"discovery", "failover", "nodes", "patroni", "scripts", "standbys", "synchronous"});
   add_parts(table, "common/base", {"io", "tls"});
   add_parts(table, "common/config", {"reference", "syntax"});
   add_parts(table, "common/shmem", {"counters", "views"});
@@ -144,8 +144,8 @@ const std::map<std::string, Rule>& rules() {
       {"tools/password", {{"common/base", "common/config", "common/auth"}, {}}},
       {"cluster",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/command",
-         "common/security", "common/pgclient", "common/admin"},
-        {"libpq-fe.h", "fmt/"}}},
+         "common/security", "common/pgclient", "common/admin", "common/etcd"},
+        {"boost/json", "libpq-fe.h", "fmt/"}}},
       {"parent",
        {{"common/base", "common/config", "common/shmem", "common/ledger", "common/process",
          "common/command", "common/security", "common/pgclient", "common/admin", "watchdog",
