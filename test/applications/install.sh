@@ -17,14 +17,4 @@ if [ ! -d "$folder/davical" ]; then
   mv "$work/root" "$folder/davical"
 fi
 
-# PostGraphile 5 needs Node.js 22, which Debian 12 and 13 lack. Without it, that test is skipped.
 install_npm_packages test/applications/package.json "$folder"
-if [ ! -x "$folder/node/bin/node" ]; then
-  rm -rf "$folder/node"
-  if node -e 'process.exit(parseInt(process.versions.node) >= 22 ? 0 : 1)'; then
-    mkdir -p "$folder/node/bin"
-    ln -s "$(node -p process.execPath)" "$folder/node/bin/node"
-  elif command -v micromamba >/dev/null; then
-    micromamba create --yes --prefix "$folder/node" --override-channels --channel conda-forge nodejs=22 >/dev/null
-  fi
-fi

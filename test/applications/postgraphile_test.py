@@ -9,7 +9,6 @@ import scenario
 from deployment import HOST, PASSWORD
 from scenario import PACKAGES, expect_equal
 
-NODE = PACKAGES / "node/bin/node"
 PROGRAM = PACKAGES / "node_modules/.bin/postgraphile"
 # Customer N has ten purchases, including purchase N.
 SCHEMA = """
@@ -56,7 +55,7 @@ class PostGraphile(scenario.Application):
         (folder / "node_modules").symlink_to(PACKAGES / "node_modules")
         (folder / "graphile.config.mjs").write_text(CONFIGURATION)
         deployment.serve(self.name, self.port, [
-            NODE, PROGRAM, "--schema", "shop", "--host", HOST,
+            "node", PROGRAM, "--schema", "shop", "--host", HOST,
             "--port", self.port, "--connection",
             f"postgres://{self.name}:{PASSWORD}@{HOST}:{deployment.port}/"
             f"{self.name}"])
@@ -96,5 +95,4 @@ class PostGraphile(scenario.Application):
 
 if __name__ == "__main__":
     scenario.require(PROGRAM)
-    scenario.require(NODE, "install.sh needs Node.js 22 or micromamba")
     scenario.main(PostGraphile)

@@ -66,10 +66,10 @@ def expect_equal(actual, expected):
         raise WrongReply(f"expected {expected!r}, got {actual!r}")
 
 
-def require(path, advice="run test/applications/install.sh"):
+def require(path):
     """Skips the test if the file is missing."""
     if not path.exists():
-        print(f"skipped: {path} is missing; {advice}")
+        print(f"skipped: {path} is missing; run test/applications/install.sh")
         sys.exit(77)
 
 

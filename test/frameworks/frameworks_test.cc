@@ -330,8 +330,6 @@ TEST_P(FrameworksTest, pg_boss_10) {
 }
 
 TEST_P(FrameworksTest, pg_boss_12) {
-  if (run_tool({"node", "-p", "process.features.require_module"}).out != "true\n")
-    GTEST_SKIP() << "pg-boss 12 needs Node.js 20.19 or later";
   compare({"node", script("pg_boss_shop.js"), "pg-boss-12"});
 }
 

@@ -20,14 +20,13 @@ Output run_client(std::vector<std::string> argv, int port) {
   SpawnOptions options;
   options.argv = std::move(argv);
   options.as_server_user = false;
-  options.environment = {
-      {"PGHOST", "127.0.0.1"},
-      {"PGPORT", std::to_string(port)},
-      {"PGUSER", "app"},
-      {"PGDATABASE", "app"},
-      {"LC_ALL", "C.UTF-8"},
-      {"PYTHONDONTWRITEBYTECODE", "1"},
-      {"NODE_PATH", test::source_dir() + "/build/node/node_modules:/usr/share/nodejs"}};
+  options.environment = {{"PGHOST", "127.0.0.1"},
+                         {"PGPORT", std::to_string(port)},
+                         {"PGUSER", "app"},
+                         {"PGDATABASE", "app"},
+                         {"LC_ALL", "C.UTF-8"},
+                         {"PYTHONDONTWRITEBYTECODE", "1"},
+                         {"NODE_PATH", test::source_dir() + "/build/node/node_modules"}};
   return run(options);
 }
 
@@ -112,12 +111,7 @@ TEST(clients, jdbc) {
            "/usr/share/java/postgresql.jar", kClients + "Jdbc.java"});
 }
 TEST(clients, node_postgres) {
-  const char* paths[] = {"/usr/bin/node", "/usr/bin/nodejs", "/usr/local/bin/node"};
-  for (const char* path : paths) {
-    if (::access(path, X_OK) == 0)
-      return compare({path, "--no-deprecation", kClients + "node_pg.js"});
-  }
-  FAIL() << "no Node.js";
+  compare({"/usr/bin/env", "node", "--no-deprecation", kClients + "node_pg.js"});
 }
 
 } // namespace

@@ -400,7 +400,7 @@ TEST_F(ServerTlsTest, drivers_work_with_scram_from_a_verifier) {
                          {"PGCHANNELBINDING", "require"},
                          {"PGSSLROOTCERT", files.folder.path("ca.crt")},
                          {"NODE_EXTRA_CA_CERTS", files.folder.path("ca.crt")},
-                         {"NODE_PATH", source_dir() + "/build/node/node_modules:/usr/share/nodejs"},
+                         {"NODE_PATH", source_dir() + "/build/node/node_modules"},
                          {"LC_ALL", "C.UTF-8"}};
   options.folder = source_dir() + "/test/integration/clients";
   for (const auto& argv : std::vector<std::vector<std::string>>{

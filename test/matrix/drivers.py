@@ -247,5 +247,5 @@ DRIVERS = {
         "/usr/share/java/postgresql.jar", HERE / "MatrixDriver.java"]),
     "node": lambda machine: remote(
         machine, ["node", HERE / "matrix_driver.js"],
-        {"NODE_PATH": f"{ROOT}/build/node/node_modules:/usr/share/nodejs"}),
+        {"NODE_PATH": f"{ROOT}/build/node/node_modules"}),
 }
