@@ -2,13 +2,22 @@
 #   podman build -t pgweir .
 #   docker build -t pgweir -f Containerfile .
 ARG BASE=debian:trixie-slim
+ARG MICROMAMBA=mambaorg/micromamba
+
+FROM ${MICROMAMBA} AS micromamba
 
 FROM ${BASE} AS build
 WORKDIR /src
 COPY cmake/packages/install.sh cmake/packages/build.txt cmake/packages/
-RUN bash -ec '. cmake/packages/install.sh; install_packages build'
+RUN bash -ec '. cmake/packages/install.sh; install_packages build; apt_install ca-certificates'
+# Debian 13 has neither GCC 16 nor CMake 4.4. The programs use Debian's libraries, except that of C++, which is linked in.
+COPY --from=micromamba /bin/micromamba /usr/local/bin/
+RUN for package in gxx_impl_linux-$(uname -m | sed s/x86_//)=16 cmake=4.4; do \
+      micromamba create --yes --quiet --prefix "/opt/${package%%[_=]*}" --override-channels --channel conda-forge "$package" || exit; \
+    done
+ENV PATH=$PATH:/opt/cmake/bin CXXFLAGS=--sysroot=/ LDFLAGS=-static-libstdc++
 COPY . .
-RUN cmake --preset release -DCMAKE_INSTALL_PREFIX=/usr \
+RUN CXX=$(echo /opt/gxx/bin/*-g++) cmake --preset release -DCMAKE_INSTALL_PREFIX=/usr \
  && cmake --build --preset release -j "$(nproc)" \
  && DESTDIR=/out cmake --install build/release --strip
 # Lists the packages of the libraries that the programs are linked with. dpkg-shlibdeps needs a control file.

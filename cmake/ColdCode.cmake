@@ -1,7 +1,7 @@
 # Code that no query or login waits for is optimized less in release builds, which shortens the build.
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   # g++ 14 rejects precompiled headers from another optimization level.
-  precompiled_headers(weir_cold_headers fmt::fmt tl::expected Boost::headers HEADERS ${weir_common_headers})
+  precompiled_headers(weir_cold_headers fmt::fmt Boost::headers HEADERS ${weir_common_headers})
   if(WEIR_PRECOMPILE)
     target_compile_options(weir_cold_headers PRIVATE -Og)
   endif()

@@ -32,7 +32,6 @@ else()
   find_package(fmt REQUIRED)
 endif()
 
-find_package(tl-expected REQUIRED)
 find_package(CLI11 REQUIRED)
 find_package(Boost 1.81 REQUIRED CONFIG)
 find_package(PgQuery REQUIRED)

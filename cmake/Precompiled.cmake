@@ -26,6 +26,6 @@ endfunction()
 
 set(weir_common_headers
   <algorithm> <array> <atomic> <charconv> <chrono> <cstring> <deque> <functional> <map> <memory> <optional> <set> <span>
-  <string> <string_view> <unordered_map> <utility> <vector> <fmt/format.h> <tl/expected.hpp> <boost/describe.hpp> <boost/mp11.hpp>
+  <string> <string_view> <unordered_map> <utility> <vector> <fmt/format.h> <expected> <boost/describe.hpp> <boost/mp11.hpp>
   <boost/unordered/unordered_flat_map.hpp> <fstream> <sstream>)
-precompiled_headers(weir_headers fmt::fmt tl::expected Boost::headers HEADERS ${weir_common_headers})
+precompiled_headers(weir_headers fmt::fmt Boost::headers HEADERS ${weir_common_headers})

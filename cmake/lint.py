@@ -23,8 +23,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SKIPPED_FOLDERS = {".git", "build", "corpus", "node_modules"}
-# With modules, which C++20 turns on, clang-tidy preprocesses everything twice.
-CXX_FLAGS = ["-std=c++20", "-Xclang", "-fno-cxx-modules", "-w", f"-I{ROOT}",
+CLANG_TIDY = "clang-tidy-22"
+CXX_FLAGS = ["-std=c++23", "-w", f"-I{ROOT}",
              "-isystem", "/usr/include/postgresql",
              "-isystem", "/usr/include/pg_query"]
 RULES = [Path("cmake/lint.py"), Path("cmake/isolate_test.sed"),
@@ -123,6 +123,12 @@ def inclusion(file: Path, scope: str, scratch: Path) -> str:
     return f'{before}#include "{path}" // NOLINT\n{after}'
 
 
+def gcc_folder() -> Path:
+    """Selects the C++ library of g++, as cmake/clang.cmake does."""
+    return Path(subprocess.check_output(
+        ["g++", "-print-libgcc-file-name"], text=True)).parent
+
+
 def clang_tidy(files: list[Path]) -> list[Path]:
     """Checks FILES as one translation unit, and returns those that pass.
 
@@ -137,8 +143,9 @@ def clang_tidy(files: list[Path]) -> list[Path]:
                                  for n, file in enumerate(files)))
         names = "|".join(re.escape(str(file)) for file in files)
         result = subprocess.run(
-            ["clang-tidy", "--quiet", "--config-file=.clang-tidy",
-             f"--header-filter=/({names})$", str(batch), "--", *CXX_FLAGS],
+            [CLANG_TIDY, "--quiet", "--config-file=.clang-tidy",
+             f"--header-filter=/({names})$", str(batch), "--", *CXX_FLAGS,
+             f"--gcc-install-dir={gcc_folder()}"],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     clash = re.search(r"error: .*(redefinition|ambiguous|conflict|overloaded)"
                       r".*\[clang-diagnostic-error", result.stdout)
@@ -157,7 +164,7 @@ def clang_tidy(files: list[Path]) -> list[Path]:
 
 
 def lint_cxx(files: list[Path]) -> bool:
-    results = {file: result_file("clang-tidy", with_includes(file))
+    results = {file: result_file(CLANG_TIDY, with_includes(file))
                for file in files}
     changed = [file for file in files if not results[file].exists()]
     print(f"clang-tidy: {len(changed)} of {len(files)} files", flush=True)

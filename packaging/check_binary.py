@@ -11,11 +11,11 @@ import sys
 
 LIBRARIES = {
     "ld-linux-aarch64.so.1", "ld-linux-x86-64.so.2", "libc.so.6", "libm.so.6",
-    "libgcc_s.so.1", "libstdc++.so.6", "libcrypto.so.3", "libssl.so.3",
-    "libpam.so.0", "libpq.so.5", "libsystemd.so.0"}
+    "libgcc_s.so.1", "libcrypto.so.3", "libssl.so.3", "libpam.so.0",
+    "libpq.so.5", "libsystemd.so.0"}
 NEWEST_VERSIONS = {
-    "GLIBC": "2.34", "GLIBCXX": "3.4.29", "CXXABI": "1.3.13", "GCC": "7.0.0",
-    "OPENSSL": "3.0.0", "LIBPAM": "1.4", "LIBSYSTEMD": "249"}
+    "GLIBC": "2.34", "GCC": "7.0.0", "OPENSSL": "3.0.0", "LIBPAM": "1.4",
+    "LIBSYSTEMD": "249"}
 # libpq's symbols have no versions. These came after 13, the version of RHEL 9.
 NEWER_LIBPQ = re.compile(
     r"\bPQ(\w*[Pp]ipeline\w*|cancel[A-Z]\w+|\w*[Cc]lose(Prepared|Portal)"

@@ -8,11 +8,16 @@ else()
   set(CMAKE_SYSTEM_PROCESSOR x86_64)
 endif()
 set(CMAKE_LIBRARY_ARCHITECTURE ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu)
-set(CMAKE_CXX_COMPILER clang++)
+set(CMAKE_CXX_COMPILER clang++-22)
 set(CMAKE_CXX_COMPILER_TARGET ${CMAKE_LIBRARY_ARCHITECTURE})
 set(CMAKE_STRIP llvm-strip CACHE FILEPATH "")
+# The supported systems have older C++ libraries, so that of GCC 16 is linked in. ./package puts it beside the sysroot.
+file(GLOB gcc_folder ${CMAKE_SYSROOT}/../libstdc++/lib/gcc/*/16.*)
+set(headers ${gcc_folder}/include/c++)
+set(CMAKE_CXX_FLAGS_INIT "-nostdinc++ -isystem ${headers} -isystem ${headers}/${CMAKE_SYSTEM_PROCESSOR}-conda-linux-gnu")
+set(CMAKE_CXX_STANDARD_LIBRARIES_INIT ${gcc_folder}/libstdc++.a)
 # With segments aligned to 64 kB, the program loads with every page size.
-set(CMAKE_EXE_LINKER_FLAGS_INIT "-fuse-ld=lld -Wl,--as-needed,--build-id=sha1,-z,max-page-size=65536")
+set(CMAKE_EXE_LINKER_FLAGS_INIT "-nostdlib++ -fuse-ld=lld -Wl,--as-needed,--build-id=sha1,-z,max-page-size=65536")
 
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 foreach(kind LIBRARY INCLUDE PACKAGE)

@@ -25,7 +25,7 @@ namespace {
 
 constexpr int kPcpBacklog = 128;
 
-tl::unexpected<Error> cannot(const std::string& where, std::string_view why) {
+std::unexpected<Error> cannot(const std::string& where, std::string_view why) {
   return fail(
       make_fatal(sqlstate::kConnectionFailure, fmt::format("cannot listen on {}: {}", where, why)));
 }

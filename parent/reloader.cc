@@ -250,7 +250,7 @@ Result<Accepted> Reloader::load_again(const config::Discovered& discovered,
 }
 
 Status Reloader::set_discovered(const config::Discovered& discovered) {
-  return load_again(discovered).map(apply_);
+  return load_again(discovered).transform(apply_);
 }
 
 Status Reloader::accept() {

@@ -9,7 +9,7 @@
 
 namespace weir::parent {
 
-inline tl::unexpected<Error> cannot_start(std::string message, std::string hint = {}) {
+inline std::unexpected<Error> cannot_start(std::string message, std::string hint = {}) {
   return fail(make_fatal(sqlstate::kInternalError, std::move(message), {}, std::move(hint)));
 }
 

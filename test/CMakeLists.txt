@@ -8,6 +8,9 @@ if(NOT TARGET rapidcheck AND NOT WEIR_FUZZ)
   set_target_properties(rapidcheck PROPERTIES IMPORTED_LOCATION ${RAPIDCHECK_LIBRARY}
     INTERFACE_INCLUDE_DIRECTORIES ${RAPIDCHECK_INCLUDE})
 endif()
+if(TARGET rapidcheck) # its templates use std::aligned_storage, which C++23 deprecates
+  target_compile_options(rapidcheck INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
+endif()
 include(GoogleTest)
 include(TestPrograms)
 find_program(PYTHON3 python3 REQUIRED)
@@ -36,7 +39,7 @@ target_compile_definitions(weir_test_paths PRIVATE WEIR_SOURCE_DIR="${CMAKE_SOUR
 target_include_directories(weir_test_paths PUBLIC ${CMAKE_SOURCE_DIR})
 target_compile_options(weir_test_paths PRIVATE -fno-sanitize=all) # the integration tests link it too
 set(weir_test_header_list ${weir_common_headers} <filesystem> <random> <thread> <gtest/gtest.h>)
-precompiled_headers(weir_test_headers fmt::fmt tl::expected Boost::headers GTest::gtest HEADERS ${weir_test_header_list})
+precompiled_headers(weir_test_headers fmt::fmt Boost::headers GTest::gtest HEADERS ${weir_test_header_list})
 
 if(WEIR_FUZZ)
   add_subdirectory(fuzz)

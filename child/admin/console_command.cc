@@ -105,7 +105,7 @@ const SessionParameter* session_parameter(std::string_view name) {
   return it == std::end(kSessionParameters) ? nullptr : it;
 }
 
-tl::unexpected<Error> invalid(std::string_view text, std::string hint = {}) {
+std::unexpected<Error> invalid(std::string_view text, std::string hint = {}) {
   return fail(make_error(
       sqlstate::kSyntaxError,
       fmt::format("invalid command '{}', use SHOW HELP;", utf8_prefix(text, kLongestShown)), {},

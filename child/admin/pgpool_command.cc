@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t kLongestQuoted = 64; // of a client's text in an error of ours
 
-tl::unexpected<Error> syntax_error(std::string_view verb, std::string_view at, const char* form) {
+std::unexpected<Error> syntax_error(std::string_view verb, std::string_view at, const char* form) {
   std::string message = fmt::format("syntax error in PGPOOL {}", verb);
   if (!at.empty()) message += fmt::format(" at or near \"{}\"", at.substr(0, kLongestQuoted));
   return fail(make_error(sqlstate::kSyntaxError, std::move(message), {}, form));

@@ -170,7 +170,7 @@ std::vector<admin::Column> pool_columns(admin::ShowCommand command) {
   return {};
 }
 
-tl::unexpected<Error> not_yet(std::string_view name) {
+std::unexpected<Error> not_yet(std::string_view name) {
   return fail(make_error(sqlstate::kFeatureNotSupported,
                          "SHOW " + std::string(name) + " is not supported"));
 }

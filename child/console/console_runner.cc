@@ -114,7 +114,7 @@ void ConsoleRunner::run(const admin::ConsoleCommand& command, Done done) {
   case CommandKind::ShowPool:
     return finish(
         run_show(services_, user_.database, command.name, kNoNode, user_.is_administrator())
-            .map([](admin::Rowset rows) {
+            .transform([](admin::Rowset rows) {
               return LocalAnswer{std::move(rows), {}, {}};
             }));
   case CommandKind::ShowParameter:

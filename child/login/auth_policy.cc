@@ -9,7 +9,8 @@
 namespace weir::child {
 namespace {
 
-tl::unexpected<Error> unauthorized(std::string message, std::string detail, std::string hint = {}) {
+std::unexpected<Error> unauthorized(std::string message, std::string detail,
+                                    std::string hint = {}) {
   return fail(make_fatal(sqlstate::kInvalidAuthorization, std::move(message), std::move(detail),
                          std::move(hint)));
 }

@@ -150,7 +150,7 @@ void PromotionReadiness::check_privilege(int node) {
 void PromotionReadiness::check_other_rights(int node, const std::string& obstacle) {
   rehearsals_.at(node).query->ask(
       kRightsQuery, kRehearsalLimit, [this, node, obstacle](const Result<SqlRows>& rows) {
-        const std::string missing = rights_in(rows).map(cluster::missing_rights).value_or("");
+        const std::string missing = rights_in(rows).transform(cluster::missing_rights).value_or("");
         // Roles are the same on all nodes, so once is enough.
         if (!missing.empty() && std::exchange(logged_rights_, missing) != missing)
           log::warning("{}", missing);

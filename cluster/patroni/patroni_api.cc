@@ -16,7 +16,7 @@ Result<etcd::TlsContext> tls_context(const security::PatroniTls& tls) {
   return etcd::client_context({tls.authority, tls.certificate, tls.key});
 }
 
-tl::unexpected<Error> no_reply(std::string cause) {
+std::unexpected<Error> no_reply(std::string cause) {
   return fail(make_error(sqlstate::kConnectionFailure, std::move(cause)));
 }
 

@@ -14,7 +14,7 @@ namespace {
 
 namespace json = boost::json;
 
-tl::unexpected<Error> invalid_reply(std::string_view cause) {
+std::unexpected<Error> invalid_reply(std::string_view cause) {
   return fail(
       make_error(sqlstate::kProtocolViolation, fmt::format("sent an invalid reply ({})", cause)));
 }

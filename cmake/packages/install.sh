@@ -92,35 +92,14 @@ apt_get_install() {
   [ "${PIPESTATUS[0]}" = 0 ] || die "apt-get could not install: $*"
 }
 
-# Node.js with node-postgres, for the client comparison. Debian's own where it can be installed; beside a Node.js from
-# elsewhere the package cannot be, and npm brings the module into the folder given.
-install_node_postgres() {
-  local folder=$1
-  if NODE_PATH=$(node_path "$folder") node -e 'require("pg")' 2>/dev/null; then return 0; fi
-  if command -v node >/dev/null && ! installed node-pg && command -v npm >/dev/null &&
-      ! apt-get -s -qq install node-pg >/dev/null 2>&1; then
-    install_npm_packages test/integration/clients/package.json "$folder"
-  else
-    say "Installing Node.js and node-postgres"
-    apt_update
-    apt_install nodejs node-pg
-  fi
-  NODE_PATH=$(node_path "$folder") node -e 'require("pg")' || die "node-postgres does not load"
-}
-node_path() { echo "$1/node_modules:/usr/share/nodejs"; }
-
 # install_npm_packages MANIFEST FOLDER: installs the versions of the lock file beside a package.json in FOLDER/node_modules.
 install_npm_packages() {
   local manifest=$1 lock=${1%.json}-lock.json folder=$2
   if cmp -s "$lock" "$folder/installed.json"; then return 0; fi
   say "Installing the npm packages of $manifest"
-  if ! command -v npm >/dev/null; then
-    apt_update
-    apt_install npm
-  fi
   mkdir -p "$folder"
   cp "$manifest" "$lock" "$folder"
-  npm ci --loglevel=error --no-audit --no-fund --ignore-scripts --prefix "$folder" ||
+  npm ci --engine-strict --loglevel=error --no-audit --no-fund --ignore-scripts --prefix "$folder" ||
     die "npm could not install the packages of $manifest"
   cp "$lock" "$folder/installed.json"
 }

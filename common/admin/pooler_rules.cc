@@ -17,7 +17,7 @@ using shmem::PoolerState;
 // Every child that runs has long acted on an older stamp.
 constexpr std::int64_t kStampLifetime = 60'000'000;
 
-tl::unexpected<Error> not_possible(std::string message) {
+std::unexpected<Error> not_possible(std::string message) {
   return fail(make_error(sqlstate::kObjectNotInPrerequisiteState, std::move(message)));
 }
 

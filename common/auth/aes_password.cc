@@ -13,7 +13,7 @@
 namespace weir::auth {
 namespace {
 
-tl::unexpected<Error> undecryptable(std::string detail) {
+std::unexpected<Error> undecryptable(std::string detail) {
   return fail(
       make_error(sqlstate::kInvalidPassword, "unable to decrypt the password", std::move(detail),
                  "Check the key file (-k, $PGPOOLKEYFILE or ~/.pgpoolkey) and restart pgweir."));

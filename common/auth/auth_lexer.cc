@@ -163,7 +163,7 @@ std::string AuthLine::message(const std::string& cause) const {
   return file + ":" + std::to_string(number) + ": " + cause;
 }
 
-tl::unexpected<Error> AuthLine::error(const std::string& cause) const {
+std::unexpected<Error> AuthLine::error(const std::string& cause) const {
   return invalid_setting(message(cause));
 }
 

@@ -38,7 +38,7 @@ struct AuthLine {
 
   // "file:line: cause".
   std::string message(const std::string& cause) const;
-  tl::unexpected<Error> error(const std::string& cause) const;
+  std::unexpected<Error> error(const std::string& cause) const;
 };
 
 // Quotes `text` for a message. Whatever follows "=" is left out, because it may be a password.

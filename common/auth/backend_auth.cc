@@ -23,7 +23,7 @@ enum Request : std::int32_t {
 constexpr const char* kSupportedMethods =
     "In pg_hba.conf, use scram-sha-256 or cert for pgweir's address. pgweir cannot use oauth, gss or sspi.";
 
-tl::unexpected<Error> out_of_turn() {
+std::unexpected<Error> out_of_turn() {
   return fail(make_fatal(sqlstate::kProtocolViolation,
                          "the server sent an unexpected authentication request"));
 }
@@ -45,7 +45,7 @@ BackendAuth::BackendAuth(std::string user, std::optional<Secret> secret, KeyCach
     : user_(std::move(user)), secret_(std::move(secret)), cache_(cache),
       channel_binding_(std::move(channel_binding)) {}
 
-tl::unexpected<Error> BackendAuth::unfit(std::string_view asked) const {
+std::unexpected<Error> BackendAuth::unfit(std::string_view asked) const {
   return fail(make_fatal(
       sqlstate::kInvalidPassword, "cannot log in to the server as user \"" + user_ + "\"",
       "The server requires " + std::string(asked) + "; " + std::string(what_there_is(secret_)),

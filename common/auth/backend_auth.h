@@ -40,7 +40,7 @@ private:
   Result<std::string> cleartext();
   Result<std::string> md5(std::string_view salt);
   Result<std::string> sasl(const wire::Authentication& request);
-  tl::unexpected<Error> unfit(std::string_view asked) const;
+  std::unexpected<Error> unfit(std::string_view asked) const;
 
   std::string user_;
   std::optional<Secret> secret_;

@@ -41,12 +41,12 @@ constexpr std::string_view kUnsupportedMethods[] = {"ident",  "gss", "sspi",
                                                     "radius", "bsd", "oauth"};
 
 // For a line that PostgreSQL may accept. invalid_setting() is for a malformed one.
-tl::unexpected<Error> unsupported(std::string cause) {
+std::unexpected<Error> unsupported(std::string cause) {
   return fail(make_error(sqlstate::kFeatureNotSupported, std::move(cause)));
 }
 
 // For a line that would silently match no client. It is an error in every dialect.
-tl::unexpected<Error> misleading(std::string cause) {
+std::unexpected<Error> misleading(std::string cause) {
   return fail(make_error(sqlstate::kSyntaxError, std::move(cause)));
 }
 

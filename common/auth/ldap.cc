@@ -24,7 +24,7 @@ static_assert(static_cast<int>(LdapOptions::Scope::Base) == LDAP_SCOPE_BASE &&
 using SteadyClock = std::chrono::steady_clock;
 using LdapString = std::unique_ptr<char, decltype(&ldap_memfree)>;
 
-tl::unexpected<Error> ldap_refusal(std::string message) {
+std::unexpected<Error> ldap_refusal(std::string message) {
   return fail(make_error(sqlstate::kInvalidPassword, std::move(message)));
 }
 

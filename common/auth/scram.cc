@@ -103,7 +103,7 @@ bool valid_nonce(std::string_view nonce) {
   return !nonce.empty();
 }
 
-tl::unexpected<Error> malformed_scram(std::string_view detail) {
+std::unexpected<Error> malformed_scram(std::string_view detail) {
   return fail(
       make_fatal(sqlstate::kProtocolViolation, "malformed SCRAM message", std::string(detail)));
 }

@@ -44,7 +44,7 @@ std::string scram_nonce();
 bool valid_nonce(std::string_view nonce);
 
 // The error of a message that breaks the grammar; FATAL, 08P01.
-tl::unexpected<Error> malformed_scram(std::string_view detail);
+std::unexpected<Error> malformed_scram(std::string_view detail);
 
 // Takes the attributes of a message one by one, "n=...,r=...". Fails on what is no attribute: a
 // NUL, no letter, no '='.

@@ -58,7 +58,7 @@ Secret Secret::from_stored(std::string_view text) {
 
 Result<Secret> Secret::parse(std::string_view text, std::string_view key) {
   if (!text.starts_with(kAesPrefix)) return from_stored(text);
-  return decrypt_aes_password(text.substr(kAesPrefix.size()), key).map(&from_plain);
+  return decrypt_aes_password(text.substr(kAesPrefix.size()), key).transform(&from_plain);
 }
 
 } // namespace weir::auth

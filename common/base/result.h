@@ -1,7 +1,7 @@
-// Result<T>: a value or an Error. The alias is here so that std::expected can take its place.
+// Result<T>: a value or an Error.
 #pragma once
 
-#include <tl/expected.hpp>
+#include <expected>
 #include <utility>
 
 #include "common/base/error.h"
@@ -9,16 +9,16 @@
 
 namespace weir {
 
-template <typename T> using Result = tl::expected<T, Error>;
+template <typename T> using Result = std::expected<T, Error>;
 
 using Status = Result<void>;
 
-inline tl::unexpected<Error> fail(Error error) {
-  return tl::unexpected<Error>(std::move(error));
+inline std::unexpected<Error> fail(Error error) {
+  return std::unexpected<Error>(std::move(error));
 }
 
 // SQLSTATE 22023, for a bad setting or argument.
-inline tl::unexpected<Error> invalid_setting(std::string message, std::string hint = {}) {
+inline std::unexpected<Error> invalid_setting(std::string message, std::string hint = {}) {
   return fail(
       make_error(sqlstate::kInvalidParameterValue, std::move(message), {}, std::move(hint)));
 }

@@ -82,7 +82,7 @@ std::string within(std::string_view value, Place place) {
   return out;
 }
 
-tl::unexpected<Error> refuse(char letter, std::string_view why) {
+std::unexpected<Error> refuse(char letter, std::string_view why) {
   return invalid_setting(fmt::format("cannot substitute %{} in the command: {}", letter, why));
 }
 

@@ -98,7 +98,7 @@ void add_notices(const Config& config, const EnvironmentSettings& variables, Loa
   }
 }
 
-tl::unexpected<Error> unreadable(std::string why) {
+std::unexpected<Error> unreadable(std::string why) {
   return fail(make_error("F0000", std::move(why)));
 }
 

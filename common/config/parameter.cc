@@ -46,7 +46,7 @@ std::unordered_map<std::string, const Parameter*> index_of_names() {
   return index;
 }
 
-tl::unexpected<Error> not_a_choice(const Parameter& parameter, std::string_view text) {
+std::unexpected<Error> not_a_choice(const Parameter& parameter, std::string_view text) {
   return invalid_setting(fmt::format("\"{}\" is not one of: {}", text, choice_words(parameter)));
 }
 

@@ -14,7 +14,7 @@ namespace {
 constexpr int kLastNode = 127;
 
 template <typename... Args>
-tl::unexpected<Error> bad_redirect(fmt::format_string<Args...> format, Args&&... args) {
+std::unexpected<Error> bad_redirect(fmt::format_string<Args...> format, Args&&... args) {
   return invalid_setting(fmt::format(format, std::forward<Args>(args)...));
 }
 

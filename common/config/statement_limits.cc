@@ -8,8 +8,8 @@
 namespace weir::config {
 namespace {
 
-tl::unexpected<Error> invalid_part(std::string_view what, std::string_view text,
-                                   std::string_view expected) {
+std::unexpected<Error> invalid_part(std::string_view what, std::string_view text,
+                                    std::string_view expected) {
   constexpr std::size_t kLongestShown = 40;
   return invalid_setting(fmt::format("invalid {} \"{}\": expected {}", what,
                                      valid_utf8(text.substr(0, kLongestShown)), expected));
@@ -37,7 +37,7 @@ Result<StatementLimit> parse_statement_limit(std::string_view text) {
   if (colon == std::string_view::npos) return invalid_part("entry", text, "fingerprint:number");
   const Result<std::uint64_t> fingerprint = parse_fingerprint(text.substr(0, colon));
   if (!fingerprint) return fail(fingerprint.error());
-  return parse_call_limit(text.substr(colon + 1)).map([&](std::int32_t calls) {
+  return parse_call_limit(text.substr(colon + 1)).transform([&](std::int32_t calls) {
     return StatementLimit{*fingerprint, calls};
   });
 }

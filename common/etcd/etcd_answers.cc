@@ -18,8 +18,8 @@ constexpr std::size_t kDeepest = 16;
 constexpr std::size_t kLongestMessage = 300;
 constexpr std::size_t kMostMembers = 100;
 
-tl::unexpected<EtcdError> malformed(std::string_view what) {
-  return tl::unexpected(
+std::unexpected<EtcdError> malformed(std::string_view what) {
+  return std::unexpected(
       EtcdError{KvStatus::Unknown, fmt::format("invalid response from etcd ({})", what)});
 }
 
@@ -210,11 +210,11 @@ std::optional<EtcdError> read_error(int http_status, const json::value& value) {
 EtcdResult<EtcdAnswer> read_response(int status, std::string_view text, bool streamed) {
   const auto value = parse(text);
   if (auto error = value ? read_error(status, *value) : std::nullopt)
-    return tl::unexpected(*std::move(error));
+    return std::unexpected(*std::move(error));
   if (status != 200)
-    return tl::unexpected(
+    return std::unexpected(
         EtcdError{status_of_http(status), fmt::format("HTTP status {}: {}", status, tame(text))});
-  if (!value) return tl::unexpected(value.error());
+  if (!value) return std::unexpected(value.error());
   const json::value* result =
       streamed && value->is_object() ? value->get_object().if_contains("result") : &*value;
   if (result == nullptr || !result->is_object()) return malformed("expected an object");
@@ -236,7 +236,7 @@ EtcdResult<EtcdAnswer> read_streamed(int status, std::string_view line) {
 
 EtcdResult<std::vector<ListedMember>> read_peer_list(std::string_view body) {
   const auto value = parse(body);
-  if (!value) return tl::unexpected(value.error());
+  if (!value) return std::unexpected(value.error());
   const json::array* list = value->if_array();
   if (list == nullptr || list->size() > kMostMembers) return malformed("expected a member list");
   const char* problem = nullptr;

@@ -6,10 +6,10 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <tl/expected.hpp>
 #include <vector>
 
 #include "common/base/base64.h"
@@ -55,7 +55,7 @@ struct EtcdError {
   std::string message; // printable and short
   bool login = false;  // a new one may help
 };
-template <typename T> using EtcdResult = tl::expected<T, EtcdError>;
+template <typename T> using EtcdResult = std::expected<T, EtcdError>;
 
 // STATUS is HTTP's.
 EtcdResult<EtcdAnswer> read_answer(int status, std::string_view body);

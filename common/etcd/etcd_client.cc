@@ -234,7 +234,7 @@ void EtcdClient::answered(Request request, const HttpAnswer& answer) {
       request.endpoint = (request.endpoint + 1) % settings_.endpoints.size();
       return send(std::move(request));
     }
-    return request.take(tl::unexpected(
+    return request.take(std::unexpected(
         EtcdError{KvStatus::Unknown, fmt::format("{} {}", where(), answer.problem)}));
   }
   auto told = request.streamed ? read_streamed(answer.status, answer.body)
@@ -277,7 +277,7 @@ void EtcdClient::check_cluster(EtcdResult<EtcdAnswer>& answer) {
   if (!answer || answer->cluster == 0 || settings_.any_cluster) return;
   if (cluster_ == 0) cluster_ = answer->cluster;
   if (answer->cluster == cluster_) return;
-  answer = tl::unexpected(EtcdError{
+  answer = std::unexpected(EtcdError{
       KvStatus::OtherCluster,
       fmt::format(
           "the etcd cluster ID changed to {:x} from {:x}; if this is intended, restart pgweir",

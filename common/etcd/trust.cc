@@ -43,7 +43,7 @@ const unsigned char* bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-tl::unexpected<Error> broken(std::string_view what) {
+std::unexpected<Error> broken(std::string_view what) {
   return fail(
       make_error(sqlstate::kInternalError, fmt::format("{} failed", what), take_openssl_error()));
 }

@@ -12,7 +12,7 @@
 namespace weir {
 namespace {
 
-tl::unexpected<Error> malformed(std::string_view what) {
+std::unexpected<Error> malformed(std::string_view what) {
   return invalid_setting(fmt::format("could not parse primary_conninfo: {}", what));
 }
 

@@ -8,7 +8,7 @@
 namespace weir::auth {
 namespace {
 
-tl::unexpected<Error> unusable_password(std::string_view where, std::string_view why) {
+std::unexpected<Error> unusable_password(std::string_view where, std::string_view why) {
   return invalid_setting(fmt::format("the password in {} {}", where, why));
 }
 

@@ -23,7 +23,7 @@ std::vector<std::string> split(std::string_view text) {
   }
 }
 
-tl::unexpected<Error> refuse(const std::string& word) {
+std::unexpected<Error> refuse(const std::string& word) {
   if (word.size() > 1 && word[0] == '-' && word != "--" && word != "-c") {
     return fail(make_fatal(sqlstate::kFeatureNotSupported,
                            "unsupported switch in startup parameter \"options\": " + word, {},

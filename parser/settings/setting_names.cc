@@ -42,7 +42,7 @@ SettingName read_setting_name(std::string_view text) {
 }
 
 // Calls visit(word, the character before it, the text after it).
-template <typename Visit> void for_each_plain_word(std::string_view text, Visit visit) {
+template <typename Visit> void for_each_plain_word(std::string_view text, const Visit& visit) {
   for (std::size_t start = 0, end = 0; start < text.size(); start = end + 1) {
     for (end = start; end < text.size() && is_setting_character(text[end]);) ++end;
     std::string_view word = text.substr(start, end - start);

@@ -22,7 +22,7 @@ namespace {
 constexpr std::array<const char*, 3> kSocketDirectories = {"/tmp", "/var/run/postgresql",
                                                            "/var/run/pgweir"};
 
-tl::unexpected<Error> broken(std::string message) {
+std::unexpected<Error> broken(std::string message) {
   return fail(make_error(sqlstate::kConnectionFailure, std::move(message)));
 }
 

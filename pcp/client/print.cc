@@ -84,7 +84,7 @@ constexpr ProcessColumn kProcessColumns[] = {{kDatabase, "Database"},
                                              {19, "client_port"},
                                              {20, "statement"}};
 
-tl::unexpected<Error> senseless(std::string_view what) {
+std::unexpected<Error> senseless(std::string_view what) {
   return fail(make_error(sqlstate::kProtocolViolation,
                          fmt::format("the server's reply lacks the {}", what)));
 }

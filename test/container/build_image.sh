@@ -7,8 +7,8 @@ set -euo pipefail
 mkdir -p "$1"
 folder=$(realpath "$1")
 cd "$(dirname "$0")/../.."
-if [ "$(id -u)" != 0 ] || ! type buildah debootstrap >/dev/null 2>&1; then
-  echo "skipped: this needs root, and buildah and debootstrap, which ./check --long containers installs"
+if [ "$(id -u)" != 0 ] || ! type buildah debootstrap micromamba >/dev/null 2>&1; then
+  echo "skipped: this needs root and micromamba, and buildah and debootstrap, which ./check --long containers installs"
   exit 77
 fi
 builder() { buildah --root "$folder/storage" --runroot "$folder/run" "$@"; }
@@ -25,9 +25,12 @@ if ! builder inspect --type image trixie-base >/dev/null 2>&1; then
   builder commit --quiet --rm "$container" trixie-base
   rm -rf --one-file-system "$base"
 fi
+container=$(builder from scratch)
+builder add --quiet "$container" "$(command -v micromamba)" /bin/micromamba
+builder commit --quiet --rm "$container" micromamba
 
 # This isolation needs no OCI runtime, so it does not depend on the layout of the machine's cgroups.
-builder build --isolation chroot --pull-never --layers --build-arg BASE=trixie-base --tag pgweir .
+builder build --isolation chroot --pull-never --layers --build-arg BASE=trixie-base --build-arg MICROMAMBA=micromamba --tag pgweir .
 builder inspect --type image pgweir > "$folder/image.json"
 container=$(builder from --pull-never pgweir)
 rm -rf --one-file-system "$folder/rootfs"

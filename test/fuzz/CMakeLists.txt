@@ -1,5 +1,5 @@
 # Each fuzz target is also an ordinary test that feeds it its corpus. The preset "fuzz" builds the libFuzzer drivers.
-precompiled_headers(weir_fuzz_headers fmt::fmt tl::expected Boost::headers HEADERS ${weir_common_headers})
+precompiled_headers(weir_fuzz_headers fmt::fmt Boost::headers HEADERS ${weir_common_headers})
 add_library(weir_corpus_main OBJECT corpus_main.cc)
 target_link_libraries(weir_corpus_main PRIVATE weir_warnings)
 

@@ -1,6 +1,7 @@
 // Any text is safe as a timeline history, a setting, a connection string or a program's output.
 #include <cstddef>
 #include <cstdint>
+#include <tuple>
 
 #include "common/base/check.h"
 #include "tools/rejoin/formats.h"
@@ -11,7 +12,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace weir::rejoin;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   if (const auto history = parse_history(9, text)) WEIR_CHECK(history->back().id == 9);
-  if (const auto conninfo = parse_conninfo(text)) (void)addresses_in(*conninfo);
+  if (const auto conninfo = parse_conninfo(text)) std::ignore = addresses_in(*conninfo);
   primary_conninfo_in(text);
   parse_wal_name(text, 1U << 24U);
   wal_command(text, "name", "path");

@@ -64,11 +64,11 @@ case $name in
       tar -xf /srv/pgweir-*-x86_64.tar.xz -C /usr/local --strip-components=1
       systemd-sysusers pgweir.conf; systemd-tmpfiles --create pgweir.conf"
     from_conda() { micromamba create --yes --override-channels --channel conda-forge --prefix "$root/srv/$1" "${@:2}" >/dev/null; }
-    from_conda old sysroot_linux-64=2.34 libstdcxx-ng=11
+    from_conda old sysroot_linux-64=2.34 libgcc-ng=11
     from_conda libraries libpq=13 libsystemd0
     glibc=/srv/old/x86_64-conda-linux-gnu/sysroot/lib64
     loader="$glibc/ld-linux-x86-64.so.2 --library-path $glibc:/srv/old/lib:/srv/libraries/lib:/usr/lib/x86_64-linux-gnu"
-    for library in libc.so libstdc++ libpq; do
+    for library in libc.so libpq; do
       inside "$loader --list /usr/local/bin/pgweir | grep '$library.* => /srv/'"
     done
     run_through "$loader /usr/local/bin/pgweir" ;;

@@ -22,8 +22,9 @@ class LintCacheTest(unittest.TestCase):
         for folder in "cmake", "bin":
             (self.root / folder).mkdir()
         shutil.copy(ROOT / "cmake/lint.py", self.root / "cmake")
-        self.write("cmake/lint_exempt.txt", "cmake/lint.py\nbin/clang-tidy\n")
-        self.write("bin/clang-tidy", FAKE_TIDY).chmod(0o755)
+        self.write("cmake/lint_exempt.txt",
+                   "cmake/lint.py\nbin/clang-tidy-22\n")
+        self.write("bin/clang-tidy-22", FAKE_TIDY).chmod(0o755)
         self.write("inner.h", "")
         self.write("outer.h", '#include "inner.h"\n')
         self.write("user.cc", '#include "outer.h"\n')

@@ -3,7 +3,7 @@
 add_library(weir_unsanitized INTERFACE)
 target_compile_options(weir_unsanitized INTERFACE -fno-sanitize=all)
 
-set(libraries weir_unsanitized fmt::fmt tl::expected Boost::headers GTest::gtest PkgConfig::LIBPQ OpenSSL::SSL OpenSSL::Crypto)
+set(libraries weir_unsanitized fmt::fmt Boost::headers GTest::gtest PkgConfig::LIBPQ OpenSSL::SSL OpenSSL::Crypto)
 precompiled_headers(weir_harness_headers ${libraries} HEADERS ${weir_test_header_list})
 
 file(GLOB sources CONFIGURE_DEPENDS *.cc)

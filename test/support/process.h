@@ -23,10 +23,10 @@ const RunAs& run_as();
 void give_to_server_user(const std::string& path);
 
 struct SpawnOptions {
-  std::vector<std::string> argv;                  // argv[0] is a path
-  std::map<std::string, std::string> environment; // beside the inherited one
+  std::vector<std::string> argv;                    // argv[0] is a path
+  std::map<std::string, std::string> environment{}; // beside the inherited one
   std::string folder = "/";
-  std::string output; // standard output and error are appended there; empty: inherited
+  std::string output{}; // standard output and error are appended there; empty: inherited
   bool as_server_user = true;
   int death_signal = SIGKILL; // sent to it when this process dies; 0: it stays
   int network = -1;           // descriptor of the network namespace to be in; -1: this process's

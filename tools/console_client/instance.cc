@@ -30,7 +30,7 @@ constexpr const char* kPackageFile = "/etc/pgweir/pgweir.conf";
 constexpr const char* kDemoDirectory = "/var/tmp/pgweir-demo";
 constexpr const char* kUseSudo = "Run \"sudo pgweir console\".";
 
-tl::unexpected<Error> no_console(std::string message, std::string hint, std::string detail = {}) {
+std::unexpected<Error> no_console(std::string message, std::string hint, std::string detail = {}) {
   return fail(make_error(sqlstate::kConnectionFailure, std::move(message), std::move(detail),
                          std::move(hint)));
 }
@@ -47,16 +47,16 @@ bool uses_private_socket(const config::Config& config) {
 }
 
 // Returns the socket, or errno.
-tl::expected<UniqueFd, int> connect_to_socket(const std::string& directory, std::int64_t port) {
+std::expected<UniqueFd, int> connect_to_socket(const std::string& directory, std::int64_t port) {
   sockaddr_un address{};
   const socklen_t size = process::unix_address(directory, port, address);
-  if (size == 0) return tl::unexpected(ENAMETOOLONG);
+  if (size == 0) return std::unexpected(ENAMETOOLONG);
   UniqueFd fd(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const timeval limit{10, 0};
   for (const int option : {SO_SNDTIMEO, SO_RCVTIMEO})
     ::setsockopt(fd.get(), SOL_SOCKET, option, &limit, sizeof limit);
   if (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0)
-    return tl::unexpected(errno);
+    return std::unexpected(errno);
   return fd;
 }
 

@@ -116,7 +116,7 @@ private:
   // A failed query fails the plan, because it could hide a reason to keep something.
   std::vector<std::string> column(const Server& server, const std::string& sql) {
     const auto rows = server.connection.rows(sql);
-    if (!rows) error_ = rejoin::refusal(server.name() + ": " + rows.error().message).value();
+    if (!rows) error_ = rejoin::refusal(server.name() + ": " + rows.error().message).error();
     std::vector<std::string> values;
     for (const SqlRow& row : rows.value_or(SqlRows())) values.push_back(row.at(0).value_or(""));
     return values;

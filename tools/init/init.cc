@@ -27,6 +27,7 @@ Status assign_sites(const InitOptions& options, InitPlan& plan) {
     return rejoin::failure("--node-sites needs a list of nodes, but they come from Patroni");
   plan.site = options.site;
   std::vector<std::string> addresses;
+  addresses.reserve(plan.nodes.size());
   for (const InitNode& node : plan.nodes)
     addresses.push_back(fmt::format("{}:{}", node.host, node.port));
   for (const std::string& entry : options.node_sites) {

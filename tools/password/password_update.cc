@@ -21,7 +21,7 @@
 namespace weir::tools {
 namespace {
 
-tl::unexpected<Error> system_failure(const char* action) {
+std::unexpected<Error> system_failure(const char* action) {
   const std::string cause = std::strerror(errno);
   return invalid_setting(std::string("could not ") + action + ": " + cause);
 }

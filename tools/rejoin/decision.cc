@@ -20,7 +20,7 @@ constexpr const char* kChooseHint =
     "one that stays the primary.";
 
 Verdict verdict(Kind kind, std::string message, std::string hint = {}) {
-  return {kind, 0, refusal(std::move(message), std::move(hint)).value()};
+  return {kind, 0, refusal(std::move(message), std::move(hint)).error()};
 }
 
 template <typename Test> Peers those(const Peers& peers, Test test) {

@@ -100,14 +100,14 @@ Result<fs::path> OldWal::archive() const {
   }
   if (left.empty()) return {};
   say("warning: {} WAL files were not archived, because {}", left.size(), reason);
-  return keep(left, "unarchived").map([this](const fs::path& kept) {
+  return keep(left, "unarchived").transform([this](const fs::path& kept) {
     say("warning: they are kept in {}", kept.string());
     return is_related_ ? kept : fs::path(); // otherwise they are not part of this history
   });
 }
 
 Status OldWal::keep_diverged() const {
-  return keep(diverged_, "diverged").map([](const fs::path& kept) {
+  return keep(diverged_, "diverged").transform([](const fs::path& kept) {
     say("the diverged WAL is kept in {}. Remove it when it is no longer needed", kept.string());
   });
 }

@@ -371,7 +371,7 @@ Verdict Rejoin::survey() {
 // Repeats the survey, for at most --wait seconds, while its verdict may still change.
 Verdict Rejoin::survey_until_settled() {
   Verdict verdict{Verdict::Kind::NoAnswer, 0,
-                  refusal("no list of the cluster's servers was given").value()};
+                  refusal("no list of the cluster's servers was given").error()};
   const Monotonic limit = monotonic_now() + std::chrono::seconds(options_.wait_seconds);
   while (!listed_.empty() || !options_.primary.empty()) {
     verdict = survey();
@@ -461,7 +461,7 @@ Status Rejoin::join(const Peer& peer) {
   }
   return server_.start()
       .and_then([&] { return setup.await_streaming(); })
-      .map_error([](Error error) {
+      .transform_error([](Error error) {
         error.sqlstate = kNotStreaming;
         return error;
       })

@@ -13,11 +13,11 @@ namespace weir::rejoin {
 inline constexpr const char* kRefused = "55000";
 
 // Nothing has been changed, and running the command again does not help.
-inline tl::unexpected<Error> refusal(std::string message, std::string hint = {}) {
+inline std::unexpected<Error> refusal(std::string message, std::string hint = {}) {
   return fail(make_error(kRefused, std::move(message), {}, std::move(hint)));
 }
 
-inline tl::unexpected<Error> failure(std::string message, std::string hint = {}) {
+inline std::unexpected<Error> failure(std::string message, std::string hint = {}) {
   return fail(make_error("58000", std::move(message), {}, std::move(hint)));
 }
 

@@ -25,7 +25,7 @@ constexpr std::array kPausesAfterRound{Milliseconds{600}, Milliseconds{1500}, Mi
 constexpr std::size_t kTickleBatch = 100;
 constexpr Milliseconds kBatchPause{2};
 
-tl::unexpected<Error> socket_error(int number) {
+std::unexpected<Error> socket_error(int number) {
   return fail(make_error(sqlstate::kInternalError, std::strerror(number)));
 }
 

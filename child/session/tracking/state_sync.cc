@@ -142,8 +142,8 @@ bool StateSync::set_up_read(Backend& backend, const Batch& batch) {
   if (replay.empty()) return repeating.has_value();
   prelude_ =
       std::make_unique<Prelude>(Prelude{prelude_messages(replay, commit_for_read(backend, batch))});
-  backend.image =
-      repeating ? client_.services.backends.images().intern(*std::move(repeating)) : image();
+  backend.image = image();
+  if (repeating) backend.image = client_.services.backends.images().intern(*std::move(repeating));
   backend.prepared.erase(std::string());
   return true;
 }

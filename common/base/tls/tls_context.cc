@@ -29,7 +29,7 @@ Status bad_pem_block(const PemFile& file, std::string_view what) {
   return fail(pem_error(file, fmt::format("{}: {}", what, take_openssl_error())));
 }
 
-tl::unexpected<Error> bad_tls_option(std::string_view what) {
+std::unexpected<Error> bad_tls_option(std::string_view what) {
   return invalid_setting(fmt::format("could not set up {}: {}", what, take_openssl_error()));
 }
 

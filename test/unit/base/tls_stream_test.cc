@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdio>
 #include <functional>
+#include <tuple>
 
 #include "common/base/io/stream.h"
 #include "common/base/tls/tls_context.h"
@@ -39,7 +40,7 @@ struct TlsStreamTest : testing::Test {
   TlsStreamTest() {
     identify(accepting, ca.issue_for_loopback());
     accepting.groups = connecting.groups = "X25519:P-256"; // whatever openssl.cnf prefers
-    static_cast<void>(loop.use_io_uring());                // where the system allows it
+    std::ignore = loop.use_io_uring();                     // where the system allows it
   }
 
   static void identify(TlsOptions& options, const test::Identity& identity) {
