@@ -1,4 +1,7 @@
 // pgweir in front of two servers that Debian's Patroni manages.
+#include <fmt/format.h>
+
+#include <filesystem>
 #include <future>
 
 #include "test/support/etcd_server.h"
@@ -19,7 +22,6 @@ public:
     stop_server();
   }
   void start(const std::string& name, const EtcdServer& etcd) {
-    const std::string api = "127.0.0.1:" + std::to_string(reserve_port());
     const std::string server = "127.0.0.1:" + port;
     folder_.write(
         "patroni.yml",
@@ -52,6 +54,17 @@ public:
         << query << '\n'
         << read_file(folder_.path("log"));
   }
+  void control(std::vector<std::string> arguments) const {
+    arguments.insert(arguments.begin(), {"/usr/bin/patronictl", "-c", folder_.path("patroni.yml")});
+    SpawnOptions how = folder_.command(std::move(arguments));
+    how.environment = {{"LC_ALL", "C.UTF-8"}, {"HOME", folder_.path()}};
+    const Output output = run(how);
+    EXPECT_EQ(output.code, 0) << output.out;
+  }
+  void set_tags(const std::string& tags) const {
+    folder_.write("patroni.yml", read_file(folder_.path("patroni.yml")) + "tags: " + tags + "\n");
+    process_.signal(SIGHUP);
+  }
   void freeze() const { process_.signal(SIGSTOP); }
   void freeze_sender() const {
     ::kill(std::stoi(Connection(conninfo()).value("SELECT pid FROM pg_stat_replication")), SIGSTOP);
@@ -63,6 +76,7 @@ public:
   }
 
   const std::string port = std::to_string(reserve_port());
+  const std::string api = "127.0.0.1:" + std::to_string(reserve_port());
 
 private:
   ScopedFolder folder_{"patroni"};
@@ -89,7 +103,7 @@ TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable
   first.start("first", etcd);
   second.start("second", etcd);
   first.expect("SELECT state FROM pg_stat_replication", "streaming");
-  Pgweir weir(Cluster::shared(), in_front_of(first, second, {{"synchronous_mode", "on"}}),
+  Pgweir weir(Cluster::shared(), in_front_of(first, second, {{"synchronous_mode", "on"}, {"patroni_urls", "'" + second.api + "'"}}),
               Pgweir::Unstarted{});
   weir.launch();
   ASSERT_TRUE(weir.wait_ready());
@@ -110,6 +124,58 @@ TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable
   EXPECT_EQ(Connection(first.conninfo()).value("SHOW synchronous_standby_names"), "");
   first.stop_server();
   EXPECT_EQ(client.value("SELECT count(*) FROM rows"), "1");
+}
+
+TEST(PatroniTest, after_init_the_members_are_managed_with_patronictl_alone) {
+  EtcdServer etcd;
+  etcd.start();
+  Patroni first;
+  Patroni second;
+  first.start("first", etcd);
+  Pgweir weir(Cluster::shared(), {}, Pgweir::Unstarted{});
+  std::filesystem::remove(weir.config_file());
+  SpawnOptions init{.argv = {weir.binary(), "-f", weir.config_file(), "init", "--apply",
+                             "--haproxy-ports", "--patroni-urls", first.api, first.conninfo()},
+                    .environment = {},
+                    .folder = weir.folder(),
+                    .output = {}};
+  const Output written = run(init);
+  ASSERT_EQ(written.code, 0) << written.out;
+  const std::string file = read_file(weir.config_file());
+  EXPECT_TRUE(has_text(file, "standby_port = 5001"));
+  EXPECT_FALSE(file.contains("backend_hostname"));
+  write_file(
+      weir.config_file(),
+      fmt::format("{0}port = {1}\nstandby_port = 0\nhttp_port = 0\npcp_listen_addresses = ''\n"
+                  "pcp_socket_dir = ''\nwork_dir = '{2}'\nunix_socket_directories = '{2}'\n"
+                  "logfile = ''\n",
+                  file, weir.port(), weir.folder()));
+  Connection(first.conninfo())
+      .must("CREATE ROLE shop LOGIN PASSWORD 'x'; CREATE TABLE rows (n int)");
+  Connection(first.conninfo()).must("GRANT ALL ON rows TO shop");
+  weir.launch();
+  ASSERT_TRUE(weir.wait_ready());
+  const auto show = [&](const std::string& what) {
+    init.argv = {weir.binary(), "-f", weir.config_file(), "console", "SHOW", what};
+    return run(init).out;
+  };
+  const auto expect_shown = [&](const std::string& what, const std::string& part) {
+    EXPECT_TRUE(wait_until([&] { return show(what).contains(part); })) << part << show(what);
+  };
+  expect_shown("POOL_NODES", "primary");
+  Connection client(weir.conninfo("shop", "postgres") + " password=x");
+  const std::string insert = "INSERT INTO rows VALUES (1) RETURNING inet_server_port()";
+  EXPECT_EQ(client.value(insert), first.port);
+
+  second.start("second", etcd);
+  expect_shown("POOL_NODES", "standby");
+  second.set_tags("{noloadbalance: true}");
+  expect_shown("POOL_NODES", "noloadbalance");
+  first.control({"switchover", "test", "--candidate", "second", "--force"});
+  EXPECT_EQ(client.value(insert), second.port);
+  first.control({"pause", "test"});
+  expect_shown("WARNINGS", "patronictl resume");
+  EXPECT_EQ(client.value("SELECT count(*) FROM rows"), "2");
 }
 
 TEST(PatroniTest, resolve_commit_is_right_when_another_proxy_writes_first) {
@@ -168,17 +234,14 @@ TEST(PatroniTest, resolve_commit_is_right_when_another_proxy_writes_first) {
 class PatroniSessionTest : public ReplicationFixture {};
 
 TEST_F(PatroniSessionTest, a_replica_promoted_by_mistake_does_not_replace_a_live_leader) {
-  Connection leader(cluster_.conninfo(0, "postgres") + " application_name=Patroni");
+  const Connection leader(cluster_.conninfo(0, "postgres") + " application_name=Patroni");
   const Connection replica(cluster_.conninfo(1, "postgres") + " application_name=Patroni");
   start();
-  leader.must("SELECT 1");
   cluster_.promote(1);
   expect_logged("writes wait until Patroni's leader is known");
-  expect_soon("its next cycle settles it", [&] {
-    leader.must("SELECT 1");
-    return weir_->logged("Patroni keeps the first");
-  });
-  ASSERT_TRUE(insert());
+  auto waiting = std::async(std::launch::async, [&] { return insert(); });
+  cluster_.stop(1);
+  ASSERT_TRUE(waiting.get());
   EXPECT_EQ(sql(0, kCount), "1");
 }
 

@@ -147,6 +147,8 @@ REASONS = {
         server_password_lifetime server_password_users standby_failover_command
         switchover_runs_failover_command""",
     "The nodes are listed, with numeric addresses.": """
+        patroni_ca_file patroni_cert_file patroni_key_file patroni_password
+        patroni_urls patroni_user
         backend_discovery backend_discovery_host backend_discovery_port
         backend_discovery_promote backend_discovery_weight dns_max_ttl
         dns_zone_check_period resolv_conf""",

@@ -30,6 +30,8 @@ Snapshot full_snapshot() {
   now.members = {{0, "a", "LEADER", true, true}};
   now.certificates = {{"client_tls", "a.crt", 0}};
   now.cache.emplace();
+  now.failover.has_patroni = true;
+  now.patroni.count = 1;
   now.events = {{8, "text"}};
   return now;
 }
