@@ -229,12 +229,23 @@ void Worker::on_wake() {
   addresses_.on_wake();
   service_client_.on_wake();
   backends_.hand_over().check();
+  follow_lock_waits();
   backends_.obey_ledger();
   survey_.on_wake();
   node_asker_.look();
   vip_clients_.look();
   cluster_.isolation().look();
   if (cluster_.is_outdated()) refresh_nodes();
+}
+
+void Worker::follow_lock_waits() {
+  if (!backends_.lock_queues().is_outdated()) return;
+  std::vector<LockQueues::InUse> connections;
+  sessions_.for_each([&](ClientSession& session) {
+    for (const auto& backend : session.held())
+      connections.push_back({backend.get(), session.report().current_statement().get()});
+  });
+  backends_.lock_queues().update(connections);
 }
 
 // Connections that are busy now may become idle while the server still waits.
@@ -342,6 +353,7 @@ void Worker::tick() {
     sessions_.for_each([](ClientSession& session) { session.limits_changed(); });
   read_channels_.sweep(now);
   query_cache_.sweep();
+  follow_lock_waits();
   backends_.sweep(now);
   backends_.leases().sweep();
   logins_.expire(now,

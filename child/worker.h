@@ -83,6 +83,7 @@ private:
   void on_address_moved(bool replaced);
   void forget_replaced_server();
   void close_recalled();
+  void follow_lock_waits();
   void stop(Runtime::Phase how);
   void tick();
   void maybe_exit();

@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: "Clients of {{ $labels.database }} wait for server connections."
           manual: doc/troubleshooting.md#clients-wait
+      - alert: PgweirLockQueue
+        expr: pgweir_warning{code="lock_queue"} == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "Sessions wait for a lock. SHOW WARNINGS names its holder."
+          manual: doc/reference/pooling.md#lock-queues
       - alert: PgweirStatementFillsPool
         expr: pgweir_pool_filling_statement_connections > 0
         for: 30s

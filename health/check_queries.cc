@@ -111,6 +111,26 @@ constexpr std::array kQueryTexts{
             row.next();
           }
         }},
+    QueryText{
+        CheckQuery::LockWaits, "find the sessions that hold up others with a lock",
+        "WITH activity AS (SELECT * FROM pg_stat_get_activity(NULL)), "
+        "waiting AS (SELECT pid FROM activity WHERE wait_event_type = 'Lock' ORDER BY query_start LIMIT {}), "
+        "waits AS MATERIALIZED (SELECT pid, (SELECT b FROM unnest(pg_blocking_pids(pid)) b "
+        "ORDER BY b IN (SELECT pid FROM waiting) LIMIT 1) AS blocker FROM waiting) "
+        "SELECT pid, blocker, wait_event = 'relation', EXTRACT(EPOCH FROM clock_timestamp() - "
+        "CASE WHEN blocker IS NULL THEN COALESCE(xact_start, backend_start) ELSE query_start END) * 1000, "
+        "{}, state, left(query, 1024) FROM activity a LEFT JOIN waits USING (pid) "
+        "WHERE blocker IS NOT NULL OR pid IN (SELECT blocker FROM waits)",
+        [](ResultRow row, ProbeAnswer& answer) {
+          using enum LockSession::Wait;
+          for (answer.lock_sessions.emplace(); row.exists(); row.next()) {
+            const LockSession::Wait kind = row.is_true(2) ? Table : Other;
+            answer.lock_sessions->push_back({row.number<std::int32_t>(0),
+                                             *row.text(1) == '\0' ? None : kind,
+                                             row.number<std::int32_t>(1), row.duration(3),
+                                             row.text(4), row.text(5), row.text(6)});
+          }
+        }},
     // reserved_connections exists from PostgreSQL 16 on
     QueryText{
         CheckQuery::Settings, "read the server's settings",
@@ -241,13 +261,16 @@ constexpr std::array kQueryTexts{
     // A role that cannot see the application names of others counts their services as clients.
     QueryText{CheckQuery::Clients, "count the connections",
               "SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM "
-              "'pgweir service') AS clients, pg_catalog.count(*) "
+              "'pgweir service') AS clients, pg_catalog.count(*), "
+              "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.min(query_start) "
+              "FILTER (WHERE wait_event_type = 'Lock')) * 1000 "
               "FROM pg_catalog.pg_stat_get_activity(NULL) "
               "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
               "AND backend_type IS DISTINCT FROM 'parallel worker'",
               [](ResultRow row, ProbeAnswer& answer) {
                 answer.clients = row.number<int>(0);
                 answer.taken = row.number<int>(1);
+                answer.has_lock_waits = row.duration(2) >= shmem::LockWaits::kShortestMs;
               }},
     QueryText{
         CheckQuery::Commits, "look for commits that wait for a standby",
@@ -369,6 +392,8 @@ std::string check_sql(CheckQuery query, const ProbeTarget& target) {
   if (query == CheckQuery::ReplayBlockers)
     return fmt::format(fmt::runtime(sql), with_replay_blockers(),
                        shmem::BlockedReplay().lock_waiters.size());
+  if (query == CheckQuery::LockWaits)
+    return fmt::format(fmt::runtime(sql), shmem::LockWaits::kMost, session_name_sql("a"));
   if (query == CheckQuery::LivingBackends)
     return fmt::format(fmt::runtime(sql), fmt::join(target.pids, ","));
   if (query != CheckQuery::Terminate) return std::string(sql);
@@ -421,6 +446,7 @@ std::vector<CheckQuery> CheckQueries::due(const ProbeTarget& target, bool in_rec
     if (target.replay_waits) queries.push_back(ReplayBlockers);
   } else {
     queries.insert(queries.end(), {WritePosition, Commits});
+    if (target.lock_waits) queries.push_back(LockWaits);
     if (target.has_logical_slots) queries.push_back(SlotFaults);
     // After a promotion this is where its timeline forked, but only until the server restarts.
     if (was_in_recovery_) queries.push_back(ReplayPosition);

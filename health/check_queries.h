@@ -28,6 +28,7 @@ enum class CheckQuery : std::uint8_t {
   ReplayTime,
   Receiver,
   ReplayBlockers,
+  LockWaits,
   Defaults,
   Settings,
   Promotion,

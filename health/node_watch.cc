@@ -94,6 +94,7 @@ NodeWatch::Targets NodeWatch::current_targets() {
   if (seen_.started_at != 0)
     targets.fresh.identifies = has_timeline ? SightingDetail::Full : SightingDetail::RoleOnly;
   targets.kept.replay_waits = replay_.waits();
+  targets.kept.lock_waits = has_lock_waits_;
   targets.kept.lazy_logins = lazy_commits_.period();
   targets.kept.has_logical_slots = seen_.replication.has_logical_slots;
   return targets;
@@ -235,6 +236,7 @@ void NodeWatch::kept_answered(const ProbeAnswer& answer) {
         storage_.checked(answer.facts.waits_for_storage, seen_.lsn, seen_.asked_at_ms);
     store_replay_obstacle();
     store_blocked_replay(answer);
+    publish_lock_waits(answer);
     store_lazy_commits(answer);
     store_receiver(answer);
     if (seen_.streams && answer.timeline != 0)
@@ -311,6 +313,22 @@ void NodeWatch::store_blocked_replay(const ProbeAnswer& answer) {
   seen_.blocked_replay = is_blocked ? answer.blocked_replay : shmem::BlockedReplay{};
   seen_.blocked_replay.active = is_blocked;
   if (replay_.waits()) second_look_.arm(ReplayWatch::kPatience);
+}
+
+// The list of waits is expensive, so a check asks for it only after one that has seen a wait.
+void NodeWatch::publish_lock_waits(const ProbeAnswer& answer) {
+  const bool had_waits =
+      std::exchange(has_lock_waits_, answer.has_lock_waits && answer.in_recovery == 0);
+  if (has_lock_waits_ && !had_waits) return second_look_.arm(Milliseconds::zero());
+  shmem::LockWaits waits;
+  if (has_lock_waits_ && answer.lock_sessions) waits = follow_lock_chains(*answer.lock_sessions);
+  waits.checked_at_ms = monotonic_milliseconds(answer.asked);
+  observations_.lock_waits.publish(node_, waits);
+  if (!had_waits) return;
+  ++observations_.lock_wait_changes;
+  context_.wake_children();
+  // The pools depend on each new waiter for a table: see child/pool/lock_queues.h.
+  if (waits.longest.is_for_table) second_look_.arm(Milliseconds(shmem::LockWaits::kShortestMs));
 }
 
 void NodeWatch::store_lazy_commits(const ProbeAnswer& answer) {

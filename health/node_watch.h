@@ -83,6 +83,7 @@ private:
   void store_role_and_position(const ProbeAnswer& answer);
   void store_replay_obstacle();
   void store_blocked_replay(const ProbeAnswer& answer);
+  void publish_lock_waits(const ProbeAnswer& answer);
   void store_lazy_commits(const ProbeAnswer& answer);
   void store_receiver(const ProbeAnswer& answer);
   void follow_address(const Sighting& found);
@@ -107,7 +108,7 @@ private:
   Probe kept_;
   Probe fresh_;
   Timer next_{loop_, [this] { check(); }};
-  Timer second_look_{loop_, [this] { look(); }}; // at a new WAL receiver, or at replay that waits
+  Timer second_look_{loop_, [this] { look(); }}; // at a new WAL receiver, or at a wait
   Timer reconnect_;                              // of kept_
   // Silence counts after two failed checks. For the primary they overlap, because writes wait.
   Timer second_check_{loop_, [this] { check(); }};
@@ -118,6 +119,7 @@ private:
   LazyCommits lazy_commits_;
   StorageWatch storage_;
   ReplayWatch replay_;
+  bool has_lock_waits_ = false; // at the last check
   Monotonic created_at_ = monotonic_now();
   std::int64_t reports_since_ms_ = 0; // a report from before this time is outdated
   shmem::Observation seen_;

@@ -16,6 +16,7 @@
 #include "common/shmem/observations.h"
 #include "health/check_queries.h"
 #include "health/lazy_commits.h"
+#include "health/lock_chains.h"
 #include "health/settings_survey.h"
 
 namespace weir::health {
@@ -34,6 +35,7 @@ struct ProbeTarget : security::ServiceLogin {
   bool slots = false;             // ask for the inactive replication slots too
   bool has_logical_slots = false; // ask whether they are invalid or held up
   bool replay_waits = false;      // ask for which session
+  bool lock_waits = false;        // ask who waits for whom
   std::vector<std::int32_t> pids; // which of these server processes live
   // Those that are to be ended, and since when (ms ago) they should be gone: one that began later
   // is another with that number.
@@ -85,9 +87,11 @@ struct ProbeAnswer {
   bool has_lazy_logins = false;
   bool replay_waits = false;           // for a recovery conflict
   shmem::BlockedReplay blocked_replay; // without `active`
-  std::string settings_version;        // see SettingsSurvey
-  std::string role_settings_version;   // the part of it that covers pg_db_role_setting
-  std::string own_role_settings;       // a hash of those that a new check connection would get
+  bool has_lock_waits = false;
+  std::optional<std::vector<LockSession>> lock_sessions; // no value: not queried
+  std::string settings_version;                          // see SettingsSurvey
+  std::string role_settings_version; // the part of it that covers pg_db_role_setting
+  std::string own_role_settings;     // a hash of those that a new check connection would get
   // microseconds since the last commit that a standby has replayed, -1: not told
   std::int64_t commit_age = -1;
   int max_connections = 0;

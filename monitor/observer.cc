@@ -37,7 +37,11 @@ Snapshot Observer::summary() {
 }
 
 Snapshot Observer::details() {
-  return completed(reader_.read_all(*context_.config));
+  Snapshot now = reader_.read_all(*context_.config);
+  if (!context_.config->http_statement_text) {
+    for (NodeState& node : now.nodes) node.lock_queue.statement = {};
+  }
+  return completed(std::move(now));
 }
 
 Snapshot Observer::completed(Snapshot now) const {

@@ -18,7 +18,7 @@ public:
 
   // Has all that find_problems() needs. Its count of waiting clients is that of the last tick().
   Snapshot summary();
-  // Also has the pools and databases, whose cost grows with the number of clients.
+  // For HTTP. Also has the pools and databases, whose cost grows with the number of clients.
   Snapshot details();
 
 private:

@@ -216,10 +216,34 @@ void check_queries(const Snapshot& now, const NodeState& node, Problems& out) {
     add<NodeSlow>(out, node.id, kMaxP99Seconds);
 }
 
+// Waits for rows and advisory locks are routine, until they make clients wait for the pool.
+bool has_lock_queue(const Snapshot& now, const NodeState& node) {
+  constexpr std::int64_t kReportedWaitMs = 2000;
+  const shmem::LockWaits::Queue& queue = node.lock_queue;
+  return queue.waited_ms >= kReportedWaitMs && (queue.is_for_table || now.waiting_seconds > 0);
+}
+
+void add_lock_queue(const NodeState& node, Problems& out) {
+  const shmem::LockWaits::Queue& queue = node.lock_queue;
+  std::string holder = "a prepared transaction";
+  std::string command = "COMMIT PREPARED or ROLLBACK PREPARED";
+  if (queue.holder != 0) {
+    holder = fmt::format("{}, which began {} s ago and is {}", queue.session.view(),
+                         queue.holder_age_ms / 1000, queue.state.view());
+    command = fmt::format("SELECT pg_terminate_backend({})", queue.holder);
+  }
+  if (!queue.statement.view().empty())
+    holder += fmt::format(". Its last statement is \"{}\"", queue.statement.view());
+  const std::string waiters =
+      queue.waiters == 1 ? "1 session waits" : fmt::format("{} sessions wait", queue.waiters);
+  add<LockQueue>(out, node.id, waiters, queue.waited_ms / 1000, holder, command);
+}
+
 void check_node(const Snapshot& now, const NodeState& node, Problems& out) {
   const std::size_t first = out.size();
   check_node_state(now, node, out);
   if (node.primary && now.primary_is_read_only) add<ReadOnlyPrimary>(out, node.id);
+  if (has_lock_queue(now, node)) add_lock_queue(node, out);
   check_lag(now, node, out);
   check_read_share(now, node, out);
   check_queries(now, node, out);
@@ -247,7 +271,11 @@ void check_clients(const Snapshot& now, Problems& out) {
     add<ClientLimit>(out, now.clients, now.max_clients);
   if (now.full_children > 0 || now.lacks_descriptors)
     add<DescriptorLimit>(out, now.client_capacity);
-  if (now.waiting_seconds >= kMaxWaitingSeconds) add<ClientsWaiting>(out, now.waiting_seconds);
+  const bool is_explained = std::ranges::any_of(now.nodes, [&](const NodeState& node) {
+    return has_lock_queue(now, node) && node.lock_queue.is_for_table;
+  });
+  if (now.waiting_seconds >= kMaxWaitingSeconds && !is_explained)
+    add<ClientsWaiting>(out, now.waiting_seconds);
   if (now.recent_login_failures > kMaxLoginFailures)
     add<LoginFailures>(out, now.recent_login_failures);
   for (const auto& [name, pool] : now.refused_pools)

@@ -147,6 +147,17 @@ void add_last_check(const config::Config& config, const shmem::Node& node,
     state.check_login_error = seen.text.view();
 }
 
+void add_locks_and_slots(const shmem::Observations& observations, NodeState& state) {
+  shmem::LockWaits waits;
+  observations.lock_waits.read(state.id, waits);
+  if (waits.is_current(monotonic_milliseconds(monotonic_now()))) state.lock_queue = waits.longest;
+  shmem::InactiveSlots slots;
+  observations.slots.read(state.id, slots);
+  for (const auto& [name, bytes] : slots.largest) {
+    if (!name.view().empty()) state.inactive_slots.emplace(valid_utf8(name.view()), bytes);
+  }
+}
+
 // Needs `out.nodes`.
 void add_children(const config::Config& config, shmem::Mapping& mapping, Snapshot& out) {
   out.client_capacity = mapping.status().client_capacity;
@@ -348,11 +359,7 @@ void SnapshotReader::add_nodes(const config::Config& config, Snapshot& snapshot)
       snapshot.primary_is_read_only |= shows_read_only_primary(view_, seen, primary);
       state.second_primary = is_second_primary(view_, id, seen, primary);
     }
-    shmem::InactiveSlots slots;
-    mapping_.observations().slots.read(id, slots);
-    for (const auto& [name, bytes] : slots.largest) {
-      if (!name.view().empty()) state.inactive_slots.emplace(valid_utf8(name.view()), bytes);
-    }
+    add_locks_and_slots(mapping_.observations(), state);
   }
 }
 

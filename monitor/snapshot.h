@@ -51,6 +51,7 @@ struct NodeState {
   bool tls_failed = false;     // at its last health check
   std::int64_t changed_at = 0; // its status or role, in seconds since the epoch
   shmem::Drain drain;
+  shmem::LockWaits::Queue lock_queue; // may have invalid UTF-8
   std::uint64_t connections = 0;
   std::map<std::string, std::int64_t> inactive_slots; // bytes of retained WAL, by name
   // From History:

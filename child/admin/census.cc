@@ -11,7 +11,8 @@ namespace weir::admin {
 
 // Append new members at the end: see record.h.
 BOOST_DESCRIBE_STRUCT(Activity, (),
-                      (state, wait_reason, node, server_pid, age_us, fingerprint, statement))
+                      (state, wait_reason, node, server_pid, age_us, fingerprint, statement,
+                       blocked_by))
 BOOST_DESCRIBE_STRUCT(SocketFacts, (),
                       (database, user, replication, state, address, port, local_address, local_port,
                        connected_at, requested_at, wait_us, close_needed, self, link, remote_pid,

@@ -26,6 +26,7 @@ struct Activity {
   std::int64_t age_us = 0;
   std::uint64_t fingerprint = 0; // 0 between statements
   std::string statement;
+  std::int32_t blocked_by = -1; // see shmem::LockWaits::Wait::holder
 };
 
 // A client or a server connection.

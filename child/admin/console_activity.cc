@@ -27,7 +27,7 @@ Rowset show_activity(const ConsoleView& view) {
                  {"state"},         {"wait_reason"},
                  {"node", kInt4},   {"server_pid", kInt4},
                  {"age_ms", kInt8}, {"fingerprint"},
-                 {"statement"}};
+                 {"statement"},     {"blocked_by", kInt4}};
   for (const SocketFacts* client : clients) {
     const Activity& now = client->activity;
     const bool is_node = now.node >= 0 && now.node != shmem::kDirectNode;
@@ -36,7 +36,8 @@ Rowset show_activity(const ConsoleView& view) {
             text_if(is_node, std::to_string(now.node)),
             text_if(now.server_pid != 0, std::to_string(now.server_pid)), now.age_us / 1000,
             text_if(now.fingerprint != 0, fmt::format("{:016x}", now.fingerprint)),
-            text_if(now.fingerprint != 0, valid_utf8(now.statement)));
+            text_if(now.fingerprint != 0, valid_utf8(now.statement)),
+            text_if(now.blocked_by >= 0, std::to_string(now.blocked_by)));
   }
   return out;
 }

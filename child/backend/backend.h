@@ -238,6 +238,7 @@ public:
   bool finishes_read = false;   // a switchover does not wait for its read; it is closed afterwards
   std::uint32_t generation = 0; // of its group's settings when it was opened
   ledger::LeaseId lease = -1;   // its place in the account of all connections; -1: it needs none
+  bool is_extra = false;        // it came while its pool had grown for a lock queue
   UsageCounts::Hold hold;       // for the statement that acquired it, while a session has it
   std::uint64_t running = 0;    // the fingerprint of the statement that its transaction runs now
   Monotonic sent_at{};          // of its session's latest batch

@@ -73,8 +73,8 @@ private:
 
 BackendCache::BackendCache(const PoolServices& services)
     : services_(services), statements_(secure_random_u32()),
-      leases_(services, [this] { serve_later(); }),
-      shares_(std::make_unique<PoolShares>(services, leases_)),
+      leases_(services, lock_queues_, [this] { serve_later(); }),
+      shares_(std::make_unique<PoolShares>(services, leases_, lock_queues_)),
       hand_over_(std::make_unique<HandOver>(services, *this)),
       connector_(services, std::bind_front(&BackendCache::on_connector_done, this),
                  [this] { serve_later(); }),
@@ -309,6 +309,7 @@ std::optional<CloseCause> BackendCache::obstacle_in_pool(const Backend& backend)
   if (backend.login_change < group.oldest_change) return CloseCause::DefaultsChanged;
   if (is_out_of_date(backend)) return group.outdated_by;
   if (group.paused) return CloseCause::Paused;
+  if (is_leftover(backend)) return CloseCause::LimitLowered;
   if (!services_.cluster.keeps_connections(backend.node())) return CloseCause::NodeChanged;
   if (backend.standing() != Standing::Current) return CloseCause::NodeChanged;
   return std::nullopt;

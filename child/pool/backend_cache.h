@@ -22,6 +22,7 @@ public:
   ~BackendCache();
 
   Leases& leases() { return leases_; }
+  LockQueues& lock_queues() { return lock_queues_; }
   HandOver& hand_over() { return *hand_over_; }
   StateImages& images() { return images_; }
   StatementRegistry& statements() { return statements_; }
@@ -121,6 +122,9 @@ private:
   void check_baseline(Backend& backend) const;
   // The part of that which can change while the pool has the connection.
   std::optional<CloseCause> obstacle_in_pool(const Backend& backend) const;
+  bool is_leftover(const Backend& backend) const {
+    return backend.is_extra && leases_.extra(*backend.home) == 0;
+  }
   bool is_fit_to_cache(const Backend& backend) const;
   // Makes the connection idle in its pool. For `quietly`, see Backend::set_state().
   void store(std::unique_ptr<Backend> backend, bool quietly = false);
@@ -191,6 +195,7 @@ private:
   const PoolServices& services_;
   StateImages images_;
   StatementRegistry statements_;
+  LockQueues lock_queues_{services_};
   Leases leases_;
   std::unique_ptr<PoolShares> shares_;
   std::unique_ptr<HandOver> hand_over_;

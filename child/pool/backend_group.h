@@ -10,6 +10,10 @@
 #include "child/pool/refusal_backoff.h"
 #include "child/pool/upkeep.h"
 
+namespace weir::parser {
+struct Entry;
+}
+
 namespace weir::child {
 
 struct AcquireFailure {
@@ -51,6 +55,7 @@ struct PoolStatement {
   bool does_work = false;
   // It needs the primary only until a catalog lookup has answered.
   bool may_be_read = false;
+  const parser::Entry* facts = nullptr; // may be null; the session keeps it while it waits
 };
 
 struct AcquireRequest {
@@ -156,6 +161,7 @@ struct BackendGroup {
     Monotonic resumed_at{};  // the end of the last PAUSE
     Monotonic answered_at{}; // a connection was last returned
     Monotonic reported_at{};
+    Monotonic filled_at{}; // the start of the series of those reports
     std::optional<Monotonic> listeners_reported_at;
   } share;
   // What Leases knows of it.

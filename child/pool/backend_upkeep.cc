@@ -65,11 +65,18 @@ void BackendCache::sweep(Monotonic now) {
     for (auto it = group->idle.begin(); it != group->idle.end();) {
       const bool goes = idle_long(*it) && may_go > 0;
       if (goes) --may_go;
-      if (!goes && !retires(**it, now)) {
+      std::optional<CloseCause> cause;
+      if (goes) {
+        cause = CloseCause::IdleTimeout;
+      } else if (is_leftover(**it)) {
+        cause = CloseCause::LimitLowered;
+      } else if (retires(**it, now)) {
+        cause = CloseCause::Lifetime;
+      } else {
         ++it;
         continue;
       }
-      close(std::move(*it), goes ? CloseCause::IdleTimeout : CloseCause::Lifetime);
+      close(std::move(*it), *cause);
       it = group->idle.erase(it);
     }
   }
@@ -396,6 +403,7 @@ void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
 void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements) {
   Group& owner = group(backend->key(), backend->node());
   backend->home = &owner;
+  backend->is_extra = leases_.extra(owner) > 0;
   ++owner.total;
   const LoginInfo& info = services_.logins.entry(owner.key.target);
   // One of the two children has not noticed a change yet.

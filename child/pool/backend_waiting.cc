@@ -345,6 +345,7 @@ void BackendCache::open(Group& group, Waiting waiting, ledger::LeaseId lease) {
   backend->generation = group.generation;
   backend->login_change = services_.logins.changes();
   backend->lease = lease;
+  backend->is_extra = leases_.extra(group) > 0;
   leases_.bind(*backend);
   services_.backend_rows.register_backend(*backend);
   connector_.open({std::move(backend), std::move(waiting)});

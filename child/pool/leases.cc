@@ -37,8 +37,9 @@ bool is_read_only(const PoolServices& services, const BackendGroup& group) {
 
 } // namespace
 
-Leases::Leases(const PoolServices& services, std::function<void()> on_lease_free)
-    : services_(services), on_lease_free_(std::move(on_lease_free)),
+Leases::Leases(const PoolServices& services, const LockQueues& locks,
+               std::function<void()> on_lease_free)
+    : services_(services), locks_(locks), on_lease_free_(std::move(on_lease_free)),
       ledger_(*services.runtime.context().ledger), slot_(services.runtime.context().slot) {}
 
 std::int64_t Leases::now_ms() const {
@@ -106,6 +107,7 @@ Leases::Answer Leases::ask(BackendGroup& group, Monotonic since, bool may_wait,
     ledger::AcquireRequest request;
     request.pool = group.ledger_name();
     request.limits = limits(group);
+    request.limits.pool_size += extra(group);
     request.overrides_epoch = epoch_;
     request.limits.tls = !can_hand_over(group.key.node);
     if (services_.runtime.loop().now() < group.reuse_only_until) {
@@ -418,8 +420,12 @@ Leases::Answer Leases::adopt(int giver, ledger::LeaseId given, BackendGroup& gro
 }
 
 void Leases::mark_surplus() {
-  const ledger::Ledger::SurplusResult result = ledger_.mark_surplus(
-      [this](const ledger::PoolName& pool) { return limits_for(pool); }, now_ms());
+  const auto with_extra = [this](const ledger::PoolName& pool) {
+    ledger::Limits limits = limits_for(pool);
+    limits.pool_size += locks_.extra(pool, limits.pool_size);
+    return limits;
+  };
+  const ledger::Ledger::SurplusResult result = ledger_.mark_surplus(with_extra, now_ms());
   surplus_due_ = result.outcome == ledger::Outcome::Busy || result.again;
   for (const int child : result.wake) services_.runtime.wake_child(child);
 }

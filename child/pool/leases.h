@@ -12,6 +12,7 @@
 
 #include "child/pool/backend_group.h"
 #include "child/pool/closing_connection.h"
+#include "child/pool/lock_queues.h"
 #include "child/pool/pool_services.h"
 #include "common/base/clock.h"
 #include "common/base/io/stream.h"
@@ -22,7 +23,8 @@ namespace weir::child {
 class Leases final : private BackendObserver {
 public:
   // `on_lease_free` is called when a pool with waiters has returned a lease.
-  Leases(const PoolServices& services, std::function<void()> on_lease_free);
+  Leases(const PoolServices& services, const LockQueues& locks,
+         std::function<void()> on_lease_free);
   Leases(const Leases&) = delete;
   Leases& operator=(const Leases&) = delete;
 
@@ -39,6 +41,10 @@ public:
   // See Ledger::capacity().
   std::optional<std::int32_t> capacity(BackendGroup& group) {
     return ledger_.capacity(group.ledger_name(), limits(group));
+  }
+  // See LockQueues::extra().
+  std::int32_t extra(const BackendGroup& group) const {
+    return locks_.extra(group.key.name(), group.limits.pool_size);
   }
   // min_pool_size of GROUP.
   std::int32_t minimum(const BackendGroup& group) const;
@@ -145,6 +151,7 @@ private:
   ledger::Demand demand(const BackendGroup& group) const;
 
   const PoolServices& services_;
+  const LockQueues& locks_;
   std::function<void()> on_lease_free_;
   ledger::Ledger& ledger_;
   const int slot_;

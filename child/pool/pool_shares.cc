@@ -1,8 +1,8 @@
 #include "child/pool/pool_shares.h"
 
 #include <algorithm>
-#include <functional>
 #include <map>
+#include <utility>
 
 #include "common/base/log.h"
 
@@ -23,12 +23,9 @@ constexpr Milliseconds kRefreshPeriod{250};
 } // namespace
 
 std::uint64_t PoolShares::pool_key(BackendGroup& group) const {
-  if (group.share.key == 0) {
-    const std::hash<std::string> hash;
-    const std::uint64_t database = usage_.key_of(0, hash(group.key.target.database));
-    group.share.key = usage_.key_of(usage_.key_of(database, hash(group.key.target.user)),
-                                    static_cast<std::uint64_t>(group.key.node));
-  }
+  if (group.share.key == 0)
+    group.share.key =
+        usage_.key_of_pool(group.key.target.database, group.key.target.user, group.key.node);
   return group.share.key;
 }
 
@@ -91,8 +88,14 @@ PoolShares::Verdict PoolShares::admit(BackendGroup& group, const AcquireRequest&
   if (fingerprint == 0) return Verdict::NoShare;
   const std::uint64_t statement = statement_key(group, fingerprint);
   usage_.add_statement(hold, statement);
-  if (!hold.has_statement() || !has_share(group, request) || is_alone(group, fingerprint))
-    return Verdict::NoShare;
+  if (!hold.has_statement() || !has_share(group, request)) return Verdict::NoShare;
+  // The extra connections of a pool with a lock queue are for the others.
+  const bool would_wait = locks_.would_wait(group, request.statement);
+  if (would_wait && usage_.sum(pool_key(group)).count > capacity(group)) {
+    hold.reset();
+    return Verdict::Over;
+  }
+  if (is_alone(group, fingerprint)) return would_wait ? Verdict::Within : Verdict::NoShare;
   // The counts include this request, so a room of 0 is enough.
   if (room_in_child(group, statement, since) >= 0) {
     PoolUsage usage = usage_of(group, statement, Among::AllChildren);
@@ -181,7 +184,7 @@ std::optional<AcquireFailure> PoolShares::review(BackendGroup& group,
   const bool is_excess =
       !waiting.hold.has_statement() && !waiting.no_room && !request.finishes_work;
   if (found.culprit == 0 || !is_excess) return std::nullopt;
-  report(group, found.culprit, found.usage);
+  report(group, found.culprit, found.usage, since);
   const bool is_culprit = found.culprit == request.statement.fingerprint;
   const bool is_beside_others = found.last_other_use >= since;
   if (!is_overdue || !is_culprit || !is_beside_others) return std::nullopt;
@@ -214,10 +217,14 @@ std::uint64_t PoolShares::find_culprit(std::uint64_t statement,
   return waiting.does_work ? waiting.fingerprint : 0;
 }
 
-void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage) {
+void PoolShares::report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage,
+                        Monotonic since) {
   if (usage.capacity <= 0) return; // a limit blocks the pool, and not the statement
   if (now() - group.share.reported_at < kRefreshPeriod) return;
-  group.share.reported_at = now();
+  // overload_wait_timeout may end each wait before a health check has seen its cause.
+  if (now() - std::exchange(group.share.reported_at, now()) > kAloneAfter)
+    group.share.filled_at = since;
+  if (locks_.may_be_victim(group, fingerprint, group.share.filled_at)) return;
   shmem::PoolFiller filler;
   filler.seen_at_ms = monotonic_milliseconds(now());
   filler.fingerprint = fingerprint;

@@ -16,8 +16,8 @@ public:
   // How often deferred requests must be offered to admit().
   static constexpr Milliseconds kPollPeriod{10};
 
-  PoolShares(const PoolServices& services, Leases& leases)
-      : services_(services), usage_(services.usage), leases_(leases) {}
+  PoolShares(const PoolServices& services, Leases& leases, const LockQueues& locks)
+      : services_(services), usage_(services.usage), leases_(leases), locks_(locks) {}
 
   // Call when a request arrives. The hold counts it as a demand on the pool.
   UsageCounts::Hold on_request(BackendGroup& group, const AcquireRequest& request);
@@ -72,11 +72,13 @@ private:
   bool is_serving(const BackendGroup& group) const;
   bool has_answered_since(BackendGroup& group, Monotonic since);
   std::uint64_t find_culprit(std::uint64_t statement, const PoolStatement& waiting) const;
-  void report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage);
+  void report(BackendGroup& group, std::uint64_t fingerprint, const PoolUsage& usage,
+              Monotonic since);
 
   const PoolServices& services_;
   UsageCounts& usage_;
   Leases& leases_;
+  const LockQueues& locks_;
   // A queue has many calls of one statement, and they are reviewed in the same turn.
   Finding last_finding_;
   SpacedReports warnings_{std::chrono::minutes(1)};

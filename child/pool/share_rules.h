@@ -54,6 +54,13 @@ constexpr std::int64_t room_for(const PoolUsage& usage, Monotonic::duration wait
   return std::max(room, assured_share(usage.capacity) - usage.own);
 }
 
+// The connections that a pool gets beyond its size while so many wait for a lock. It doubles at
+// most.
+constexpr std::int64_t extra_for_waiters(std::int64_t size, std::int64_t waiters) {
+  if (waiters == 0) return 0;
+  return std::clamp<std::int64_t>(waiters + assured_share(size) - size, 0, size);
+}
+
 // If its calls also wait, the statement is reported.
 constexpr bool fills_pool(const PoolUsage& usage) {
   return usage.own > 0 && 2 * usage.own >= usage.capacity;

@@ -30,8 +30,8 @@ UsageCounts::Hold& UsageCounts::Hold::operator=(Hold&& other) noexcept {
   return *this;
 }
 
-bool UsageCounts::Hold::is_for(std::uint64_t statement) const {
-  return has_statement() && owner_->table_.keys[statement_].load(kUnordered) == statement;
+std::uint64_t UsageCounts::Hold::statement() const {
+  return has_statement() ? owner_->table_.keys[statement_].load(kUnordered) : 0;
 }
 
 void UsageCounts::Hold::set_holder(std::optional<admin::Pin> holder) {
@@ -67,6 +67,12 @@ UsageCounts::UsageCounts(shmem::Mapping& mapping, int slot, EventLoop& loop)
 std::uint64_t UsageCounts::key_of(std::uint64_t scope, std::uint64_t name) const {
   return mix_bits((scope != 0 ? scope : mapping_.status().instance_id.load(kUnordered)) ^ name) |
          1U;
+}
+
+std::uint64_t UsageCounts::key_of_pool(std::string_view database, std::string_view user,
+                                       int node) const {
+  const std::hash<std::string_view> hash;
+  return key_of(key_of(key_of(0, hash(database)), hash(user)), static_cast<std::uint64_t>(node));
 }
 
 // A new key replaces the least recently used one that nothing refers to.

@@ -33,7 +33,8 @@ public:
 
     explicit operator bool() const { return owner_ != nullptr; }
     bool has_statement() const { return statement_ != shmem::UsageTable::kNoRow; }
-    bool is_for(std::uint64_t statement) const;
+    bool is_for(std::uint64_t statement) const { return this->statement() == statement; }
+    std::uint64_t statement() const; // its key; 0 if it has none
     // See Holders. A request that still waits has none.
     void set_holder(std::optional<admin::Pin> holder);
     // The pool stays counted, as for a pin or a request that must queue.
@@ -66,6 +67,7 @@ public:
 
   // A different value in each run of pgweir, so that a client cannot aim at a row.
   std::uint64_t key_of(std::uint64_t scope, std::uint64_t name) const;
+  std::uint64_t key_of_pool(std::string_view database, std::string_view user, int node) const;
 
   // Each has no effect if the hold already has one, or if the table has no room for the key.
   void add_pool(Hold& hold, std::uint64_t pool) { add(hold, hold.pool_, pool); }

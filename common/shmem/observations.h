@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/shmem/counters/check_counts.h"
+#include "common/shmem/lock_waits.h"
 #include "common/shmem/published.h"
 #include "common/shmem/replication_facts.h"
 #include "common/shmem/views/node_view.h"
@@ -177,6 +178,9 @@ public:
   NodeRows<ReplicationDelay> delays;
   NodeRows<CheckCounts> checks;
   NodeRows<InactiveSlots> slots;
+  NodeRows<LockWaits> lock_waits;
+  // Grows when health has published some, or their end. It then wakes the children.
+  std::atomic<std::uint64_t> lock_wait_changes{0};
 
   // Health calls this after it published an observation that lacks one of the earlier addresses,
   // and then wakes the children. The node table does not change in that case.

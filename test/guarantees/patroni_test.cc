@@ -103,7 +103,9 @@ TEST(PatroniTest, its_leader_is_the_primary_although_the_deposed_one_is_writable
   first.start("first", etcd);
   second.start("second", etcd);
   first.expect("SELECT state FROM pg_stat_replication", "streaming");
-  Pgweir weir(Cluster::shared(), in_front_of(first, second, {{"synchronous_mode", "on"}, {"patroni_urls", "'" + second.api + "'"}}),
+  Pgweir weir(Cluster::shared(),
+              in_front_of(first, second,
+                          {{"synchronous_mode", "on"}, {"patroni_urls", "'" + second.api + "'"}}),
               Pgweir::Unstarted{});
   weir.launch();
   ASSERT_TRUE(weir.wait_ready());

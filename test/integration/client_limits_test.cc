@@ -401,7 +401,7 @@ protected:
       if (HasFailure()) return;
       abandon(request, reset);
       EXPECT_EQ(Connection(weir_.conninfo()).value("SELECT 1"), "1");
-      EXPECT_FALSE(is_waiting());
+      expect_soon("it is cancelled", [&] { return !is_waiting(); });
       locker_.must("COMMIT");
       EXPECT_EQ(locker_.value("SELECT count(*) FROM abandoned"), "0");
     }

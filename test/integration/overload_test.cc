@@ -7,6 +7,10 @@ namespace {
 using Outcomes = std::map<std::string, int>;
 using OverloadTest = OverloadFixture;
 
+// A pool grows beside a queue for a table (lock_queue_test.cc), but not beside these calls.
+constexpr const char* kHoldAdvisory = "BEGIN; SELECT pg_advisory_xact_lock(7)";
+constexpr const char* kAwaitAdvisory = "SELECT pg_advisory_xact_lock_shared(7) AS gate";
+
 struct PoolShareTest : OverloadFixture, testing::WithParamInterface<Settings> {};
 
 INSTANTIATE_TEST_SUITE_P(
@@ -105,10 +109,10 @@ TEST_F(OverloadTest, transactions_that_read_on_standbys_leave_the_primary_s_rese
 
 TEST_F(OverloadTest, two_slow_statements_leave_the_next_connection_to_a_third) {
   start({{"num_init_children", "1"}});
-  close_gate();
+  locker.must(kHoldAdvisory);
   for (int i = 0; i < 10; ++i) {
-    add_calls(1);
-    add_calls(1, "INSERT INTO gate VALUES (1)");
+    add_calls(1, kAwaitAdvisory);
+    add_calls(1, std::string(kAwaitAdvisory) + ", 1");
   }
   expect_at_gate(10);
   expect_activity("gate", "pool_share", 10);
@@ -139,8 +143,8 @@ TEST_F(OverloadTest, begin_has_no_share) {
 
 TEST_F(OverloadTest, a_lone_statement_fills_the_pool_and_another_gets_the_next_connection) {
   start();
-  close_gate();
-  add_calls(16);
+  locker.must(kHoldAdvisory);
+  add_calls(16, kAwaitAdvisory);
   expect_at_gate(10);
   expect_activity("gate", "connection", 6);
   const Call other(weir->conninfo(), "SELECT 1");
@@ -246,28 +250,31 @@ TEST_F(OverloadTest, a_burst_of_a_new_read_leaves_the_primary_s_queue) {
 
 TEST_F(OverloadTest, the_timeout_refuses_only_the_statement_that_fills_the_pool) {
   start({{"overload_wait_timeout", "200ms"}, {"default_pool_size", "4"}});
-  close_gate();
-  add_calls(4);
-  expect_at_gate(4);
+  const std::string slow = "SELECT pg_sleep(600), count(*) FROM gate"; // and no victim of a lock
+  add_calls(4, slow);
+  expect_soon("they fill the pool", [&] {
+    return server.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
+           "4";
+  });
   const std::string fingerprint = activity("gate").at(0)["fingerprint"];
   const Call other(weir->conninfo(), "SELECT 1");
   Connection client(weir->conninfo());
-  const Answer refusal = client.exec(kSlow);
+  const Answer refusal = client.exec(slow);
   EXPECT_EQ(refusal.sqlstate, "53300");
   EXPECT_EQ(refusal.message,
             "overload_wait_timeout: statement " + fingerprint + " is filling the pool");
   EXPECT_TRUE(other.pending.running());
 
-  EXPECT_TRUE(weir->logged("statement " + fingerprint + " holds 4 of the 4 server connections"));
   EXPECT_TRUE(http.replies("/metrics", R"(statements_refused_total{cause="overload"} 1)"));
   expect_soon("the status names it", [&] {
-    client.exec(kSlow);
+    client.exec(slow);
     return http.replies("/api/v1/status", "LIMIT STATEMENT " + fingerprint + " TO 1") &&
            http.replies("/metrics", "fingerprint=\"" + fingerprint + "\"} 4");
   });
-  open_gate();
+  EXPECT_TRUE(weir->logged("statement " + fingerprint + " holds 4 of the 4 server connections"));
+  console->must("CANCEL STATEMENT " + fingerprint);
   EXPECT_TRUE(other.pending.answer().ok());
-  EXPECT_EQ(finish_calls(), (Outcomes{{"", 4}}));
+  EXPECT_EQ(finish_calls(), (Outcomes{{"57014", 4}}));
 }
 
 TEST_F(OverloadTest, the_timeout_spares_a_statement_that_is_alone) {
@@ -283,20 +290,19 @@ TEST_F(OverloadTest, the_timeout_spares_a_statement_that_is_alone) {
 TEST_F(OverloadTest, the_slow_statement_of_transactions_is_named_and_begin_is_not_refused) {
   start(
       {{"overload_wait_timeout", "100ms"}, {"default_pool_size", "2"}, {"num_init_children", "1"}});
-  const std::string fingerprint = fingerprint_of(kSlow);
-  close_gate();
+  const std::string fingerprint = fingerprint_of("SELECT pg_sleep(0)");
   std::list<Connection> clients;
   std::list<Pending> statements;
   for (int i = 0; i < 2; ++i) {
     clients.emplace_back(weir->conninfo()).must("BEGIN");
-    statements.emplace_back(clients.back(), kSlow);
+    statements.emplace_back(clients.back(), "SELECT pg_sleep(600)");
   }
-  expect_at_gate(2);
+  expect_activity("pg_sleep", "", 2);
   const Call begin(weir->conninfo(), "BEGIN");
   expect_soon("the status names it",
               [&] { return http.replies("/api/v1/status", "LIMIT STATEMENT " + fingerprint); });
-  open_gate();
-  for (const Pending& statement : statements) EXPECT_TRUE(statement.answer().ok());
+  console->must("CANCEL STATEMENT " + fingerprint);
+  for (const Pending& statement : statements) EXPECT_EQ(statement.answer().sqlstate, "57014");
   clients.clear();
   EXPECT_TRUE(begin.pending.answer().ok());
 }

@@ -1,4 +1,5 @@
-// patroni_urls with real servers and an imitated API. guarantees/patroni_test.cc has Patroni itself.
+// patroni_urls with real servers and an imitated API. guarantees/patroni_test.cc has Patroni
+// itself.
 #include <fmt/format.h>
 
 #include <filesystem>

@@ -70,7 +70,7 @@ PoolStatement PoolingPart::pool_statement() {
   const FactsPtr& facts = main_facts(core_.reader.batch());
   const bool may_move = core_.connections.empty() && client_.has_other_nodes();
   return {digest_of(facts).fingerprint, does_work(facts),
-          may_move && core_.attempt.may_route_again()};
+          may_move && core_.attempt.may_route_again(), facts.get()};
 }
 
 BackendCache::Acquired PoolingPart::request(int node, bool is_own, BackendWaiter& waiter) {

@@ -96,18 +96,37 @@ bool SessionReport::has_unsent_batch() const {
   return core_.exchange.idle() && core_.reader.has_batch() && core_.phase > ClientState::InExchange;
 }
 
+// Nothing between statements.
+std::optional<FactsPtr> SessionReport::current_facts() const {
+  if (has_unsent_batch()) return main_facts(core_.reader.batch());
+  std::optional<FactsPtr> first;
+  std::optional<FactsPtr> working;
+  meter_.each_running([&](const FactsPtr& facts) {
+    if (!first) first = facts;
+    if (!working && does_work(facts)) working = facts;
+  });
+  return working ? working : first;
+}
+
 // Null between statements.
 const parser::Digest* SessionReport::current_digest() const {
   static const parser::Digest lost_commit = parser::describe_as("COMMIT");
   if (core_.phase == ClientState::AwaitCommit) return &lost_commit;
-  if (has_unsent_batch()) return &digest_of(main_facts(core_.reader.batch()));
-  const parser::Digest* first = nullptr;
-  const parser::Digest* working = nullptr;
-  meter_.each_running([&](const FactsPtr& facts) {
-    if (first == nullptr) first = &digest_of(facts);
-    if (working == nullptr && does_work(facts)) working = &digest_of(facts);
-  });
-  return working != nullptr ? working : first;
+  const std::optional<FactsPtr> facts = current_facts();
+  return facts ? &digest_of(*facts) : nullptr;
+}
+
+// A split transaction can wait on the primary for a read that is to run on a standby.
+std::optional<std::int32_t> SessionReport::lock_holder(const admin::Activity& now) const {
+  const LockQueues& locks = core_.client.services.backends.lock_queues();
+  for (const auto& backend : core_.connections.all()) {
+    if (const auto holder = locks.holder(backend->node(), backend->pid)) return holder;
+  }
+  const BackendGroup* group = core_.client.group(core_.client.nodes().primary);
+  const bool is_held_back = now.wait_reason == "pool_share" && group != nullptr &&
+                            locks.would_wait(*group, {.fingerprint = now.fingerprint,
+                                                      .facts = current_statement().get()});
+  return is_held_back ? locks.holder(group->key.node, 0) : std::nullopt;
 }
 
 bool SessionReport::has_statement(std::uint64_t fingerprint) const {
@@ -161,6 +180,7 @@ admin::Activity SessionReport::activity() const {
     now.wait_reason = wait_reason(now.fingerprint);
     now.state = now.wait_reason.empty() ? "active" : "waiting";
     now.node = core_.exchange.idle() ? core_.attempt.node() : core_.connections.active()->node();
+    now.blocked_by = lock_holder(now).value_or(-1);
   }
   if (const Backend* backend = core_.connections.at(now.node)) now.server_pid = backend->pid;
   return now;

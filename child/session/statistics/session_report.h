@@ -23,13 +23,17 @@ public:
   // Without the size of its state.
   admin::SocketFacts facts() const;
   admin::Activity activity() const;
+  // The one that it runs or waits to send. Null if there is none, or if it was not analyzed.
+  FactsPtr current_statement() const { return current_facts().value_or(nullptr); }
   // It runs that statement, has sent it to a server, or waits to send it.
   bool has_statement(std::uint64_t fingerprint) const;
 
 private:
   std::string_view held_for() const;
   bool has_unsent_batch() const;
+  std::optional<FactsPtr> current_facts() const;
   const parser::Digest* current_digest() const;
+  std::optional<std::int32_t> lock_holder(const admin::Activity& now) const;
   std::string_view wait_reason(std::uint64_t fingerprint) const;
 
   const SessionCore& core_;

@@ -16,6 +16,16 @@ TEST(ShareRules, the_reserve_is_a_tenth) {
     EXPECT_EQ(maximum_share({capacity}), maximum) << capacity;
 }
 
+TEST(ShareRules, a_lock_queue_leaves_a_quarter_and_doubles_the_pool_at_most) {
+  struct Case {
+    std::int64_t size, waiters, extra;
+  };
+  for (const Case& one : std::vector<Case>{
+           {20, 0, 0}, {20, 15, 0}, {20, 16, 1}, {20, 20, 5}, {20, 40, 20}, {1, 0, 0}, {1, 1, 1}})
+    EXPECT_EQ(extra_for_waiters(one.size, one.waiters), one.extra)
+        << one.waiters << " of " << one.size;
+}
+
 TEST(ShareRules, room_for_a_statement) {
   struct Case {
     const char* name;

@@ -1,0 +1,1 @@
+fuzz_target(lock_statement weir_health)
