@@ -3,6 +3,17 @@
 groups:
   - name: pgweir
     rules:
+      - alert: PgweirDown
+        # The second term is for jobs with another name. The third is for a job whose targets are all gone.
+        expr: >-
+          up{job="pgweir"} == 0
+          or (up == 0 and on (job, instance) last_over_time(pgweir_ready[1d]))
+          or (count by (job) (last_over_time(pgweir_ready[1h])) unless on (job) pgweir_ready unless on (job) up)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus cannot scrape pgweir, so it may be down. No other alert can fire for it."
+          manual: doc/monitoring.md#prometheus-and-grafana
       - alert: PgweirNoPrimary
         expr: sum without (node) (pgweir_node_primary) == 0
         for: 30s
@@ -59,7 +70,9 @@ groups:
           summary: "Node {{ $labels.node }} does not follow the primary and gets no reads."
           manual: doc/reference/problems.md#warnings
       - alert: PgweirReplicationLag
-        expr: pgweir_node_replication_lag_seconds > 30
+        expr: >-
+          (pgweir_node_replication_lag_seconds - pgweir_node_apply_delay_seconds
+          or pgweir_node_replication_lag_seconds) > 30
         for: 5m
         labels: {severity: warning}
         annotations:

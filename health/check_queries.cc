@@ -259,19 +259,24 @@ constexpr std::array kQueryTexts{
                   answer.living->push_back(row.number<std::int32_t>(0));
               }},
     // A role that cannot see the application names of others counts their services as clients.
-    QueryText{CheckQuery::Clients, "count the connections",
-              "SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM "
-              "'pgweir service') AS clients, pg_catalog.count(*), "
-              "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.min(query_start) "
-              "FILTER (WHERE wait_event_type = 'Lock')) * 1000 "
-              "FROM pg_catalog.pg_stat_get_activity(NULL) "
-              "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
-              "AND backend_type IS DISTINCT FROM 'parallel worker'",
-              [](ResultRow row, ProbeAnswer& answer) {
-                answer.clients = row.number<int>(0);
-                answer.taken = row.number<int>(1);
-                answer.has_lock_waits = row.duration(2) >= shmem::LockWaits::kShortestMs;
-              }},
+    QueryText{
+        CheckQuery::Clients, "count the connections",
+        "SELECT pg_catalog.count(*) FILTER (WHERE application_name IS DISTINCT FROM "
+        "'pgweir service') AS clients, pg_catalog.count(*), "
+        "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.min(query_start) "
+        "FILTER (WHERE wait_event_type = 'Lock')) * 1000, "
+        "CASE WHEN pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE') THEN COALESCE("
+        "EXTRACT(EPOCH FROM pg_catalog.clock_timestamp() - pg_catalog.min(xact_start) FILTER "
+        "(WHERE backend_type = 'client backend' AND pid <> pg_catalog.pg_backend_pid())) * 1000, 0) END "
+        "FROM pg_catalog.pg_stat_get_activity(NULL) "
+        "WHERE datid IS NOT NULL AND usesysid IS NOT NULL "
+        "AND backend_type IS DISTINCT FROM 'parallel worker'",
+        [](ResultRow row, ProbeAnswer& answer) {
+          answer.clients = row.number<int>(0);
+          answer.taken = row.number<int>(1);
+          answer.facts.oldest_transaction_ms = row.duration(3);
+          answer.has_lock_waits = row.duration(2) >= shmem::LockWaits::kShortestMs;
+        }},
     QueryText{
         CheckQuery::Commits, "look for commits that wait for a standby",
         "SELECT pg_catalog.min(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep'), "

@@ -164,6 +164,15 @@ void write_nodes(const std::vector<NodeState>& nodes, MetricsWriter& out) {
        [](const NodeState& node) { return node.drain.waits(); });
   each("node_drained", "1 from then until ATTACH NODE.",
        [](const NodeState& node) { return node.drain.active() && node.drain.idle; });
+  each("node_apply_delay_seconds",
+       "recovery_min_apply_delay of a standby that is delayed on purpose.",
+       [](const NodeState& node) { return in_seconds(1000 * node.apply_delay_ms); });
+  out.family("node_oldest_transaction_seconds",
+             "Age of the oldest open transaction on the server.");
+  for (const NodeState& node : nodes) {
+    if (node.oldest_transaction_ms >= 0)
+      out.add(in_seconds(1000 * node.oldest_transaction_ms), node_labels(node));
+  }
   out.family("node_replication_lag_bytes", "WAL that a standby has not replayed.");
   for (const NodeState& node : nodes) {
     if (node.lag.measured_at != 0 && node.lag.bytes >= 0)
@@ -247,6 +256,11 @@ void write_pools(const Snapshot& now, MetricsWriter& out) {
   each("pool_waiting_clients", "Clients that wait for a server connection.", &PoolState::waiting);
   each("pool_active_connections", "Server connections in use.", &PoolState::active);
   each("pool_idle_connections", "Server connections not in use.", &PoolState::idle);
+  out.family("pool_size", "The most server connections that the pool may have on each node.");
+  for (const auto& [key, pool] : now.pools) {
+    if (pool.size != config::kNoLimit)
+      out.add(pool.size, {{"database", key.first}, {"user", key.second}});
+  }
 }
 
 void write_events(const shmem::EventTotals& events, MetricsWriter& out) {

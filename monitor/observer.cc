@@ -7,7 +7,7 @@
 namespace weir::monitor {
 
 Observer::Observer(const process::RoleContext& context)
-    : context_(context), reader_(*context.mapping),
+    : context_(context), reader_(*context.mapping, *context.ledger),
       etcd_certificates_(
           security::etcd_certificate_expiries(*context.config, epoch_seconds(wall_now()))) {
   read_certificates();

@@ -194,7 +194,9 @@ void check_lag(const Snapshot& now, const NodeState& node, Problems& out) {
                                ? node.lag.microseconds > now.lag_limit_us
                                : now.lag_limit_bytes > 0 && node.lag.bytes > now.lag_limit_bytes;
   const double seconds = static_cast<double>(node.lag.microseconds) / 1e6;
-  if (!loses_reads && seconds <= kMaxLagSeconds) return;
+  const double intended = static_cast<double>(node.apply_delay_ms) / 1e3;
+  const bool misses_reads = loses_reads && intended == 0;
+  if (!misses_reads && seconds - intended <= kMaxLagSeconds) return;
   const std::string lag = loses_reads && !by_time ? findings::wal_size_text(node.lag.bytes)
                                                   : fmt::format("{:.1f} s", seconds);
   add<ReplicationLag>(out, node.id, lag, loses_reads ? " and gets no reads" : "",

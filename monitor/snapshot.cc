@@ -142,6 +142,10 @@ void add_last_check(const config::Config& config, const shmem::Node& node,
   state.streams = seen.streams;
   state.streaming_standbys = seen.replication.streaming_standbys;
   const shmem::ReplicationFacts& facts = seen.replication;
+  if (seen.in_recovery == 1 && facts.is_delayed()) state.apply_delay_ms = facts.apply_delay_ms;
+  // After a restart or a failover, it connects only when it has replayed the WAL that it has.
+  if (state.apply_delay_ms > 0) state.not_following = false;
+  state.oldest_transaction_ms = facts.oldest_transaction_ms;
   state.replay_paused = facts.replay_paused && facts.can_replay() && !facts.has_recovery_target;
   if (seen.refuses_check_user && needs_check_login(config))
     state.check_login_error = seen.text.view();
@@ -284,7 +288,14 @@ Snapshot SnapshotReader::read_all(const config::Config& config) {
   pool_names_.release_unused();
   database_labels_.update(uses);
   for (int slot = 0; slot < mapping_.children(); ++slot) add_databases(slot, out);
+  std::uint64_t epoch = 0;
+  if (std::vector<ledger::Override> now; ledger_.read_overrides(now, epoch)) overrides_ = now;
   for (auto& [key, pool] : out.pools) {
+    const auto& [database, user] = key;
+    if (database != NameLimit::kOther)
+      pool.size = config::effective_pool(config, database, user,
+                                         ledger::select_overrides(overrides_, database, user))
+                      .pool_size;
     out.waiting_clients += pool.waiting;
     pool.route = config::enum_word(config::effective_client(config, key.first, key.second).route);
   }

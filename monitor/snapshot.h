@@ -9,6 +9,7 @@
 
 #include "common/admin/statement_limits.h"
 #include "common/config/config.h"
+#include "common/ledger/ledger.h"
 #include "common/security/certificate_expiry.h"
 #include "common/shmem/cache_row.h"
 #include "common/shmem/mapping.h"
@@ -31,6 +32,8 @@ struct NodeState {
   bool primary = false;
   double weight = 0;
   shmem::ReplicationDelay lag;
+  std::int64_t apply_delay_ms = 0;         // of a standby that is delayed on purpose
+  std::int64_t oldest_transaction_ms = -1; // -1: unknown
   shmem::NodeTotals totals;
   std::uint64_t failed_checks = 0;
   std::int64_t failed_queries = 0; // optional queries of the health check
@@ -67,6 +70,7 @@ struct PoolState {
   std::uint64_t waiting = 0; // of those, for a server connection
   std::uint64_t active = 0;  // server connections
   std::uint64_t idle = 0;
+  std::int32_t size = config::kNoLimit; // on each node
   std::string_view route = "split";
 };
 
@@ -205,7 +209,8 @@ private:
 
 class SnapshotReader {
 public:
-  explicit SnapshotReader(shmem::Mapping& mapping) : mapping_(mapping) {}
+  SnapshotReader(shmem::Mapping& mapping, ledger::Ledger& ledger)
+      : mapping_(mapping), ledger_(ledger) {}
   // Everything but the pools, databases and waiting clients, whose cost grows with the number of
   // clients. None of these functions fills in the certificates or the history.
   Snapshot read_cluster(const config::Config& config);
@@ -219,6 +224,8 @@ private:
   void add_databases(int slot, Snapshot& snapshot);
 
   shmem::Mapping& mapping_;
+  ledger::Ledger& ledger_;
+  std::vector<ledger::Override> overrides_;
   shmem::NodeView view_;
   shmem::WatchdogWord watchdog_;
   shmem::LoginProblem login_problem_;

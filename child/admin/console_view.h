@@ -40,8 +40,4 @@ struct ConsoleView {
   std::map<std::string, std::int32_t> clients_by_user;
 };
 
-// The limits that OVERRIDES have for USER in DATABASE.
-config::RuntimeOverrides select_overrides(const std::vector<ledger::Override>& overrides,
-                                          std::string_view database, std::string_view user);
-
 } // namespace weir::admin

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <string>
 
-#include "child/admin/console_view.h"
 #include "child/backend/detached_cancels.h"
 #include "common/base/invariant.h"
 #include "common/base/log.h"
@@ -55,7 +54,7 @@ void Leases::notify(const ledger::Wakes& wakes) {
 
 config::EffectivePool Leases::settings_of(const ledger::PoolName& pool) const {
   return config::effective_pool(services_.runtime.config(), pool.database, pool.user,
-                                admin::select_overrides(overrides_, pool.database, pool.user));
+                                ledger::select_overrides(overrides_, pool.database, pool.user));
 }
 
 ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
@@ -73,7 +72,7 @@ ledger::Limits Leases::limits_for(const ledger::PoolName& pool) const {
 
 config::RuntimeOverrides Leases::overrides_for(std::string_view database, std::string_view user) {
   if (ledger_.overrides_epoch() != epoch_) read_overrides();
-  return admin::select_overrides(overrides_, database, user);
+  return ledger::select_overrides(overrides_, database, user);
 }
 
 const ledger::Limits& Leases::limits(BackendGroup& group) {

@@ -179,6 +179,10 @@ struct Override {
   config::RuntimeLimits limits;
 };
 
+// The limits that OVERRIDES have for USER in DATABASE.
+config::RuntimeOverrides select_overrides(const std::vector<Override>& overrides,
+                                          std::string_view database, std::string_view user);
+
 class Ledger {
 public:
   static constexpr int kMaxDatabases = 4096;

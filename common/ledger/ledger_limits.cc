@@ -44,6 +44,19 @@ std::uint64_t Ledger::overrides_epoch() const {
   return header_->overrides_epoch.load(std::memory_order_acquire);
 }
 
+config::RuntimeOverrides select_overrides(const std::vector<Override>& overrides,
+                                          std::string_view database, std::string_view user) {
+  config::RuntimeOverrides said;
+  for (const Override& one : overrides) {
+    const bool of_database = one.database == database;
+    const bool of_user = one.user == user;
+    if (one.kind == OverrideKind::Pool && of_database && of_user) said.pool = one.limits;
+    if (one.kind == OverrideKind::User && of_user) said.user = one.limits;
+    if (one.kind == OverrideKind::Database && of_database) said.database = one.limits;
+  }
+  return said;
+}
+
 bool Ledger::read_overrides(std::vector<Override>& into, std::uint64_t& epoch) {
   into.clear();
   Books books(*header_, hook_);

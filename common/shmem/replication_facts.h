@@ -27,10 +27,11 @@ struct ReplicationFacts {
   bool has_loss_mark = false; // see cluster/failover/fork_check.h
   // The usable ones, separated by spaces. A standby has copies of the primary's.
   FixedText<512> logical_slots;
-  bool has_logical_slots = false;      // also invalidated ones
-  FixedText<1024> defaults;            // see server_defaults.h
-  bool has_patroni = false;            // a superuser's session has Patroni's name
-  std::int32_t streaming_standbys = 0; // from this server; counted only under Patroni
+  bool has_logical_slots = false;          // also invalidated ones
+  FixedText<1024> defaults;                // see server_defaults.h
+  std::int64_t oldest_transaction_ms = -1; // of the sessions that the check may see; -1: unknown
+  bool has_patroni = false;                // a superuser's session has Patroni's name
+  std::int32_t streaming_standbys = 0;     // from this server; counted only under Patroni
   std::array<std::int32_t, kReplayParameters.size()> replay_parameters{};
 
   // Of a standby:

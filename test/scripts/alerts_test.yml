@@ -256,3 +256,32 @@ tests:
         exp_samples:
           - {labels: '{alertname="PgweirCritical",code="primary_is_standby"}', value: 1}
           - {labels: '{alertname="PgweirWarning",code="paused"}', value: 1}
+  - name: a dead proxy
+    interval: 1m
+    input_series:
+      - {series: 'up{job="pgweir",instance="never seen"}', values: _x10 0x9}
+      - {series: 'up{job="proxies",instance="stopped"}', values: 1x9 0x10}
+      - {series: 'pgweir_ready{job="proxies",instance="stopped"}', values: 1x9 stale}
+      - {series: 'up{job="proxies",instance="removed"}', values: 1x9 stale}
+      - {series: 'pgweir_ready{job="proxies",instance="removed"}', values: 1x9 stale}
+      - {series: 'up{job="pods",instance="deleted"}', values: 1x9 stale}
+      - {series: 'pgweir_ready{job="pods",instance="deleted"}', values: 1x9 stale}
+      - {series: 'up{job="another program",instance="stopped"}', values: 0x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 8m, exp_samples: []}
+      - expr: count by (job, instance) (ALERTS{alertname="PgweirDown",alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{job="pgweir",instance="never seen"}', value: 1}
+          - {labels: '{job="proxies",instance="stopped"}', value: 1}
+          - {labels: '{job="pods"}', value: 1}
+  - name: a standby that is delayed on purpose
+    interval: 1m
+    input_series:
+      - {series: 'pgweir_node_apply_delay_seconds{node="1"}', values: 3600x30}
+      - {series: 'pgweir_node_replication_lag_seconds{node="1"}', values: 3601x14 3700x15}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 13m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{labels: '{alertname="PgweirReplicationLag"}', value: 1}]

@@ -186,7 +186,7 @@ private:
     const bool has_positions = streams() && check_wal_position(id, *server, standby);
     if (streams()) {
       check_cluster(id, seen.system);
-      failover_.check_settings(id, standby);
+      failover_.check_settings(id, standby, seen.facts.is_delayed());
     }
     if (has_positions) {
       if (monitors) check_wal_receiver(id, seen.receiver_pid);

@@ -128,9 +128,10 @@ void DoctorFailover::check_mark(int id, const SetupConnection& server,
                   double_quoted(admin)));
 }
 
-void DoctorFailover::check_settings(int id, bool standby) const {
+void DoctorFailover::check_settings(int id, bool standby, bool is_delayed) const {
   if (standby && config_.backends[static_cast<std::size_t>(id)].always_primary)
     report_.add(findings::finding<findings::Kind::FlaggedStandby>(id));
+  if (standby && is_delayed) return; // it is not meant for reads
   if (!config_.load_balance_mode || config_.backends[static_cast<std::size_t>(id)].weight > 0)
     return;
   if (standby)

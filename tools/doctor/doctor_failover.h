@@ -16,7 +16,7 @@ public:
   void add_node(int id, const SetupConnection& server, const health::ProbeAnswer& seen,
                 const std::string& admin);
   // Warns if node `id` gets no reads as a standby, now or after a change of primary.
-  void check_settings(int id, bool standby) const;
+  void check_settings(int id, bool standby, bool is_delayed) const;
   void check_database(const std::string& name, const SetupConnection& primary) const;
   // Call after the last node, if there is exactly one primary.
   void conclude();

@@ -58,7 +58,7 @@ Codes documented_codes(const std::string& page, const std::string& title) {
 TEST(Findings, EachAlertBelongsToAFindingAndHasItsSeverity) {
   // These need Prometheus's history, or compare several proxies.
   Codes expected{"PgweirPrimaryChanged", "PgweirConnectionChurn", "PgweirInternalError",
-                 "PgweirMixedVersions"};
+                 "PgweirMixedVersions", "PgweirDown"};
   std::map<std::string, Codes> shared_alerts;
   for (std::size_t i = 0; i < std::size(kList); ++i) {
     const findings::Definition& row = kList[i];

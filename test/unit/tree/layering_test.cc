@@ -137,7 +137,7 @@ const std::map<std::string, Rule>& rules() {
         {"boost/describe", "fmt/"}}},
       {"monitor",
        {{"common/base", "common/config", "common/shmem", "common/process", "common/security",
-         "common/admin"},
+         "common/admin", "common/ledger"},
         {"boost/json", "event2/", "fmt/"}}},
       {"tools/describe",
        {{"common/base", "common/config", "common/shmem", "common/admin"}, {"fmt/"}}},
