@@ -221,8 +221,8 @@ void Worker::on_wake() {
   cancels_.look();
   memory_.on_wake();
   const NodeMask recalled = cluster_.take_recalls();
-  for (int node = 0; node < cluster_.nodes().count; ++node) {
-    if (recalled[static_cast<std::size_t>(node)]) backends_.evict_on_server({{}, node});
+  for (int node = 0; node < shmem::kMaxNodes; ++node) {
+    if (recalled[static_cast<std::size_t>(node)]) backends_.evict_on_node(node);
   }
   if (recalled.any()) service_client_.budget().revoke_idle();
   close_recalled();

@@ -20,6 +20,14 @@ namespace {
 // At idle connections of which the server has something to say, before one is opened instead.
 constexpr int kLooks = 16;
 
+// Entries with the same hosts compete for the slots of those servers.
+bool share_server(const BackendGroup& a, const BackendGroup& b) {
+  if (a.key.node != shmem::kDirectNode || b.key.node != shmem::kDirectNode)
+    return a.counted_node == b.counted_node;
+  const auto& [first, second] = std::tie(a.route->server, b.route->server);
+  return first && second && first->hosts == second->hosts && first->port == second->port;
+}
+
 } // namespace
 
 // The user of every idle connection: anything but a harmless notice means that the connection is of
@@ -291,17 +299,25 @@ void BackendCache::close_idle(Group& group, CloseCause cause) {
   while (!group.idle.empty()) close(take_out(group, group.idle.begin()), cause);
 }
 
-// The least recently used idle connection to that server, of whomever, is closed: the server has no
-// slot left.
-bool BackendCache::evict_on_server(const PoolKey& pool) {
+// A server has no slot left, so its least recently used idle connection is closed.
+bool BackendCache::evict_on_server(const BackendGroup& pool) {
+  refill_at_ = services_.runtime.loop().now() + kRefillPause;
   Group* victim = nullptr;
   for (auto& [key, group] : groups_) {
-    if (!key.same_server(pool) || group->idle.empty()) continue;
+    if (group->idle.empty() || !share_server(pool, *group)) continue;
     if (victim == nullptr || group->idle.front()->released_at < victim->idle.front()->released_at)
       victim = group.get();
   }
-  if (victim == nullptr) return false;
-  return make_room(*victim, CloseCause::ServerFull);
+  return victim != nullptr && make_room(*victim, CloseCause::ServerFull);
+}
+
+void BackendCache::evict_on_node(int node) {
+  std::vector<const Group*> servers;
+  for (const auto& [key, group] : groups_) {
+    const auto is_same = [&](const Group* other) { return share_server(*group, *other); };
+    if (key.node == node && std::ranges::none_of(servers, is_same)) servers.push_back(group.get());
+  }
+  for (const Group* server : servers) evict_on_server(*server);
 }
 
 std::optional<CloseCause> BackendCache::obstacle_in_pool(const Backend& backend) const {

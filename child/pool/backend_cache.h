@@ -53,8 +53,10 @@ public:
   // Closes what is idle on NODE (it is down or was re-addressed); a busy one
   // ends with its session.
   void drop_node(int node);
-  // Closes one idle connection to that server. False if there is none.
-  bool evict_on_server(const PoolKey& pool);
+  // Closes one idle connection to that pool's server. False if there is none.
+  bool evict_on_server(const BackendGroup& pool);
+  // The same for another child. For kDirectNode, it applies to each server of an entry.
+  void evict_on_node(int node);
   // NODE takes no new connections: nobody waits for one there.
   void give_up_logins(int node);
   void drop_idle();
@@ -105,6 +107,7 @@ private:
   static constexpr Milliseconds kSaturatedRetry{200};
   static constexpr Milliseconds kLedgerRetry{50};
   static constexpr Milliseconds kReusePeriod{2000};
+  static constexpr Milliseconds kRefillPause{10'000};
 
   using Group = BackendGroup;
   using Waiting = BackendGroup::Waiting;
@@ -207,6 +210,7 @@ private:
   std::unique_ptr<IdleWatch> idle_watch_;
   Timer deadline_timer_{services_.runtime.loop(), [this] { check_deadlines(); }};
   Monotonic deadline_at_{};
+  Monotonic refill_at_{}; // a server was full, so min_pool_size waits until then
   std::size_t waiting_ = 0;
   bool serve_soon_ = false;
   bool looking_ = false; // at an idle connection that somebody is about to get

@@ -25,6 +25,19 @@ log::Context about(const BackendGroup& group) {
           .node = group.key.node};
 }
 
+// In any child, because a client may have moved away from the one that knows its password.
+std::set<DatabaseTarget> pairs_with_clients(shmem::Mapping& mapping) {
+  std::set<DatabaseTarget> pairs;
+  shmem::SessionRow row;
+  for (int slot = 0; slot < mapping.children(); ++slot) {
+    for (const shmem::SessionSlot& source : mapping.used_session_rows(slot)) {
+      if (source.read(row) && row.in_use && row.phase() != shmem::ClientPhase::Startup)
+        pairs.insert({std::string(row.database.view()), std::string(row.user.view())});
+    }
+  }
+  return pairs;
+}
+
 } // namespace
 
 bool BackendCache::retires(const Backend& backend, Monotonic now) {
@@ -258,18 +271,23 @@ void BackendCache::add_forced_pools() {
   }
 }
 
-// min_pool_size, for pools with a forced user or one who has logged in here before.
+// min_pool_size, for pools with a forced user or a client.
 void BackendCache::keep_minimum(Monotonic now) {
   constexpr int kLoginsPerSweep = 4;
   if (services_.runtime.draining()) return;
   add_forced_pools();
+  if (now < refill_at_) return;
+  std::optional<std::set<DatabaseTarget>> in_use;
   for (auto& [key, group] : groups_) {
     if (!group->secret_known || !group->waiters.empty() || now < group->saturated_until ||
         group->held || !group->route->server || !services_.cluster.node_accepts(key.node))
       continue;
     const std::int32_t minimum = leases_.minimum(*group);
+    if (minimum <= 0) continue;
+    if (!in_use) in_use = pairs_with_clients(*services_.runtime.context().mapping);
+    if (!in_use->contains(key.target) && !group->route->forces_user()) continue;
     ledger::LeaseId lease = -1;
-    for (int i = 0; i < kLoginsPerSweep && minimum > 0 && connector_.may_login(key) &&
+    for (int i = 0; i < kLoginsPerSweep && connector_.may_login(key) &&
                     leases_.ask_minimum(*group, minimum, lease);
          ++i)
       open_spare(*group, group->secret, lease);

@@ -491,6 +491,7 @@ void BackendCache::share_instead(Connector::Job job, const LoginFailure& failure
 void BackendCache::divert_reads(Group& group) {
   const Monotonic now = services_.runtime.loop().now();
   group.saturated_until = now + kSaturatedPause;
+  refill_at_ = now + kRefillPause;
   for (Waiting& waiting : group.waiters) {
     if (waiting.request.has_alternative) waiting.request.deadline = now;
   }
@@ -510,7 +511,7 @@ bool BackendCache::seek_slot(Group& group, Waiting& waiting) {
     return false;
   }
   if (evictions == 0) return false;
-  const bool has_evicted = evict_on_server(group.key);
+  const bool has_evicted = evict_on_server(group);
   if (has_evicted && evictions) --*evictions;
   return !has_evicted && !evictions;
 }

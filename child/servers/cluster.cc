@@ -282,7 +282,6 @@ shmem::Observation Cluster::observation(int node) const {
 }
 
 void Cluster::recall_idle(int node) {
-  if (node == shmem::kDirectNode) return;
   Monotonic& last = recalled_.at(static_cast<std::size_t>(node));
   if (last != Monotonic{} && runtime_.loop().now() - last < kBetweenRecalls) return;
   last = runtime_.loop().now();
@@ -303,7 +302,7 @@ void Cluster::end_recall(std::string_view database) {
 
 NodeMask Cluster::take_recalls() {
   NodeMask recalled;
-  for (int node = 0; node < nodes_.count; ++node) {
+  for (int node = 0; node < shmem::kMaxNodes; ++node) {
     const auto index = static_cast<std::size_t>(node);
     const std::uint64_t count = runtime_.context().mapping->idle_recalls().count(node);
     recalled[index] = std::exchange(recalls_seen_[index], count) != count;
