@@ -156,7 +156,7 @@ void Worker::apply_control() {
       if (session.waits() && session.held().empty()) session.kill("server shutting down");
     });
   }
-  sessions_.set_deadline(loop().now()); // for server_fast_close
+  sessions_.set_deadline(loop().now()); // for server_fast_close and idle pins
 }
 
 void Worker::begin_shutdown() {
@@ -168,6 +168,7 @@ void Worker::enforce_pauses(std::int64_t since) {
   const shmem::PoolerState& state = control_.state();
   sessions_.for_each([&](ClientSession& session) {
     if (session.held().empty() && session.state() != ClientState::Sharing) return;
+    if (state.wait_close_at(session.identity().database) > since) session.on_wait_close();
     if (state.pause_enforced_at(session.identity().database) > since)
       session.kill("terminating connection because the TIMEOUT of PAUSE has expired");
   });

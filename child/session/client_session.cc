@@ -145,18 +145,41 @@ Monotonic ClientSession::check_times(Monotonic now) {
     end("the client disconnected while waiting for a server");
   if (parts_.recovery.client_is_gone(fd(), now)) on_end_of_input(Stream::Outcome::Failed);
   const bool outdated = client_.config().server_fast_close && !client_.shares_connections() &&
-                        core_.connections.find(BackendCache::is_out_of_date) != nullptr;
+                        has_outdated_connection();
   if (outdated && between_transactions() && !core_.reader.has_batch())
     fail(make_fatal(
         sqlstate::kAdminShutdown, "database configuration changed",
         "The session's server connection was opened with settings that have since changed.",
         "server_fast_close is on."));
+  const std::string_view delayed = delayed_command();
+  if (!delayed.empty()) end_idle_pin(delayed, now);
   if (closing()) return Monotonic::max();
 
   auto [error, next] = core_.check_timers(now);
   if (error) fail(parts_.recovery.on_timeout(std::move(*error)));
-  return outdated || core_.half_close.active() ? std::min(next, now + HalfClose::kCheckInterval)
-                                               : next;
+  const bool is_watched = outdated || !delayed.empty() || core_.half_close.active();
+  return is_watched ? std::min(next, now + HalfClose::kCheckInterval) : next;
+}
+
+// The operator's command that waits for this session's connections, in transaction pooling.
+std::string_view ClientSession::delayed_command() const {
+  if (core_.connections.empty() || !client_.shares_connections() || identity().is_replication())
+    return {};
+  const shmem::PoolerState& state = client_.services.control.state();
+  if (state.shutdown == shmem::PoolerAction::WaitForServers) return "SHUTDOWN";
+  if (state.paused(identity().database)) return "PAUSE";
+  return is_awaited_ && has_outdated_connection() ? "WAIT_CLOSE" : "";
+}
+
+// An idle client may keep its pin for days. PgBouncer has no pins, so its procedures do not wait.
+void ClientSession::end_idle_pin(std::string_view command, Monotonic now) {
+  constexpr Milliseconds kIdle{1000};
+  const Pin pin = parts_.pooling.pin();
+  if (pin == Pin::None || has_open_work() || !idle_for(now, kIdle)) return;
+  fail(make_fatal(sqlstate::kAdminShutdown,
+                  fmt::format("terminating connection because {} waits for its server connection, "
+                              "which is pinned: {}",
+                              command, admin::pin_text(pin))));
 }
 
 void ClientSession::fail(Error error) {

@@ -44,6 +44,8 @@ public:
   bool has_open_work() const {
     return !between_transactions() || core_.reader.has_batch() || stream_.pending() > 0;
   }
+  // WAIT_CLOSE waits for the outdated connections that the session has now.
+  void on_wait_close() { is_awaited_ = has_outdated_connection(); }
   bool has_job_state() const { return parts_.tracking.has_job_state(); }
   // These cancel what the client runs, and disconnect it with this message or error.
   void kill(std::string_view why) { requests_.kill(why); }
@@ -81,6 +83,11 @@ public:
   int move_to() const { return requests_.move_to(); }
 
 private:
+  bool has_outdated_connection() const {
+    return core_.connections.find(BackendCache::is_out_of_date) != nullptr;
+  }
+  std::string_view delayed_command() const;
+  void end_idle_pin(std::string_view command, Monotonic now);
   void on_readable() override;
   void on_drained() override;
   void receive();
@@ -98,6 +105,7 @@ private:
 
   const int slot_;
   bool ends_after_transaction_ = false;
+  bool is_awaited_ = false; // see on_wait_close()
   Monotonic too_large_at_ = Monotonic::max();
   ClientContext client_;
   Stream stream_;

@@ -35,7 +35,7 @@ std::string_view verb_of(PoolerAction action) {
 
 void forget_unused(PoolerState& state, std::int64_t now) {
   const auto unused = [now](const DatabaseControl& one) {
-    const std::int64_t stamp = std::max(one.killed_at, one.reconnect_at);
+    const std::int64_t stamp = std::max({one.killed_at, one.reconnect_at, one.wait_close_at});
     return one.paused == PauseCause::None && !one.resumed && !one.disabled &&
            (stamp == 0 || now - stamp > kStampLifetime);
   };
@@ -98,6 +98,7 @@ void change(PoolerState& state, DatabaseControl& target, const shmem::PoolerRequ
   case Disable:
   case Enable: target.disabled = request.action == Disable; break;
   case Reconnect: target.reconnect_at = now; break;
+  case WaitClose: target.wait_close_at = now; break;
   case KillClient:
     *std::ranges::min_element(state.client_kills, {},
                               &PoolerState::ClientKill::at) = {request.client, now};

@@ -59,6 +59,7 @@ struct DatabaseControl {
   std::int64_t killed_at = 0;
   std::int64_t reconnect_at = 0;
   std::int64_t pause_enforced_at = 0;
+  std::int64_t wait_close_at = 0;
 };
 
 struct PoolerState {
@@ -101,6 +102,9 @@ struct PoolerState {
   }
   std::int64_t pause_enforced_at(std::string_view database) const {
     return std::max(all.pause_enforced_at, of(database).pause_enforced_at);
+  }
+  std::int64_t wait_close_at(std::string_view database) const {
+    return std::max(all.wait_close_at, of(database).wait_close_at);
   }
   // Connections that were opened earlier are outdated.
   std::int64_t reconnect_at(std::string_view database) const {

@@ -43,5 +43,44 @@ TEST(MigratedFileTest, idle_connections_of_another_entry_give_way_on_a_full_serv
   }
 }
 
+TEST(MigratedFileTest, an_idle_pinned_client_holds_up_no_command_or_signal) {
+  const std::pair<const char*, const char*> pins[] = {
+      {"CREATE TEMP TABLE cart (i int)", "temporary"},
+      {"LISTEN jobs", "LISTEN"},
+      {"SELECT pg_advisory_lock(1)", "advisory"}};
+  for (const std::string command : {"PAUSE", "PAUSE app", "WAIT_CLOSE", "SIGUSR1", "SIGINT"}) {
+    IniPgweir weir(Cluster::shared(), "app = @0");
+    std::list<Connection> pinned;
+    for (const auto& [sql, name] : pins) pinned.emplace_back(weir.conninfo()).must(sql);
+    Connection working(weir.conninfo());
+    working.must("BEGIN");
+    working.must("SELECT 1");
+    Connection console(weir.conninfo("postgres", "pgbouncer"));
+    for (const char* other :
+         {"SUSPEND", "RESUME", "RELOAD", "DISABLE app", "ENABLE app", "RECONNECT"})
+      console.must(other);
+    for (Connection& client : pinned) client.must("SELECT 1");
+
+    std::optional<Pending> waiting;
+    if (command.starts_with("SIG")) {
+      weir.signal(command == "SIGINT" ? SIGINT : SIGUSR1);
+    } else {
+      waiting.emplace(console, command);
+    }
+    for (auto client = pinned.begin(); const auto& [sql, name] : pins) {
+      expect_soon(command + " ends the pin", [&] { return PQconsumeInput(client->raw()) == 0; });
+      EXPECT_TRUE(weir.logged(name)) << weir.log();
+      ++client;
+    }
+    EXPECT_EQ(working.exec("COMMIT").tag, "COMMIT") << command;
+    if (waiting) {
+      EXPECT_TRUE(waiting->answer().ok()) << command;
+    }
+    if (command == "SIGINT") {
+      EXPECT_EQ(weir.wait_end(), 0);
+    }
+  }
+}
+
 } // namespace
 } // namespace weir::test

@@ -21,8 +21,9 @@ SetupQueryPtr StateProbe::before_release(Waiter& session) {
   if (operator_wants_it ||
       (effects_.sequences().read_is_overdue() && leases.wanted_since(primary) != 0))
     effects_.stop_awaiting_read();
-  if (effects_.has_uncertain_pin() &&
-      (leases.is_wanted(primary) || effects_.probes().hold().should_return_to_standbys())) {
+  const bool delays_pause = primary.home->paused && client_.config().uncertain_pin_timeout > 0;
+  if (effects_.has_uncertain_pin() && (delays_pause || leases.is_wanted(primary) ||
+                                       effects_.probes().hold().should_return_to_standbys())) {
     effects_.give_way();
     return next_query();
   }
