@@ -292,8 +292,10 @@ void Authenticator::check_external(const std::string& password) {
   auto checked = [this, ldap, password](const Status& valid) {
     if (!valid)
       return refuse(method_failed(ldap ? "LDAP" : "PAM", client_.user), valid.error().one_line());
-    const bool stored = stored_.secret && stored_.secret->kind() != auth::Secret::Kind::Scram &&
-                        !rule_->ldap.backend_use_passwd;
+    const bool forwards =
+        rule_->ldap.backend_use_passwd || services_.runtime.modes().pgbouncer.forwards_passwords;
+    const bool stored =
+        !forwards && stored_.secret && stored_.secret->kind() != auth::Secret::Kind::Scram;
     result_.secret = stored ? *stored_.secret : auth::Secret::from_plain(password);
     method_passed();
   };

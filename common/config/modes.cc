@@ -41,6 +41,7 @@ Modes modes_of(const Config& config) {
                         .query_timeout_ends_logins = ini,
                         .first_logins_outlast_outage = ini && config.server_login_wait < 0,
                         .serial_ids = ini,
+                        .forwards_passwords = ini,
                         .lists_users_without_clients = ini,
                         .reports_pooler_parameters = ini}};
 }

@@ -21,6 +21,7 @@ struct Compatibility {
   bool query_timeout_ends_logins = false;
   bool first_logins_outlast_outage = false; // unless server_login_wait is set
   bool serial_ids = false;                  // in SHOW CLIENTS and SHOW SERVERS
+  bool forwards_passwords = false; // after LDAP or PAM, whatever auth_file has for the user
   bool lists_users_without_clients = false;
   bool reports_pooler_parameters = false; // pgbouncer.version and others, at login
 };

@@ -82,5 +82,21 @@ TEST(MigratedFileTest, an_idle_pinned_client_holds_up_no_command_or_signal) {
   }
 }
 
+TEST(MigratedFileTest, after_an_ldap_login_the_server_gets_the_password_of_the_client) {
+  const Cluster cluster;
+  const LdapServer ldap(std::map<std::string, std::string>{{"app", "current"}});
+  Connection server(cluster.conninfo(0, "postgres"));
+  write_file(server.value("SHOW hba_file"), "host all postgres 127.0.0.1/32 trust\n"
+                                            "host all app 127.0.0.1/32 ldap " +
+                                                ldap.search_options() + "\n");
+  server.must("SELECT pg_reload_conf()");
+  expect_soon("the server asks", [&] { return !Connection(cluster.conninfo(0)).ok(); });
+  const IniPgweir weir(cluster, "app = @0",
+                       "auth_type = ldap\nauth_ldap_options = " + ldap.search_options());
+  Connection client(weir.conninfo() + " password=current");
+  ASSERT_TRUE(client.ok()) << client.error();
+  EXPECT_EQ(client.value("SELECT current_user"), "app");
+}
+
 } // namespace
 } // namespace weir::test
