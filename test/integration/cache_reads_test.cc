@@ -175,6 +175,12 @@ TEST_F(CacheReadsTest, results_that_may_vary_are_not_cached_and_show_route_says_
   cached(client, "/*FORCE QUERY CACHE*/ TABLE dice");
 }
 
+TEST_F(CacheReadsTest, the_hint_forces_caching_although_comments_are_not_allowed) {
+  start({{"allow_sql_comments", "off"}});
+  Connection client = connect();
+  cached(client, "/*FORCE QUERY CACHE*/SELECT count(*) FROM t WHERE now() IS NOT NULL");
+}
+
 TEST_F(CacheReadsTest, a_listed_unlogged_table_is_cached_and_invalidated) {
   direct_.must("CREATE UNLOGGED TABLE fast AS SELECT 1 AS id");
   start({{"cache_safe_memqcache_table_list", "'fast'"}});

@@ -1,5 +1,6 @@
 #include "child/session/core/client_context.h"
 
+#include "analysis/cacheability.h"
 #include "child/login/auth_policy.h"
 #include "child/login/client_log.h"
 #include "child/servers/credential_store.h"
@@ -63,6 +64,7 @@ std::unique_ptr<Error> ClientContext::check_memory(std::size_t bytes) const {
 bool ClientContext::has_plain_lead(std::string_view sql) const {
   const parser::Lead lead = parser::read_lead(sql);
   if (lead.length == 0 || lead.hint.kind != parser::Hint::Kind::None) return false;
+  if (lb::read_cache_hint(sql) == lb::CacheHint::Force) return false;
   const bool has_comment = sql.substr(0, lead.length).find_first_of("/-") != sql.npos;
   return has_comment || !config().ignore_leading_white_space;
 }

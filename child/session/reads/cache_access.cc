@@ -53,7 +53,10 @@ std::string CacheAccess::explain(std::string_view text) const {
   const lb::Cacheability& statement = core_.parsing.resolve(core_.parsing.parse(text)).cacheability;
   const lb::CacheHint hint = lb::read_cache_hint(text);
   std::string why(verdict_.objection(Reader::Cached));
-  if (client_.keeps_on_primary(text)) why = "it matches primary_routing_query_pattern_list";
+  if (client_.keeps_on_primary(text))
+    why = client_.policy().matches_primary_pattern(text)
+              ? "it matches primary_routing_query_pattern_list"
+              : "a comment or white space precedes it, and allow_sql_comments is off";
   if (!lb::may_cache(statement.bar, hint))
     why = hint == lb::CacheHint::Never ? "it has the hint NO QUERY CACHE" : lb::explain(statement);
   if (!why.empty()) return "query cache: not cached, because " + why;
