@@ -110,6 +110,7 @@ void Supervisor::spawn(Slot& slot) {
 
 void Supervisor::run(const Slot& slot, pid_t parent) {
   if (!process::enter_child(&loop_, parent)) _exit(0);
+  process::drop_inherited_connections();
   lone_signals_.forward();
   setproctitle("-pgweir: %s", slot.title.c_str());
   process::RoleContext context = context_;

@@ -1,13 +1,47 @@
 #include "common/process/entry.h"
 
+#include <fcntl.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <csignal>
+#include <filesystem>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 
 #include "common/base/log_file.h"
+#include "common/base/unique_fd.h"
 
 namespace weir::process {
+namespace {
+
+// Listening sockets, the channels between pgweir's processes and that to syslog are needed.
+bool is_connection(int fd) {
+  tcp_info tcp{};
+  socklen_t size = sizeof tcp;
+  if (::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &tcp, &size) == 0 && tcp.tcpi_state == TCP_SYN_SENT)
+    return true;
+  sockaddr_un peer{};
+  size = sizeof peer - 1;
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return false;
+  const bool is_local = peer.sun_family == AF_UNIX;
+  return is_local ? std::string_view(peer.sun_path).contains("/.s.PGSQL.")
+                  : peer.sun_family == AF_INET || peer.sun_family == AF_INET6;
+}
+
+} // namespace
+
+// The numbers stay taken, because objects of the parent still have them.
+void drop_inherited_connections() {
+  const UniqueFd nothing(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", error)) {
+    const int fd = std::stoi(entry.path().filename());
+    if (fd > STDERR_FILENO && is_connection(fd)) ::dup3(nothing.get(), fd, O_CLOEXEC);
+  }
+}
 
 bool enter_child(EventLoop* inherited, pid_t parent) {
   if (inherited != nullptr) EventLoop::abandon_inherited(*inherited);

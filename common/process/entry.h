@@ -12,4 +12,8 @@ namespace weir::process {
 // (however that ends). False: the parent is gone already.
 bool enter_child(EventLoop* inherited, pid_t parent);
 
+// Lets go of the parent's connections to servers and to other machines. A copy would keep each one
+// open, and in the parent's epoll set, after the parent has closed it.
+void drop_inherited_connections();
+
 } // namespace weir::process

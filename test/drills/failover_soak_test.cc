@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "test/support/idle_cpu.h"
 #include "test/support/shown.h"
 #include "test/support/writers.h"
 
@@ -161,6 +162,7 @@ TEST_P(FailoverSoakTest, one_primary_after_the_other) {
     writers.expect_progress("its return");
   }
   writers.stop();
+  expect_no_process_spins(*weir_);
   for (const auto& [error, count] : writers.strange_errors())
     ADD_FAILURE() << count << " times: " << error;
   EXPECT_EQ(writers.compare(cluster_.conninfo(primary())), "");

@@ -1,4 +1,10 @@
 // What the alert rules and an operator's procedures rely on.
+#include <filesystem>
+#include <iterator>
+#include <set>
+#include <sstream>
+
+#include "test/support/idle_cpu.h"
 #include "test/support/replication_fixture.h"
 
 namespace weir::test {
@@ -35,6 +41,48 @@ TEST_F(OperatorAlertsTest, metrics_have_the_size_of_a_pool_and_the_oldest_transa
   });
   outside.must("COMMIT");
   expect_metric(R"(node_oldest_transaction_seconds{node="0"} 0)");
+}
+
+// The TCP connections of a process, as in /proc/PID/fd.
+std::set<std::string> connections_of(pid_t pid) {
+  std::set<std::string> found;
+  std::error_code gone;
+  std::set<std::string> established;
+  std::istringstream table(read_file("/proc/net/tcp"));
+  for (std::string line; std::getline(table, line);) {
+    std::istringstream text(line);
+    const std::vector<std::string> fields(std::istream_iterator<std::string>(text), {});
+    if (fields.at(3) == "01") established.insert("socket:[" + fields.at(9) + "]");
+  }
+  for (const auto& fd :
+       std::filesystem::directory_iterator("/proc/" + std::to_string(pid) + "/fd")) {
+    const std::string target = std::filesystem::read_symlink(fd, gone);
+    if (established.contains(target)) found.insert(target);
+  }
+  return found;
+}
+
+TEST_F(OperatorAlertsTest, a_restarted_process_keeps_no_connection_of_the_parent) {
+  start({{"auto_promote", "on"}, {"num_init_children", "1"}});
+  expect_status("data_loss", "none");
+  const pid_t killed = weir_->processes_named("child").at(0);
+  ::kill(killed, SIGKILL);
+  expect_soon("another child", [&] {
+    const std::vector<pid_t> now = weir_->processes_named("child");
+    return now.size() == 1 && now[0] != killed;
+  });
+  ASSERT_TRUE(insert());
+  const std::set<std::string> of_parent = connections_of(weir_->pid());
+  ASSERT_FALSE(of_parent.empty());
+  for (const std::string& one : connections_of(weir_->processes_named("child").at(0)))
+    EXPECT_FALSE(of_parent.contains(one));
+
+  ASSERT_TRUE(console("DRAIN NODE 0").ok());
+  cluster_.stop(0);
+  cluster_.start(0);
+  ASSERT_TRUE(console("ATTACH NODE 0").ok());
+  ASSERT_TRUE(insert());
+  expect_no_process_spins(*weir_);
 }
 
 } // namespace
