@@ -78,6 +78,8 @@ public:
   void check_addresses();
   // Health has found the node usable again: no pause any more.
   void node_is_back(int node);
+  // The standbys have refused one client's password, which says nothing about the pool's others.
+  void forget_refusals(const DatabaseTarget& target);
   // BACKEND, which is handed out, was opened by settings that have changed since.
   static bool is_out_of_date(const Backend& backend) {
     return backend.generation != backend.home->generation ||

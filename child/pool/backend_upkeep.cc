@@ -183,6 +183,13 @@ void BackendCache::node_is_back(int node) {
   }
 }
 
+void BackendCache::forget_refusals(const DatabaseTarget& target) {
+  for (auto it = groups_.lower_bound({target, -1});
+       it != groups_.end() && it->first.target == target; ++it)
+    it->second->refusal.reset();
+  services_.cluster.draw_readers_anew();
+}
+
 void BackendCache::node_has_moved(int node) {
   for (auto& [key, group] : groups_) {
     if (key.node == node) group->outdate(CloseCause::NodeChanged);

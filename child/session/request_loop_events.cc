@@ -122,6 +122,8 @@ void RequestLoop::on_login_checked(const Status& outcome) {
   if (!outcome) {
     client_.write_log(log::Level::Log, "login failed: {}", outcome.error().message);
     count_failed_login(client_.services.runtime, failure_cause({outcome.error().sqlstate}));
+    if (client_.standby_only)
+      client_.services.backends.forget_refusals(client_.identity.key.target());
     return fail(outcome.error());
   }
   client_.check_deferred = false;
@@ -216,6 +218,7 @@ void RequestLoop::lose(Backend& backend, const Error& error, CloseCause cause) {
 void RequestLoop::recover(Recovery::Verdict verdict, Outcome answered) {
   using enum Recovery::Action;
   switch (verdict.action) {
+  case CheckLogin: client_.check_deferred = true; [[fallthrough]];
   case Continue: return resume();
   case Retry: return finish(Outcome::Retry);
   case Completed:

@@ -41,6 +41,23 @@ struct PasswordChangeTest : LoginFixture {
   }
 };
 
+TEST_F(PasswordChangeTest, the_reader_port_does_not_wait_for_a_cached_login_to_expire) {
+  const std::string port = std::to_string(reserve_port());
+  start(with_auth_query(
+            {{"standby_port", port}, {"login_cache_ttl", "1h"}, {"num_init_children", "1"}}),
+        {});
+  Connection first(as_ann() + " port=" + port);
+  Connection second(as_ann() + " port=" + port);
+  first.must("SELECT 1");
+  change_password("second");
+  end_server_connections();
+  for (Connection* client : {&first, &second}) {
+    EXPECT_FALSE(client->exec("SELECT 1").ok());
+    EXPECT_TRUE(client->error().contains("If the password has changed")) << client->error();
+  }
+  Connection(as_ann("second") + " port=" + port).must("SELECT 1");
+}
+
 TEST_F(PasswordChangeTest, with_scram_keys) {
   for (const char* mode : {"transaction", "session"}) {
     start(with_auth_query({{"pool_mode", mode}}), {});

@@ -61,13 +61,21 @@ Rerun rerun_of_lost_read(const Attempt& attempt, bool may_have_crashed) {
   return attempt.aside() && !may_have_crashed ? Rerun::OnPrimary : Rerun::Elsewhere;
 }
 
-// For a secret that a standby has rejected. If the primary has just accepted it, the standby has
-// not replayed the new password yet.
-bool has_outdated_secret(const ClientContext& client) {
+// A standby has rejected the client's secret. If the primary has accepted it lately, either the
+// standby has not replayed a new password yet, or the password has changed since.
+Recovery::Action on_rejected_secret(const ClientContext& client) {
   const BackendKey& key = client.identity.key;
-  const AccessCache& access = client.services.access;
+  AccessCache& access = client.services.access;
   const auto secret = client.services.credentials.for_server(key.target(), client.secret);
-  return !access.find(access.id(key, secret));
+  const AccessCache::Id id = access.id(key, secret);
+  if (!access.find(id)) {
+    client.services.backends.forget_refusals(key.target());
+    return Recovery::Action::Disconnect;
+  }
+  if (secret != client.secret || !client.services.cluster.node_accepts(client.nodes().primary))
+    return Recovery::Action::Continue;
+  access.forget(id);
+  return Recovery::Action::CheckLogin;
 }
 
 // pgweir itself closed the connection, for example to enforce a lowered limit.
@@ -452,9 +460,10 @@ Recovery::Verdict Recovery::on_acquire_failed(int node, const AcquireFailure& fa
 
 Recovery::Verdict Recovery::on_standby_failed(int node, const AcquireFailure& failure) {
   core_.attempt.exclude(node);
-  if (client_.standby_only && failure.login.error.sqlstate == sqlstate::kInvalidPassword &&
-      has_outdated_secret(client_))
-    return {Action::Disconnect, failure.login.error};
+  if (client_.standby_only && failure.login.error.sqlstate == sqlstate::kInvalidPassword) {
+    const Action action = on_rejected_secret(client_);
+    if (action != Action::Continue) return {action, failure.login.error};
+  }
   // It waits for a standby as other clients wait for the primary.
   const bool is_refused = failure.kind == AcquireFailure::Kind::Login && failure.login.is_refusal();
   if ((client_.standby_only || core_.attempt.avoids_primary()) && !is_refused)

@@ -16,6 +16,7 @@ public:
   // What the session has to do.
   enum class Action : std::uint8_t {
     Continue,
+    CheckLogin,      // continue if the primary still accepts the client's password
     Retry,           // send the retained batch again
     Answered,        // the client has its replies
     Completed,       // the same, but with success, so its Parse and Close count
