@@ -9,7 +9,7 @@
 namespace weir::lb {
 namespace {
 
-constexpr std::array<std::string_view, 1621> kHarmless = {
+constexpr std::array<std::string_view, 1623> kHarmless = {
 #include "analysis/harmless_functions.inc"
 };
 

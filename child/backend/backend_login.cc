@@ -4,6 +4,7 @@
 
 #include <cstring>
 
+#include "common/base/io/login_warnings.h"
 #include "common/base/sqlstate.h"
 #include "common/wire/backend.h"
 #include "common/wire/encode.h"
@@ -166,6 +167,14 @@ void BackendLogin::break_off(std::string_view what) {
             make_error(sqlstate::kProtocolViolation, fmt::format("{} {}", backend_.name(), what))});
 }
 
+static void log_warning(std::string_view role, Bytes notice) {
+  const auto fields = wire::parse_error_fields(notice);
+  if (!fields) return;
+  const Error warning = fields->to_error();
+  if (warning.severity == Severity::Warning)
+    log_login_warning(role, warning.message, warning.detail);
+}
+
 bool BackendLogin::take(char tag, Bytes body) {
   switch (tag) {
   case 'R': on_authentication(body); return true;
@@ -186,7 +195,7 @@ bool BackendLogin::take(char tag, Bytes body) {
     if (!auth_ || !auth_->done()) return false;
     finish(nullptr);
     return true;
-  case 'N':
+  case 'N': log_warning(backend_.key().user, body); return true;
   case 'v': return true;
   default: return false;
   }

@@ -54,7 +54,7 @@ std::string mark_obstacle_sql(const std::string& role, int standbys) {
     + greatest(pg_catalog.count(*) - pg_catalog.count(database), {2})
     >= pg_catalog.current_setting('max_replication_slots')::pg_catalog.int4
     THEN 'max_replication_slots is too low'
-END FROM pg_catalog.pg_replication_slots WHERE slot_name !~ '^pgweir_(primary|rejected)_[0-9]+$')",
+END FROM pg_catalog.pg_replication_slots WHERE slot_name !~ '^(pgweir_(primary|rejected)|pg_repack)_[0-9]+$')",
       may_replicate_sql(role), role, standbys);
 }
 

@@ -1,5 +1,6 @@
 #include "common/pgclient/async_connection.h"
 
+#include "common/base/io/login_warnings.h"
 #include "common/base/sqlstate.h"
 #include "common/security/password_request.h"
 
@@ -30,9 +31,18 @@ void AsyncConnection::connect(PGVerbosity verbosity) {
   if (PQstatus(get()) == CONNECTION_BAD) return handler_(Outcome::LoginFailed);
   PQsetErrorVerbosity(get(), verbosity);
   const auto on_notice = [](void* self, const PGresult* notice) {
-    const char* code = PQresultErrorField(notice, PG_DIAG_SQLSTATE);
-    if (code != nullptr && code == sqlstate::kCrashShutdown)
-      static_cast<AsyncConnection*>(self)->has_crash_warning_ = true;
+    auto& connection = *static_cast<AsyncConnection*>(self);
+    const auto field = [notice](int code) {
+      const char* text = PQresultErrorField(notice, code);
+      return std::string_view(text != nullptr ? text : "");
+    };
+    if (field(PG_DIAG_SQLSTATE) == sqlstate::kCrashShutdown) {
+      connection.has_crash_warning_ = true;
+    } else if (PQstatus(connection.get()) == CONNECTION_AUTH_OK &&
+               field(PG_DIAG_SEVERITY_NONLOCALIZED) == "WARNING") {
+      log_login_warning(PQuser(connection.get()), field(PG_DIAG_MESSAGE_PRIMARY),
+                        field(PG_DIAG_MESSAGE_DETAIL));
+    }
   };
   PQsetNoticeReceiver(get(), on_notice, this);
   socket_.watch_write(loop_, PQsocket(get()), [this] { poll(); });

@@ -43,6 +43,21 @@ TEST_F(OperatorAlertsTest, metrics_have_the_size_of_a_pool_and_the_oldest_transa
   expect_metric(R"(node_oldest_transaction_seconds{node="0"} 0)");
 }
 
+// PostgreSQL 19 warns in the same way of a password that expires soon.
+TEST_F(OperatorAlertsTest, a_warning_at_a_server_login_is_logged_once_for_each_role) {
+  sql(0, "ALTER ROLE ALL SET default_text_search_config = 'missing'");
+  cluster_.wait_replayed();
+  start({{"num_init_children", "1"}});
+  Connection first(weir_->conninfo());
+  first.must("BEGIN; SELECT txid_current()");
+  ASSERT_TRUE(insert());
+  expect_logged(R"(at the login of role "weir_check": invalid value for parameter)");
+  const std::string log = weir_->log();
+  const std::string line = R"(at the login of role "app": invalid value for parameter)";
+  EXPECT_TRUE(has_text(log, line));
+  EXPECT_EQ(log.find(line), log.rfind(line));
+}
+
 // The TCP connections of a process, as in /proc/PID/fd.
 std::set<std::string> connections_of(pid_t pid) {
   std::set<std::string> found;

@@ -156,7 +156,8 @@ Primary::Slot Primary::slot(const std::string& name) const {
 Status Primary::check_slot(const std::string& name) const {
   const auto possible = server_->value(fmt::format(
       "SELECT coalesce(bool_or(slot_type = 'physical') FILTER (WHERE slot_name = {}), "
-      "count(*) < current_setting('max_replication_slots')::int) FROM pg_replication_slots",
+      "count(*) < current_setting('max_replication_slots')::int) FROM pg_replication_slots "
+      "WHERE slot_name !~ '^pg_repack_'", // these have their own limit
       sql_literal(name)));
   if (possible == "t") return {};
   return failure(fmt::format("cannot create slot \"{}\" on the primary: {}", name,
