@@ -18,6 +18,11 @@ RecentQueries difference(RecentQueries later, const RecentQueries& earlier) {
   return later;
 }
 
+int primary_of(const Snapshot& now) {
+  const auto primary = std::ranges::find_if(now.nodes, &NodeState::primary);
+  return primary != now.nodes.end() ? primary->id : -1;
+}
+
 std::string status_event(const NodeState& node) {
   if (node.fenced) return fmt::format("node {} is fenced", node.id);
   return fmt::format("node {} is {}{}{}", node.id, node.status, node.reason.empty() ? "" : ": ",
@@ -50,6 +55,8 @@ void History::record(Snapshot now) {
   }
   window_.push_back(counters_of(now));
   if (std::ssize(window_) > kWindowSeconds) window_.pop_front();
+  samples_of_primary_ = has_other_primary(now) ? 1 : samples_of_primary_ + 1;
+  has_had_primary_ |= primary_of(now) >= 0;
   waiting_seconds_ = now.waiting_clients > 0 ? waiting_seconds_ + 1 : 0;
   record_changes(now);
   events_.resize(std::min(events_.size(), kEvents));
@@ -74,10 +81,18 @@ void History::record_changes(const Snapshot& now) {
   if (now.reloads > last_.reloads) add("the configuration was reloaded");
 }
 
+// The first primary is no change, because pgweir has only not known it.
+bool History::has_other_primary(const Snapshot& now) const {
+  return has_had_primary_ && primary_of(now) != primary_of(last_);
+}
+
 void History::add_to(Snapshot& now) const {
   if (window_.empty()) return;
   const Counters current = counters_of(now);
-  const Counters& split = *(window_.end() - std::min(std::ssize(window_), kSplitSeconds));
+  // A read counts by the node's present role, so none from before a change may count.
+  const std::ptrdiff_t samples =
+      std::min({std::ssize(window_), kSplitSeconds, samples_of_primary_});
+  const Counters& split = has_other_primary(now) ? current : *(window_.end() - samples);
   now.recent_replay_waits = {current.replay_waits.count - split.replay_waits.count,
                              current.replay_waits.total_us - split.replay_waits.total_us};
   for (NodeState& node : now.nodes) {

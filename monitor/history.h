@@ -27,12 +27,15 @@ private:
 
   static Counters counters_of(const Snapshot& now);
   void record_changes(const Snapshot& now);
+  bool has_other_primary(const Snapshot& now) const;
 
   Snapshot last_;
   std::deque<Counters> window_;                      // oldest first
   std::map<int, std::deque<std::uint64_t>> traffic_; // statements per sample, by node
   std::deque<Event> events_;                         // newest first
   std::int64_t waiting_seconds_ = 0;
+  std::ptrdiff_t samples_of_primary_ = 0; // since it last changed
+  bool has_had_primary_ = false;
 };
 
 } // namespace weir::monitor

@@ -140,6 +140,10 @@ void add_last_check(const config::Config& config, const shmem::Node& node,
   if (!state.up()) return;
   state.flagged_standby = node.always_primary && seen.is_known_standby();
   state.streams = seen.streams;
+  state.knows_receiver = seen.in_recovery == 1 && seen.receiver != shmem::Receiver::Unknown;
+  const bool gets_no_reads =
+      node.not_following() || node.replay_blocked || node.defaults_differ || node.no_load_balance;
+  state.in_use = state.primary || (node.usable() && !gets_no_reads);
   state.streaming_standbys = seen.replication.streaming_standbys;
   const shmem::ReplicationFacts& facts = seen.replication;
   if (seen.in_recovery == 1 && facts.is_delayed()) state.apply_delay_ms = facts.apply_delay_ms;

@@ -39,9 +39,11 @@ struct NodeState {
   std::int64_t failed_queries = 0; // optional queries of the health check
   bool not_following = false;
   bool replay_blocked = false;
-  bool second_primary = false;   // it is writable, although another node is the primary
-  bool flagged_standby = false;  // it has the flag ALWAYS_PRIMARY, and is in recovery
-  bool streams = false;          // it is a standby with a WAL receiver
+  bool second_primary = false;  // it is writable, although another node is the primary
+  bool flagged_standby = false; // it has the flag ALWAYS_PRIMARY, and is in recovery
+  bool streams = false;         // it is a standby with a WAL receiver
+  bool knows_receiver = false;
+  bool in_use = false;           // it may get clients' statements
   int streaming_standbys = 0;    // from this node; counted only under Patroni
   std::string check_login_error; // empty unless the server refuses the check user
   bool replay_paused = false;    // by an operator

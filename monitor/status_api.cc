@@ -49,6 +49,8 @@ json::object node_object(const NodeState& node) {
           {"primary", node.primary},
           {"former_primary", node.former_primary},
           {"fenced", node.fenced},
+          {"in_use", node.in_use},
+          {"streaming", known_or_null(node.knows_receiver, node.streams)},
           {"changed_epoch_seconds", known_or_null(node.changed_at != 0, node.changed_at)},
           {"site", text_or_null(node.site)},
           {"weight", node.weight},

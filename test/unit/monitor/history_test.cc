@@ -34,5 +34,25 @@ TEST(History, LatencyErrorsAndFailedLoginsCoverTheLastMinute) {
   EXPECT_EQ(now.waiting_seconds, 0);
 }
 
+TEST(History, TheShareOfReadsStartsAgainWithANewPrimary) {
+  History history;
+  Snapshot now;
+  now.nodes.resize(2);
+  now.nodes[0].primary = true;
+  now.nodes[1].id = 1;
+  history.record(now);
+  now.nodes[1].totals.statements[static_cast<std::size_t>(shmem::StatementClass::Select)] = 100;
+  history.record(now);
+  history.add_to(now);
+  EXPECT_EQ(now.standby_read_ratio(), 1.0);
+
+  std::swap(now.nodes[0].primary, now.nodes[1].primary);
+  for (int second = 0; second < 2; ++second) {
+    history.add_to(now);
+    EXPECT_EQ(now.standby_read_ratio(), std::nullopt);
+    history.record(now);
+  }
+}
+
 } // namespace
 } // namespace weir::monitor
