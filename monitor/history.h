@@ -14,6 +14,9 @@ public:
 
   // Call once a second.
   void record(Snapshot now);
+  // Newest first. Set them before the first record().
+  const std::deque<Event>& events() const { return events_; }
+  void set_events(std::deque<Event> events) { events_ = std::move(events); }
   // Fills in the fields of `now` that describe the past.
   void add_to(Snapshot& now) const;
 

@@ -2,10 +2,13 @@
 
 #include <csignal>
 
+#include "common/base/io/files.h"
 #include "common/base/log.h"
+#include "common/config/loader.h"
 #include "common/config/log_settings.h"
 #include "common/security/reload.h"
 #include "common/security/reload_channel.h"
+#include "monitor/event_file.h"
 #include "monitor/http_server.h"
 #include "monitor/metrics.h"
 #include "monitor/observer.h"
@@ -31,6 +34,7 @@ public:
     for (process::ListenSocket& socket : *context_.http_sockets)
       server_.listen(socket.fd.release());
     tick_.set(loop_, [this] { tick(); });
+    restore_events();
     tick();
     loop_.run();
     return 0;
@@ -60,6 +64,25 @@ private:
     ++context_.mapping->status().http_beat;
     statement_report_.reset();
     observer_.tick();
+    if (observer_.history().events() == stored_events_) return;
+    stored_events_ = observer_.history().events();
+    if (const std::error_code error =
+            replace_file(events_path(), event_file_text(stored_events_), {.durable = false}))
+      log::print(log::Level::Debug1, {}, "could not store the events: {}", error.message());
+  }
+
+  std::string events_path() const {
+    return context_.config->resolve_path(context_.config->work_dir) + "/pgweir_events";
+  }
+
+  void restore_events() {
+    stored_events_ =
+        parse_event_file(config::read_file(events_path()).value_or(""), History::kEvents);
+    std::deque<Event> events = stored_events_;
+    const std::int64_t started_at = context_.mapping->status().started_at;
+    if (!events.empty() && events.front().time <= started_at)
+      events.push_front({started_at, "pgweir has started"});
+    observer_.history().set_events(std::move(events));
   }
 
   HttpReply answer(std::string_view host, std::string_view path, std::string_view accept) {
@@ -90,6 +113,7 @@ private:
   EventLoop loop_;
   Observer observer_;
   std::optional<admin::StatementReport> statement_report_;
+  std::deque<Event> stored_events_;
   HttpServer server_;
   SignalEvent on_hup_;
   Timer tick_;

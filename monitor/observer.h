@@ -16,6 +16,8 @@ public:
   // Call after a reload. A renewed file counts only when the parent has accepted it.
   void read_certificates();
 
+  History& history() { return history_; }
+
   // Has all that find_problems() needs. Its count of waiting clients is that of the last tick().
   Snapshot summary();
   // For HTTP. Also has the pools and databases, whose cost grows with the number of clients.

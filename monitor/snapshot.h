@@ -119,6 +119,7 @@ struct MemberState {
 struct Event {
   std::int64_t time = 0; // seconds since the epoch
   std::string text;
+  bool operator==(const Event&) const = default;
 };
 
 struct Snapshot {

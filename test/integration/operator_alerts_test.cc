@@ -43,6 +43,16 @@ TEST_F(OperatorAlertsTest, metrics_have_the_size_of_a_pool_and_the_oldest_transa
   expect_metric(R"(node_oldest_transaction_seconds{node="0"} 0)");
 }
 
+TEST_F(OperatorAlertsTest, the_events_outlast_a_restart) {
+  start();
+  weir_->reload();
+  const auto has_event = [&] { return http_.replies("/api/v1/status", "was reloaded"); };
+  expect_soon("the event", has_event);
+  weir_->stop();
+  weir_->start();
+  expect_soon("the event again", has_event);
+}
+
 // PostgreSQL 19 warns in the same way of a password that expires soon.
 TEST_F(OperatorAlertsTest, a_warning_at_a_server_login_is_logged_once_for_each_role) {
   sql(0, "ALTER ROLE ALL SET default_text_search_config = 'missing'");

@@ -1,0 +1,1 @@
+fuzz_target(event_file weir_monitor)
