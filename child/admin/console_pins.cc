@@ -17,7 +17,8 @@ Rowset show_pins(const ConsoleView& view) {
     for (std::size_t i = 1; i < std::size(kPins); ++i) {
       const auto clients = now.find({traffic.database, kPins[i].text});
       const int count = clients != now.end() ? clients->second : 0;
-      out.add(traffic.database, kPins[i].name, count, traffic.pins[i], kPins[i].text);
+      if (count > 0 || traffic.pins[i] > 0)
+        out.add(traffic.database, kPins[i].name, count, traffic.pins[i], kPins[i].text);
     }
   }
   return out;

@@ -279,8 +279,6 @@ std::vector<Advice> all_primary_advice(const StatementReport& report, ObjectName
   std::vector<Advice> all;
   for (const StatementSummary* one : ranked_by(report, StatementSum::PrimaryTime))
     all.push_back(primary_advice(report, *one, names));
-  std::ranges::stable_sort(all, {},
-                           [](const Advice& one) { return std::pair(!one.is_tunable, one.topic); });
   return all;
 }
 
@@ -321,6 +319,9 @@ std::vector<Advice> advise(const StatementReport& report, ObjectNames names) {
       continue;
     if (left-- > 0) all.push_back(std::move(advice));
   }
+  std::ranges::stable_sort(all, std::greater(), [](const Advice& one) {
+    return one.statement->totals[StatementSum::PrimaryTime];
+  });
   for (const StatementSummary* one : ranked_by(report, StatementSum::Pins)) {
     if (has_pin_to_fix(*one) && pins_left-- > 0) all.push_back(pin_advice(*one, names));
   }

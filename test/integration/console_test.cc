@@ -84,7 +84,7 @@ TEST_F(ConsoleTest, every_show_in_both_protocols) {
       const Answer simple = console.exec(std::string("SHOW ") + what);
       const Answer extended = console.exec_params(std::string("SHOW ") + what, {});
       EXPECT_TRUE(simple.ok()) << what << simple.text();
-      EXPECT_FALSE(simple.rows.empty()) << what;
+      EXPECT_EQ(simple.rows.empty(), what == std::string_view("PINS")) << what;
       EXPECT_EQ(simple.tag, "SHOW");
       EXPECT_EQ(simple.columns, extended.columns) << what;
       EXPECT_EQ(simple.rows.size(), extended.rows.size()) << what;

@@ -116,7 +116,7 @@ TEST_F(PinsTest, names_of_tables_that_code_makes_up) {
       EXPECT_EQ(other.value(noted), "") << "which the other client has not set";
       EXPECT_EQ(one.value(noted), "seven");
     }
-    EXPECT_EQ(shown("PINS", "total", "reason", "unclear_names", kDatabase), "0");
+    EXPECT_EQ(shown("PINS", "total", "reason", "unclear_names", kDatabase), "(no row)");
     maker.must(
         "CREATE FUNCTION odd() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PERFORM set_config(NEW.v, 'x', false); RETURN NEW; END$$;"
         "CREATE TABLE odd (v text); CREATE TRIGGER odd BEFORE INSERT ON odd FOR EACH ROW EXECUTE FUNCTION odd()");

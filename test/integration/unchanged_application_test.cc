@@ -144,8 +144,8 @@ TEST_F(UnchangedApplicationTest, advice_names_what_moved_a_transaction) {
       client.must(text);
     return advises("(VolatileFunction)") && advises("load_balance_repeatable_read");
   });
-  EXPECT_EQ(std::ranges::count(console("SHOW ADVICE").rows.at(0), "BeginReadWrite"), 1)
-      << "a parameter comes first";
+  EXPECT_EQ(std::ranges::count(console("SHOW ADVICE").rows.at(0), "VolatileFunction"), 1)
+      << "the heaviest statement comes first";
 
   expect_soon("the cause of a move", [&] {
     console("RESET STATEMENTS");

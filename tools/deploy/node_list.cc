@@ -25,7 +25,7 @@ namespace {
 using rejoin::Address;
 
 constexpr std::string_view kCopyAndReload =
-    "Next, copy the files to any other machines with pgweir export, and reload. Drain a removed node first.";
+    "Next, copy the files to any other machines with pgweir export, and reload.";
 
 // The parameter that a line sets.
 std::string_view parameter_of(std::string_view line) {
@@ -139,6 +139,7 @@ Status write_nodes(const fs::path& file, const std::string& text, const Address&
   }
   WEIR_TRY(review(changes, true));
   for (const FileChange& change : changes) change.apply();
+  if (edit == Edit::Remove) rejoin::say("Drain the node before you reload.");
   rejoin::say(kCopyAndReload);
   return {};
 }

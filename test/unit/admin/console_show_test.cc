@@ -118,6 +118,7 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   view_.census.peers.push_back({1, 0, 0});
   view_.census.memory.push_back({1, 1});
   view_.traffic.push_back({"shop", {}, {}, {}, {}});
+  view_.traffic.back().pins[static_cast<std::size_t>(Pin::Listen)] = 1;
   view_.overrides.push_back({ledger::OverrideKind::User, "", "app", {}});
   StatementSummary& write = view_.statements.statements.emplace_back();
   write.fingerprint = "1";
@@ -142,14 +143,12 @@ TEST_F(ConsoleShowTest, pins) {
   traffic.pins[static_cast<std::size_t>(Pin::Temporary)] = 7;
   view_.traffic = {traffic};
   const Rowset rows = console_rows(ConsoleShow::Pins, view_);
-  EXPECT_EQ(rows.rows.size(), std::size(kPins) - 1) << "no reason is none";
-  for (std::size_t i = 0; i < rows.rows.size(); ++i) {
-    Values row = values(rows, i);
-    const bool temporary = row["reason"] == "temporary_objects";
-    EXPECT_EQ(row["clients"], temporary ? "2" : "0") << row["reason"];
-    EXPECT_EQ(row["total"], temporary ? "7" : "0") << row["reason"];
-    EXPECT_EQ(row["database"], "shop");
-  }
+  ASSERT_EQ(rows.rows.size(), 1U) << "the other reasons have not occurred";
+  Values row = values(rows, 0);
+  EXPECT_EQ(row["reason"], "temporary_objects");
+  EXPECT_EQ(row["clients"], "2");
+  EXPECT_EQ(row["total"], "7");
+  EXPECT_EQ(row["database"], "shop");
 }
 
 TEST_F(ConsoleShowTest, pools) {
