@@ -51,8 +51,8 @@ bool PoolShares::has_share(const BackendGroup& group, const AcquireRequest& requ
   // may not wait would move to the primary.
   const bool may_be_deferred = request.may_wait && !request.finishes_work;
   // On a node that is failing, the request must reach the queue to learn that.
-  return services_.runtime.config().fair_pool_sharing && request.statement.does_work &&
-         may_be_deferred && services_.cluster.node_accepts(group.key.node);
+  return services_.runtime.config().fair_pool_sharing && may_be_deferred &&
+         services_.cluster.node_accepts(group.key.node);
 }
 
 bool PoolShares::is_alone(BackendGroup& group, std::uint64_t fingerprint) {
@@ -81,6 +81,12 @@ std::int64_t PoolShares::room_in_child(BackendGroup& group, std::uint64_t statem
   return room_for(usage_of(group, statement, Among::ThisChild), now() - since);
 }
 
+// The extra connections of a pool with a lock queue are for those that would not join it.
+std::int64_t PoolShares::most_for_waiter(BackendGroup& group, const PoolStatement& statement) {
+  const std::int64_t size = capacity(group);
+  return statement.does_work ? size : size + extra_for_openers(size, leases_.extra(group));
+}
+
 PoolShares::Verdict PoolShares::admit(BackendGroup& group, const AcquireRequest& request,
                                       Monotonic since, UsageCounts::Hold& hold) {
   usage_.add_pool(hold, pool_key(group));
@@ -89,13 +95,13 @@ PoolShares::Verdict PoolShares::admit(BackendGroup& group, const AcquireRequest&
   const std::uint64_t statement = statement_key(group, fingerprint);
   usage_.add_statement(hold, statement);
   if (!hold.has_statement() || !has_share(group, request)) return Verdict::NoShare;
-  // The extra connections of a pool with a lock queue are for the others.
   const bool would_wait = locks_.would_wait(group, request.statement);
-  if (would_wait && usage_.sum(pool_key(group)).count > capacity(group)) {
+  if (would_wait && usage_.sum(pool_key(group)).count > most_for_waiter(group, request.statement)) {
     hold.reset();
     return Verdict::Over;
   }
-  if (is_alone(group, fingerprint)) return would_wait ? Verdict::Within : Verdict::NoShare;
+  if (!request.statement.does_work || is_alone(group, fingerprint))
+    return would_wait ? Verdict::Within : Verdict::NoShare;
   // The counts include this request, so a room of 0 is enough.
   if (room_in_child(group, statement, since) >= 0) {
     PoolUsage usage = usage_of(group, statement, Among::AllChildren);

@@ -65,6 +65,7 @@ private:
   Monotonic now() const { return services_.runtime.loop().now(); }
   std::int32_t capacity(BackendGroup& group);
   bool has_share(const BackendGroup& group, const AcquireRequest& request) const;
+  std::int64_t most_for_waiter(BackendGroup& group, const PoolStatement& statement);
   bool is_alone(BackendGroup& group, std::uint64_t fingerprint);
   std::int64_t room_in_child(BackendGroup& group, std::uint64_t statement, Monotonic since);
   PoolUsage usage_of(BackendGroup& group, std::uint64_t statement, UsageCounts::Among among);

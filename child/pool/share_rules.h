@@ -61,6 +61,12 @@ constexpr std::int64_t extra_for_waiters(std::int64_t size, std::int64_t waiters
   return std::clamp<std::int64_t>(waiters + assured_share(size) - size, 0, size);
 }
 
+// How many of those are open to a BEGIN or SET with which a waiting transaction has begun too. It
+// may be for another table, but must leave something for the statements that certainly are.
+constexpr std::int64_t extra_for_openers(std::int64_t size, std::int64_t extra) {
+  return std::max<std::int64_t>(extra - (assured_share(size) + 1) / 2, 0);
+}
+
 // If its calls also wait, the statement is reported.
 constexpr bool fills_pool(const PoolUsage& usage) {
   return usage.own > 0 && 2 * usage.own >= usage.capacity;

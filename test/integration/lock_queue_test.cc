@@ -1,6 +1,8 @@
 // A queue behind a migration stops only the statements that need its table.
 #include <fmt/format.h>
 
+#include <thread>
+
 #include "test/support/overload_fixture.h"
 
 namespace weir::test {
@@ -73,6 +75,25 @@ TEST_F(LockQueueTest, transactions_that_wait_at_a_later_statement_leave_room_too
   start_others(kOtherWrite);
   expect_all_succeed();
   for (const Pending& statement : statements) EXPECT_TRUE(statement.answer().ok());
+}
+
+TEST_F(LockQueueTest, transactions_that_begin_with_a_setting_leave_room_too) {
+  begin_migration({});
+  std::list<Connection> clients;
+  for (int i = 0; i < 40; ++i) clients.emplace_back(weir->conninfo());
+  std::vector<std::jthread> transactions;
+  transactions.reserve(clients.size());
+  for (Connection& client : clients) {
+    transactions.emplace_back([&client] {
+      for (const char* sql :
+           {"BEGIN", "SET LOCAL work_mem = '5MB'", "UPDATE gate SET x = 1", "END"})
+        EXPECT_TRUE(client.exec(sql).ok()) << sql;
+    });
+  }
+  expect_soon("they have all that they may", [&] { return at_gate() > 19; });
+  start_others(kOtherWrite);
+  EXPECT_EQ(at_gate(), 20) << "19 of them and the migration";
+  expect_all_succeed();
 }
 
 TEST_F(LockQueueTest, the_warning_names_the_holder_and_no_victim) {

@@ -24,6 +24,10 @@ TEST(ShareRules, a_lock_queue_leaves_a_quarter_and_doubles_the_pool_at_most) {
            {20, 0, 0}, {20, 15, 0}, {20, 16, 1}, {20, 20, 5}, {20, 40, 20}, {1, 0, 0}, {1, 1, 1}})
     EXPECT_EQ(extra_for_waiters(one.size, one.waiters), one.extra)
         << one.waiters << " of " << one.size;
+  EXPECT_EQ(extra_for_openers(20, 0), 0);
+  EXPECT_EQ(extra_for_openers(20, 5), 2);
+  EXPECT_EQ(extra_for_openers(20, 20), 17);
+  EXPECT_EQ(extra_for_openers(1, 1), 0);
 }
 
 TEST(ShareRules, room_for_a_statement) {
