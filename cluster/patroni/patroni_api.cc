@@ -56,6 +56,13 @@ void PatroniApi::set_members(const std::vector<std::string>& api_urls) {
   }
 }
 
+void PatroniApi::set_members(const config::Discovered& discovered) {
+  std::vector<std::string> api_urls;
+  api_urls.reserve(discovered.nodes.size());
+  for (const auto& [id, node] : discovered.nodes) api_urls.push_back(node.api_url);
+  set_members(api_urls);
+}
+
 void PatroniApi::request(Done done) {
   done_ = std::move(done);
   untried_ = access_.endpoints;
@@ -102,12 +109,13 @@ Result<PatroniCluster> PatroniApi::read(const etcd::HttpAnswer& answer) {
       fmt::format("belongs to cluster \"{}\" instead of \"{}\"", cluster->scope, scope_));
 }
 
-Result<PatroniCluster> query_patroni(const config::Config& config,
-                                     const security::PatroniTls& tls) {
+Result<PatroniCluster> query_patroni(const config::Config& config, const security::PatroniTls& tls,
+                                     const config::Discovered& discovered) {
   Result<PatroniAccess> access = patroni_access(config, tls);
   if (!access) return fail(access.error());
   EventLoop loop;
   PatroniApi api(loop, *std::move(access));
+  api.set_members(discovered);
   Result<PatroniCluster> result;
   api.request([&](Result<PatroniCluster> cluster) {
     result = std::move(cluster);

@@ -33,6 +33,7 @@ public:
   const PatroniAccess& access() const { return access_; }
   // Members that have an API too. They are tried after the configured addresses.
   void set_members(const std::vector<std::string>& api_urls);
+  void set_members(const config::Discovered& discovered);
   // Tries each address once at most. The error is that of the first configured address.
   void request(Done done);
   bool busy() const { return done_ != nullptr; }
@@ -53,6 +54,7 @@ private:
 };
 
 // For commands: one request, in a loop of its own.
-Result<PatroniCluster> query_patroni(const config::Config& config, const security::PatroniTls& tls);
+Result<PatroniCluster> query_patroni(const config::Config& config, const security::PatroniTls& tls,
+                                     const config::Discovered& discovered = {});
 
 } // namespace weir::cluster

@@ -29,10 +29,7 @@ void PatroniWatch::configure(const config::Config& config, const security::Patro
   }
   if (api_ != nullptr && api_->access() == *access) return;
   api_ = std::make_unique<PatroniApi>(loop_, *std::move(access));
-  std::vector<std::string> api_urls;
-  api_urls.reserve(discovered.nodes.size());
-  for (const auto& [id, node] : discovered.nodes) api_urls.push_back(node.api_url);
-  api_->set_members(api_urls);
+  api_->set_members(discovered);
   next_poll_.arm(Milliseconds::zero());
 }
 

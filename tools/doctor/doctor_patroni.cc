@@ -30,7 +30,7 @@ config::Config check_patroni(const config::Config& config, const security::Setti
                              DoctorReport& report) {
   if (!config::follows_patroni(config)) return config;
   const Result<cluster::PatroniCluster> cluster =
-      cluster::query_patroni(config, settings.patroni_tls);
+      cluster::query_patroni(config, settings.patroni_tls, cluster::read_discovered(config));
   if (!cluster) {
     report.problem("no address of patroni_urls gives a valid reply: " + cluster.error().message,
                    "check Patroni, and compare its restapi.connect_address with patroni_urls");
