@@ -42,7 +42,7 @@ std::optional<Error> StandbyRoute::login_refusal() const {
   for (int id = 0; id < nodes.count; ++id) {
     const shmem::Node& node = nodes.at(id);
     const bool is_in_service =
-        node.admin == shmem::NodeAdmin::Ready &&
+        node.admin == shmem::NodeAdmin::Ready && !node.no_load_balance &&
         is_one_of(node.status, shmem::NodeStatus::Up, shmem::NodeStatus::Suspect);
     if (has_node(allowed, id) && id != nodes.primary && is_in_service) return std::nullopt;
   }
