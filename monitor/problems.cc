@@ -140,7 +140,13 @@ void check_pauses(const Snapshot& now, Problems& out) {
 
 void check_patroni(const Snapshot& now, Problems& out) {
   if (!now.patroni.problem.view().empty()) add<PatroniSilent>(out, now.patroni.problem.view());
-  if (now.discovers_nodes) return;
+  if (now.discovers_nodes) {
+    for (const shmem::PatroniStatus::Member& member : now.patroni.members()) {
+      const bool runs = member.state.view() == "running" || member.state.view() == "streaming";
+      if (runs && member.node < 0) add<UnlistedMember>(out, member.name.view());
+    }
+    return;
+  }
   int streaming = 0;
   for (const NodeState& node : now.nodes) streaming += node.streaming_standbys;
   const auto listed = std::ssize(now.nodes) - 1;

@@ -95,6 +95,38 @@ TEST_F(PatroniApiTest, members_join_are_drained_by_their_tag_and_outlast_a_resta
   expect_reads_on(1);
 }
 
+TEST_F(PatroniApiTest, a_member_that_cannot_be_checked_is_reported) {
+  cluster_.stop(1);
+  report({member(0, "leader"), member(1, "replica")});
+  follow(without_nodes());
+  expect_logged("node 0 is the primary");
+  expect_warning("Patroni's member m1 runs, but is not a node");
+  cluster_.start(1);
+  expect_no_warning();
+}
+
+TEST_F(PatroniApiTest, the_reader_port_refuses_logins_while_every_replica_is_drained) {
+  const std::string drained = R"("noloadbalance": true)";
+  report({member(0, "leader"), member(1, "replica", drained), member(2, "replica", drained)});
+  const std::string port = std::to_string(reserve_port());
+  follow({{"standby_port", port}});
+  const auto log_in = [&] { return Connection(weir_->conninfo() + " port=" + port).error(); };
+  expect_soon("the refusal", [&] { return log_in().contains("no standby is available"); });
+  report_leader(0);
+  expect_soon("a login", [&] { return log_in().empty(); });
+}
+
+TEST_F(PatroniApiTest, doctor_tries_the_addresses_that_the_members_have_published) {
+  std::string leader = member(0, "leader");
+  leader.insert(1, fmt::format(R"("api_url": "http://127.0.0.1:{}/patroni", )", port_));
+  report({leader});
+  follow(without_nodes());
+  expect_logged("node 0 is the primary");
+  weir_->set("patroni_urls", fmt::format("'127.0.0.1:{}'", reserve_port()));
+  weir_->reload();
+  expect_soon("its finding", [&] { return doctor().contains("the leader is m0"); });
+}
+
 TEST_F(PatroniApiTest, only_the_leader_gets_writes) {
   report_leader(0);
   follow();
