@@ -45,6 +45,7 @@ void BackendRows::publish_backend(Backend& backend) {
   const bool was_busy = row.in_use && row.client_connected;
   if (!row.in_use) row.created_at = epoch_seconds(wall_now());
   row.in_use = true;
+  row.connected_ms = monotonic_milliseconds(backend.connected_at);
   row.node = backend.node();
   row.pid = backend.pid;
   row.tls = backend.tls() != nullptr;
@@ -80,7 +81,8 @@ void BackendRows::probe_connections(int node) const {
   }
 }
 
-bool BackendRows::has_connection(const BackendKey& key, int node, Among among) const {
+bool BackendRows::has_connection(const BackendKey& key, int node, Among among,
+                                 std::int64_t since_ms) const {
   shmem::BackendRow wanted; // the rows hold truncated names
   wanted.database.assign(key.database);
   wanted.user.assign(key.user);
@@ -89,6 +91,7 @@ bool BackendRows::has_connection(const BackendKey& key, int node, Among among) c
       shmem::BackendRow row;
       if (!slot.read(row) || !row.in_use || row.pid == 0 || (node >= 0 && row.node != node))
         continue;
+      if (row.connected_ms < since_ms) continue;
       if (among == Among::Obtainable && row.tls && child != context_.slot) continue;
       if (row.database.view() == wanted.database.view() && row.user.view() == wanted.user.view())
         return true;

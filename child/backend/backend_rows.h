@@ -25,9 +25,11 @@ public:
   // within some seconds if it stops answering.
   void probe_connections(int node) const;
   // Whether the pool of `key` has a logged-in connection to `node`. It reads every row.
-  // Node -1 stands for any. Another child's TLS connection is not Obtainable.
+  // Node -1 stands for any. Another child's TLS connection is not Obtainable. One that was opened
+  // before `since_ms` of the monotonic clock does not count.
   enum class Among : std::uint8_t { Obtainable, AllChildren };
-  bool has_connection(const BackendKey& key, int node, Among among) const;
+  bool has_connection(const BackendKey& key, int node, Among among,
+                      std::int64_t since_ms = 0) const;
   // By row; null for a free row.
   std::span<Backend* const> backends() const { return backends_; }
 

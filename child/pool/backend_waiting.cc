@@ -458,8 +458,11 @@ bool BackendCache::can_share_instead(const Connector::Job& job, const LoginFailu
 // The request can wait for a connection that the pool already has, instead of a new one.
 bool BackendCache::can_reuse(const AcquireRequest& request, const BackendKey& key) const {
   const bool takes_any = !request.fresh && key.is_default();
+  // RECONNECT closes the earlier ones when they are released.
+  const std::int64_t since_ms = services_.control.state().reconnect_at(key.database) / 1000;
   return takes_any && request.awaits_slot() &&
-         services_.backend_rows.has_connection(key, request.node, BackendRows::Among::Obtainable);
+         services_.backend_rows.has_connection(key, request.node, BackendRows::Among::Obtainable,
+                                               since_ms);
 }
 
 // Requests whose logins are slow return to the queue. The logins go on.

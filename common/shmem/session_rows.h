@@ -72,6 +72,7 @@ struct BackendRow {
   std::int32_t pid = 0;        // of the server process
   std::int32_t session = -1;   // SessionRow::slot of the client that has it; -1: none, or not told
   std::int64_t created_at = 0; // epoch seconds
+  std::int64_t connected_ms = 0; // monotonic
   std::int64_t client_since = 0; // when its last client got it
   std::int64_t client_until = 0; // when its last client left it, 0: never
   std::uint64_t uses = 0;

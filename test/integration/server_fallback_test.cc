@@ -88,5 +88,19 @@ TEST_F(ExpiredPasswordTest, a_forced_users_pool_serves_until_its_last_connection
   expect_soon("a refusal", [&] { return contains(Connection(conninfo).error(), kWrongPassword); });
 }
 
+TEST_F(ExpiredPasswordTest, no_client_waits_for_a_connection_that_reconnect_will_close) {
+  const IniPgweir proxy(cluster, "shop = @0 dbname=app user=ann password=first");
+  const std::string conninfo = proxy.conninfo("guest", "shop");
+  Connection holder(conninfo);
+  Connection waiter(conninfo);
+  holder.must("BEGIN; SELECT 1");
+  admin.must("ALTER ROLE ann VALID UNTIL '2000-01-01'");
+  Connection(proxy.conninfo("postgres", "pgbouncer")).must("RECONNECT");
+  ASSERT_EQ(PQsendQuery(waiter.raw(), "SELECT 1"), 1);
+  const Answer answer = to_answer(ResultPtr(PQgetResult(waiter.raw())).get());
+  EXPECT_TRUE(contains(answer.text(), kWrongPassword)) << answer.text();
+  holder.must("COMMIT");
+}
+
 } // namespace
 } // namespace weir::test
