@@ -114,8 +114,9 @@ PreludeAnswers::Step RelayPart::read_prelude(Backend& backend, Bytes bytes) {
   const bool found_ddl = backend.tainted() == CloseCause::OutsideDdl;
   const CloseCause cause = found_ddl ? CloseCause::OutsideDdl : CloseCause::SetupFailed;
   pooling_.close(backend, was_canceled ? CloseCause::Canceled : cause);
-  client_.services.runtime.count_retry(found_ddl ? RetryCause::OutsideDdl
-                                                 : RetryCause::SetupFailed);
+  if (!was_canceled)
+    client_.services.runtime.count_retry(found_ddl ? RetryCause::OutsideDdl
+                                                   : RetryCause::SetupFailed);
   core_.transaction.detach();
   core_.attempt.choose_again();
   return step;
