@@ -103,6 +103,7 @@ void provoke_by_statement(std::string_view sql) {
       {"DROP DATABASE", "@drop_database"},
       {"pg_terminate_backend", "@terminate"},
       {"PAUSE", "@pause"},
+      {"LOCK ", "@table_lock"},
       {"advisory_", "@advisory_lock"},
       {"LISTEN ", "@listen"},
       {"TEMP", "@temporary_object"},
