@@ -258,7 +258,13 @@ void NodeTableWriter::mark_overtaken(const std::vector<shmem::Observation>& obse
 }
 
 void NodeTableWriter::log_changes(const shmem::NodeView& old) {
-  const bool never_had_one = old.primary < 0 && all_checked(view_) && !all_checked(old);
+  // At the start, the test for a new primary may need one more check of a node.
+  const auto is_decided = [this](const shmem::NodeView& view) {
+    const bool awaits_test =
+        first_server_.empty() && std::ranges::any_of(view.nodes, &shmem::Node::in_transition);
+    return all_checked(view) && !awaits_test;
+  };
+  const bool never_had_one = old.primary < 0 && is_decided(view_) && !is_decided(old);
   const bool has_lost_it = old.primary >= 0 && !view_.at(old.primary).in_transition;
   if (view_.primary < 0 && (never_had_one || has_lost_it))
     log::print(no_primary_.raise(), {}, "there is no primary{}; see SHOW POOL_NODES",
