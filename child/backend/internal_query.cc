@@ -127,6 +127,10 @@ bool InternalQuery::take(Backend& backend, char tag, Bytes body) {
     result_.rows.emplace_back(row->values.begin(), row->values.end());
     return true;
   }
+  case 't': result_.shapes.push_back(0); return true;
+  case 'T':
+    if (!result_.shapes.empty()) result_.shapes.back() = shape_of(body);
+    return true;
   default: return true;
   }
 }
@@ -143,6 +147,7 @@ bool InternalQuery::sends_again() {
   ready_expected_ = ready_asked_;
   result_.error.reset();
   result_.rows.clear();
+  result_.shapes.clear();
   backend_->send(messages_);
   return true;
 }

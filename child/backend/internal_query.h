@@ -35,6 +35,7 @@ struct InternalResult {
   QueryRows rows;
   std::vector<std::pair<std::string, std::string>> parameters; // ParameterStatus that came with it
   std::vector<std::string> notifications; // ... and whole NotificationResponses
+  std::vector<ResultShape> shapes;        // one for each Describe of a statement
 };
 
 class InternalQuery final : public BackendUser {

@@ -271,6 +271,29 @@ TEST_F(KindsTest, nobody_can_tell_a_prepared_statement_from_a_direct_one) {
   }
 }
 
+// Each EXECUTE gets a new copy of the statement, which the server does not compare with the first.
+TEST_F(KindsTest, a_prepared_statement_keeps_its_columns_on_another_connection) {
+  Connection direct(cluster_.conninfo(0));
+  const auto both = [&](const std::string& sql) {
+    EXPECT_EQ(client_.exec(sql).text(), direct.exec(sql).text()) << sql;
+    EXPECT_EQ(client_.transaction(), direct.transaction()) << sql;
+  };
+  Connection migration(weir_.conninfo());
+  migration.must("CREATE TABLE reshaped (a int, b int); INSERT INTO reshaped VALUES (1, 2)");
+  both("PREPARE p AS SELECT * FROM reshaped");
+  both("PREPARE change AS UPDATE reshaped SET b = b + 0 RETURNING *");
+  for (const char* sql : {"EXECUTE p", "EXECUTE change"}) both(sql);
+  migration.must("ALTER TABLE reshaped DROP COLUMN a");
+  EXPECT_EQ(client_.exec("EXECUTE p").sqlstate, "0A000");
+  for (const char* sql :
+       {"EXECUTE p", "EXECUTE change", "SELECT 1", "BEGIN",
+        "INSERT INTO written (v) VALUES ('reshaped')", "EXECUTE p", "SELECT 1", "COMMIT",
+        "DEALLOCATE p", "PREPARE p AS SELECT * FROM reshaped", "EXECUTE p", "EXECUTE p"})
+    both(sql);
+  EXPECT_EQ(direct.value("SELECT count(*) FROM written WHERE v = 'reshaped'"), "0");
+  migration.must("DROP TABLE reshaped");
+}
+
 TEST_F(KindsTest, show_route_tells_of_execute) {
   client_.must("PREPARE p AS SELECT v FROM plain WHERE id = 1");
   ASSERT_TRUE(reaches_standby("EXECUTE p"));

@@ -41,12 +41,7 @@ Step SessionCore::add_sync() {
 
 Step SessionCore::reject(Error error) const {
   if (!transaction.on_primary()) return Step::refuse(std::move(error));
-  return Step::run(setup_sql(*connections.at(transaction.node()),
-                             "ROLLBACK TO SAVEPOINT \"pgweir: the statement is invalid\"",
-                             [error = std::move(error)](InternalResult& result) {
-                               result.error = error;
-                               return SetupOutcome::Refuse;
-                             }));
+  return Step::run(setup_abort(*connections.at(transaction.node()), std::move(error)));
 }
 
 Step SessionCore::reject_after_replies(Error error) {

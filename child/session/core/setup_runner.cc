@@ -16,6 +16,14 @@ SetupQueryPtr setup_sql(Backend& backend, std::string_view sql, SetupQuery::Hand
   return setup_messages(backend, std::move(message), std::move(handler));
 }
 
+SetupQueryPtr setup_abort(Backend& backend, Error error) {
+  return setup_sql(backend, "ROLLBACK TO SAVEPOINT \"pgweir: the statement is invalid\"",
+                   [error = std::move(error)](InternalResult& result) {
+                     result.error = error;
+                     return SetupOutcome::Refuse;
+                   });
+}
+
 void encode_named_run(std::string& messages, std::string_view name, std::string_view sql) {
   wire::encode_parse(messages, name, sql);
   wire::encode_bind(messages, name, name, {});

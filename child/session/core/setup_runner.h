@@ -43,6 +43,8 @@ using SetupQueryPtr = std::unique_ptr<SetupQuery>;
 SetupQueryPtr setup_messages(Backend& backend, std::string messages, SetupQuery::Handler handler,
                              int ready_count = 1);
 SetupQueryPtr setup_sql(Backend& backend, std::string_view sql, SetupQuery::Handler handler = {});
+// Aborts the backend's transaction, and then refuses the batch with `error`.
+SetupQueryPtr setup_abort(Backend& backend, Error error);
 
 // Runs `sql` as a statement and portal with that name, and closes both. A Query message would
 // destroy the client's unnamed ones.

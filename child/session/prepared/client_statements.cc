@@ -378,6 +378,17 @@ void ClientStatements::on_prepare(ServerStatements& server, const Statement& pre
   core_.names.define(std::move(statement));
 }
 
+// StatementSetup holds later copies to these columns.
+void ClientStatements::on_query_columns(Bytes body) {
+  if (core_.exchange.running().empty()) return;
+  const Statement* only = only_statement(core_.exchange.running().front().facts);
+  if (only == nullptr || only->kind != StatementKind::Execute) return;
+  const PreparedPtr statement = core_.names.find(only->identifier);
+  if (statement == nullptr || !statement->by_sql || statement->shape != 0) return;
+  // A copy is described with the original settings, and client_encoding changes the names.
+  if (statement->settings == settings_for_parse(core_.state)) statement->shape = shape_of(body);
+}
+
 void ClientStatements::on_settings_read(const std::optional<std::string>& settings) {
   unread_settings_ = false;
   for (const auto& [name, statement] : core_.names.known()) {

@@ -51,6 +51,8 @@ public:
   // Replaces the statement by one whose Parse states the types of this ParameterDescription.
   PreparedPtr state_parameter_types(const PreparedPtr& statement, Bytes body);
   void on_completed(ServerStatements& server, const Exchange::Completion& done);
+  // The RowDescription of a Query.
+  void on_query_columns(Bytes body);
   void on_settings_read(const std::optional<std::string>& settings);
   // `found`: the names that SQL PREPARE has defined on the connection.
   void on_probed(ServerStatements& server, const std::vector<std::string>& found);

@@ -1,8 +1,11 @@
 #include "child/session/prepared/statement_setup.h"
 
+#include <ranges>
+
 #include "child/session/prepared/statement_mapper.h"
 #include "child/state/parse_settings.h"
 #include "common/base/sql_literal.h"
+#include "common/base/sqlstate.h"
 #include "common/wire/encode.h"
 
 namespace weir::child {
@@ -16,6 +19,13 @@ std::string stand_in(std::string_view name) {
   return "PREPARE " + double_quoted(name) + " AS SELECT 1";
 }
 
+Error other_columns_error() {
+  Error error =
+      make_error(sqlstate::kFeatureNotSupported, "cached plan must not change result type");
+  error.from_server = true;
+  return error;
+}
+
 } // namespace
 
 struct StatementSetup::Work {
@@ -23,6 +33,9 @@ struct StatementSetup::Work {
   int ready_count = 0;
   std::map<std::string, std::uint64_t, std::less<>> names; // with their new generation
   std::set<std::uint64_t> shared;
+  // Of SQL PREPARE. The server compares a statement's columns only with those of the same copy.
+  std::vector<std::string> described;
+  std::set<std::string, std::less<>> executed; // by the batch itself
   bool closes_shared = false;
   bool needs_primary = false;
 
@@ -78,9 +91,11 @@ StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch
   }
   for (const RoutePlan::Entry& entry : plan.entries) add_sql_names(backend, *entry.text, work);
   for (const BatchItem& item : batch.items) {
-    if (item.what != Sent::Close && !item.statement_name.empty() &&
-        core_.names.is_by_sql(item.statement_name))
-      add_name(backend, item.statement_name, item.parses(), work);
+    if (item.what == Sent::Close || item.statement_name.empty() ||
+        !core_.names.is_by_sql(item.statement_name))
+      continue;
+    add_name(backend, item.statement_name, item.parses(), work);
+    if (item.what == Sent::Bind) work.executed.emplace(item.statement_name);
   }
   return work;
 }
@@ -112,8 +127,10 @@ void StatementSetup::add_sql_names(const Backend& backend, const Resolution& tex
     }
   }
   for (const parser::Statement& statement : text.facts->facts.statements) {
-    if (names_prepared(statement))
-      add_name(backend, statement.identifier, is_one_of(statement.kind, Prepare, Deallocate), work);
+    if (!names_prepared(statement)) continue;
+    const bool name_only = is_one_of(statement.kind, Prepare, Deallocate);
+    add_name(backend, statement.identifier, name_only, work);
+    if (!name_only) work.executed.insert(statement.identifier);
   }
 }
 
@@ -152,7 +169,11 @@ void StatementSetup::add_definition(const Backend& backend, const PreparedStatem
     wire::encode_close(work.messages, 'S', statement.name);
   work.names.emplace(statement.name, statement.generation);
   std::string parse = statement.by_sql ? std::string() : statement.parse_message;
-  if (statement.by_sql) wire::encode_run(parse, statement.prepare_text);
+  if (statement.by_sql) {
+    wire::encode_run(parse, statement.prepare_text);
+    wire::encode_describe(parse, 'S', statement.name);
+    work.described.push_back(statement.name);
+  }
   if (statement.settings && settings_for_parse(core_.state) != statement.settings)
     return work.add_synced(as_then(parse, backend.baseline.complete(*statement.settings),
                                    backend.status == 'T', current_names_));
@@ -195,6 +216,7 @@ void StatementSetup::use_primary(lb::Reason reason) {
 }
 
 SetupQueryPtr StatementSetup::prepare(Backend& backend, const Batch& batch, const RoutePlan& plan) {
+  if (std::exchange(must_abort_, false)) return setup_abort(backend, other_columns_error());
   if (!may_lack(backend, plan)) return nullptr;
   Work work = missing(backend, batch, plan);
   if (work.needs_primary &&
@@ -211,14 +233,31 @@ SetupQueryPtr StatementSetup::prepare(Backend& backend, const Batch& batch, cons
   return query;
 }
 
+// The first copy's columns are those that the client gets. False if a later one has others.
+bool StatementSetup::keeps_columns(const Work& work, std::span<const ResultShape> shapes) const {
+  for (const auto& [name, shape] : std::views::zip(work.described, shapes)) {
+    const PreparedPtr statement = core_.names.find(name);
+    if (statement == nullptr || shape == 0) continue;
+    if (statement->shape == 0) statement->shape = shape;
+    if (statement->shape != shape && work.executed.contains(name)) return false;
+  }
+  return true;
+}
+
 SetupOutcome StatementSetup::on_prepared(Backend& backend, const Work& work,
-                                         const InternalResult& result) {
+                                         InternalResult& result) {
+  const bool has_other_columns = !result.error && !keeps_columns(work, result.shapes);
+  if (has_other_columns) result.error = other_columns_error();
   for (const auto& [name, generation] : work.names) {
     backend.shapes.erase(name);
     backend.prepared.insert_or_assign(name, result.error ? kPlaceholder : generation);
     if (generation == kClosed && !result.error) backend.prepared.erase(name);
   }
-  if (result.error) return on_failure(backend, result);
+  if (result.error) {
+    const SetupOutcome outcome = on_failure(backend, result);
+    must_abort_ = has_other_columns && outcome == SetupOutcome::Refuse && result.status == 'T';
+    return must_abort_ ? SetupOutcome::Continue : outcome;
+  }
   if (work.closes_shared) {
     backend.shared.clear();
     backend.unusable.clear();

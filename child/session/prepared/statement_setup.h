@@ -23,7 +23,7 @@ public:
   SetupQueryPtr read_settings(Backend& backend);
   // Sends the attempt to the primary if a statement cannot be prepared on this standby.
   SetupQueryPtr prepare(Backend& backend, const Batch& batch, const RoutePlan& plan);
-  void next_batch() { current_names_ = false; }
+  void next_batch() { current_names_ = must_abort_ = false; }
 
 private:
   struct Work;
@@ -40,7 +40,8 @@ private:
                          Work& work) const;
   bool awaits_parse(const BatchItem& item) const;
   bool needs_other_settings(const Backend& backend, const BatchItem& item) const;
-  SetupOutcome on_prepared(Backend& backend, const Work& work, const InternalResult& result);
+  bool keeps_columns(const Work& work, std::span<const ResultShape> shapes) const;
+  SetupOutcome on_prepared(Backend& backend, const Work& work, InternalResult& result);
   SetupOutcome on_failure(const Backend& backend, const InternalResult& result);
   bool leave_standby(const Backend& standby);
   void use_primary(lb::Reason reason);
@@ -50,6 +51,7 @@ private:
   const SideEffectTracker& effects_;
   ClientStatements& statements_;
   bool current_names_ = false; // the statement's original search path or role failed
+  bool must_abort_ = false;    // its columns have changed, which the server has not noticed
 };
 
 } // namespace weir::child

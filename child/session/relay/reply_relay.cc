@@ -258,6 +258,8 @@ std::optional<ReplyRelay::Event> ReplyRelay::on_reply(Backend& backend, char tag
   case Reply::Other:
     if (is_one_of(progress.of, Sent::DescribeStatement, Sent::DescribePortal))
       on_description(backend, tag, body);
+    else if (effects_.used_sql_prepare() && tag == 'T')
+      statements_.on_query_columns(body);
     break;
   default:
     if (progress.hidden && tag == 'D' && !core_.exchange.opening()) commit_.on_xid_row(body);
