@@ -135,6 +135,7 @@ public:
       for (const Name& name : statement.relations) use(NameUse::Read, name);
     }
     for (const Name& name : statement.functions) use(NameUse::Function, name);
+    for (const Name& name : statement.possible_calls) use({NameUse::Function, name, true});
     for (const Name& name : statement.operators) use(NameUse::Operator, name);
     // Other DDL names types without running their code.
     if (temp || !ddl || runs_write_code(statement)) {
@@ -156,8 +157,11 @@ public:
   }
 
 private:
-  void use(NameUse use, const Name& name) {
-    const Unverified entry{use, name, statement_->guessed};
+  void use(NameUse use, const Name& name) { this->use({use, name, statement_->guessed}); }
+
+  void use(const Unverified& entry) {
+    const NameUse use = entry.use;
+    const Name& name = entry.name;
     if (std::ranges::find(names_, entry) == names_.end()) {
       if (names_.size() == kMaxNames) return note_too_many();
       names_.push_back(entry);

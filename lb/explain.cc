@@ -30,6 +30,10 @@ std::vector<NameFact> explain_names(const parser::StatementFacts& facts, const R
     for (const auto& name : one.relations) add_relation(NameUse::Read, name, one.fields);
     for (const auto& name : one.written_relations) add_relation(NameUse::Written, name, one.fields);
     for (const auto& name : one.functions) add(NameUse::Function, name);
+    for (const auto& name : one.possible_calls) {
+      const Judgement call = judge.judge(NameUse::Function, name);
+      if (call.reason != Reason::UnknownFunction) add(NameUse::Function, name);
+    }
     for (const auto& name : one.operators) add(NameUse::Operator, name);
     for (const auto& name : one.types) add(NameUse::Type, name);
   }

@@ -1,6 +1,7 @@
 #include "parser/fact_walker.h"
 
 #include <algorithm>
+#include <span>
 
 #include "parser/classify.h"
 #include "parser/ddl_facts.h"
@@ -77,6 +78,26 @@ Statement analyze_block(const PgQuery__DoStmt& block) {
   return analyze_plpgsql(source);
 }
 
+// Without an alias, the first function gives its name.
+std::string_view alias_of(const PgQuery__RangeFunction& range) {
+  if (range.alias != nullptr) return text_of(range.alias->aliasname);
+  const auto* first = range.n_functions > 0 ? as<PgQuery__List>(range.functions[0]) : nullptr;
+  const auto* call =
+      first != nullptr && first->n_items > 0 ? as<PgQuery__FuncCall>(first->items[0]) : nullptr;
+  return call != nullptr ? last_name(call->n_funcname, call->funcname) : std::string_view();
+}
+
+bool declares_column(const PgQuery__RangeFunction& range, std::string_view name) {
+  const auto defines = [name](const PgQuery__Node* node) {
+    return node->node_case == PG_QUERY__NODE__NODE_COLUMN_DEF &&
+           text_of(node->column_def->colname) == name;
+  };
+  if (std::ranges::any_of(std::span(range.coldeflist, range.n_coldeflist), defines)) return true;
+  return range.alias != nullptr &&
+         std::ranges::contains(std::span(range.alias->colnames, range.alias->n_colnames), name,
+                               string_of);
+}
+
 // What a statement runs that the names in its own tree do not show.
 void add_own_code(const Message& message, Statement& out) {
   if (const auto* block = as<PgQuery__DoStmt>(message)) merge_code(analyze_block(*block), out);
@@ -98,6 +119,7 @@ void FactWalker::run(const Message& message) {
   if (const auto* select = as<PgQuery__SelectStmt>(message))
     plain_set_configs_ = read_set_config(*select, statement_);
   visit(message, false);
+  add_possible_calls();
   // pg_dump and drivers take the name from this view, and a probe shows all of its parameters.
   const std::vector<Name>& read = statement_.relations;
   if (read.size() == 1 && read[0].name == "pg_settings" && statement_.functions.size() == 1)
@@ -179,7 +201,7 @@ bool FactWalker::collect_name(const Message& message, bool target) {
   } else if (const auto* fields = as<PgQuery__AIndirection>(message)) {
     on_fields(*fields);
   } else if (const auto* column = as<PgQuery__ColumnRef>(message)) {
-    if (column->n_fields > 1) add_field(string_of(column->fields[column->n_fields - 1]));
+    on_column(*column);
   } else if (const auto* type = as<PgQuery__TypeName>(message)) {
     on_type(*type);
   } else if (const auto* constant = as<PgQuery__AConst>(message)) {
@@ -218,6 +240,10 @@ void FactWalker::collect_feature(const Message& message) {
     statement_.row_locks = true;
   } else if (is<PgQuery__IntoClause>(message)) {
     statement_.select_into = true;
+  } else if (is<PgQuery__RangeSubselect>(message)) {
+    has_derived_rows_ = true;
+  } else if (const auto* function = as<PgQuery__RangeFunction>(message)) {
+    from_functions_.push_back(function);
   } else if (const auto* value = as<PgQuery__SQLValueFunction>(message)) {
     if (is_clock(value->op)) statement_.now_like = true;
   } else if (is_modification(message)) {
@@ -238,8 +264,10 @@ void FactWalker::on_range_var(const PgQuery__RangeVar& relation, bool target) {
   if (text_of(relation.relpersistence) == "t" || (creates && contains_temp(name.schema)))
     statement_.creates_temp = true;
   if (!target && name.schema.empty() &&
-      std::find(ctes_.begin(), ctes_.end(), name.name) != ctes_.end())
+      std::find(ctes_.begin(), ctes_.end(), name.name) != ctes_.end()) {
+    has_derived_rows_ = true;
     return;
+  }
   add_once(target ? statement_.written_relations : statement_.relations, std::move(name));
 }
 
@@ -273,14 +301,37 @@ void FactWalker::add_field(std::string_view name) {
   if (!name.empty()) add_once(statement_.fields, field_hash(name));
 }
 
+void FactWalker::on_column(const PgQuery__ColumnRef& column) {
+  if (column.n_fields < 2) return;
+  add_field(last_name(column.n_fields, column.fields));
+  if (column.n_fields == 2) qualified_columns_.push_back(&column);
+}
+
+// The facts of every table name the functions that take any row, such as that of a subquery.
+void FactWalker::add_possible_calls() {
+  const bool has_table = !statement_.relations.empty() || !statement_.written_relations.empty();
+  for (const PgQuery__ColumnRef* column : qualified_columns_) {
+    const std::string_view source = string_of(column->fields[0]);
+    const std::string_view name = string_of(column->fields[1]);
+    const auto is_source = [&](const PgQuery__RangeFunction* function) {
+      return source == alias_of(*function) && !declares_column(*function, name);
+    };
+    const bool may_call =
+        (has_derived_rows_ && !has_table) || std::ranges::any_of(from_functions_, is_source);
+    if (may_call && !name.empty()) add_once(statement_.possible_calls, Name{{}, std::string(name)});
+  }
+}
+
 // (5).pg_advisory_lock is a call. No field is named like the functions of sequences and locks.
 void FactWalker::on_fields(const PgQuery__AIndirection& fields) {
   for (std::size_t i = 0; i < fields.n_indirection; ++i) {
     const std::string_view name = string_of(fields.indirection[i]);
     add_field(name);
-    if (!literal_matters(name)) continue;
-    exact_ = true;
-    add_once(statement_.functions, Name{{}, std::string(name)});
+    if (name.empty()) continue;
+    const bool is_call = literal_matters(name);
+    exact_ |= is_call;
+    add_once(is_call ? statement_.functions : statement_.possible_calls,
+             Name{{}, std::string(name)});
   }
 }
 

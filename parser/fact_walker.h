@@ -38,6 +38,8 @@ private:
   void on_function(const PgQuery__FuncCall& call);
   void on_query_call(std::string_view function, const PgQuery__FuncCall& call);
   void add_field(std::string_view name);
+  void on_column(const PgQuery__ColumnRef& column);
+  void add_possible_calls();
   void on_fields(const PgQuery__AIndirection& fields);
   void on_expression(const PgQuery__AExpr& expression);
   void on_type(const PgQuery__TypeName& type);
@@ -49,6 +51,9 @@ private:
   Statement& statement_;
   std::vector<std::string_view> ctes_; // names in scope, innermost last
   std::vector<const PgQuery__FuncCall*> plain_set_configs_;
+  std::vector<const PgQuery__ColumnRef*> qualified_columns_; // x.f
+  std::vector<const PgQuery__RangeFunction*> from_functions_;
+  bool has_derived_rows_ = false; // of a subquery or CTE in FROM
   int depth_ = 0;
   int cte_depth_ = 0; // CTE bodies around here
   bool too_deep_ = false;

@@ -196,6 +196,9 @@ struct Statement {
   bool guessed = false;
   // field_hash() of each f in x.f, which may be the call f(x).
   std::vector<std::uint32_t> fields;
+  // Each such f whose x may be no table's row, so that no table's facts name the function. Most are
+  // columns, and need not exist as functions.
+  std::vector<Name> possible_calls;
   // Of DDL: the objects whose definitions it may change. Nothing if they could be any.
   std::optional<std::vector<std::string>> changed_objects;
   // It fails while other connections to the database `identifier` exist.
@@ -207,7 +210,7 @@ struct Statement {
 
 inline constexpr std::array kNameLists{&Statement::relations, &Statement::written_relations,
                                        &Statement::functions, &Statement::operators,
-                                       &Statement::types};
+                                       &Statement::types,     &Statement::possible_calls};
 
 template <typename T, typename Value> void add_once(std::vector<T>& list, Value&& value) {
   if (std::ranges::find(list, value) == list.end()) list.push_back(std::forward<Value>(value));

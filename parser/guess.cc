@@ -240,6 +240,7 @@ private:
 
   void on_name(std::size_t first) {
     const Word& before = at(first - 1);
+    if (before.is(".") && at(first - 2).is(")")) add(out_.possible_calls, Name{{}, at(first).text});
     if (before.is(".")) return add(out_.fields, field_hash(at(first).text));
     std::size_t last = first;
     const Name name = dotted_name(last);

@@ -95,6 +95,7 @@ WEIR_PG_MESSAGE(NotifyStmt, notify_stmt);
 WEIR_PG_MESSAGE(ParamRef, param_ref);
 WEIR_PG_MESSAGE(PrepareStmt, prepare_stmt);
 WEIR_PG_MESSAGE(RangeFunction, range_function);
+WEIR_PG_MESSAGE(RangeSubselect, range_subselect);
 WEIR_PG_MESSAGE(RangeTableSample, range_table_sample);
 WEIR_PG_MESSAGE(RangeVar, range_var);
 WEIR_PG_MESSAGE(ReindexStmt, reindex_stmt);

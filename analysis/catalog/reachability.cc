@@ -239,6 +239,8 @@ private:
     follow(ObjectKind::Read, body.relations);
     follow(ObjectKind::Written, body.written_relations);
     follow(ObjectKind::Function, body.functions);
+    for (const parser::Name& name : body.possible_calls)
+      follow_name(ObjectKind::Function, name, condition, true);
     follow(ObjectKind::Operator, body.operators);
     follow(ObjectKind::Type, body.types);
   }

@@ -104,7 +104,8 @@ bool may_change_parse_settings(const parser::StatementFacts& facts, bool in_loca
     case Insert:
     case Update:
     case Delete:
-      return statement.opaque_effects || statement.creates_temp || !statement.functions.empty();
+      return statement.opaque_effects || statement.creates_temp || !statement.functions.empty() ||
+             !statement.possible_calls.empty();
     default: return true;
     }
   });

@@ -213,6 +213,7 @@ Statement analyze_text(const std::string& text) {
       !marks_are_tokens(text) || code.code.has(Effect::UnknownParameters) || hides_code(text);
   for (auto* names : {&code.functions, &code.types, &code.operators})
     unknown |= take_marked(*names);
+  take_marked(code.possible_calls); // triggers read a column as ($1).%I
   if (unknown) code.code.add(effects_by_kind(text));
   if (take_marked(code.relations)) code.code.add(Effect::NeedsPrimary, Effect::AnyRelation);
   if (take_marked(code.written_relations))

@@ -109,6 +109,7 @@ CREATE FUNCTION volatile_default(a int DEFAULT volatile_fn()) RETURNS int LANGUA
 CREATE FUNCTION node_default(a int DEFAULT pg_backend_pid()) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 1';
 CREATE FUNCTION overloaded(int) RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';
 CREATE FUNCTION overloaded(text) RETURNS int LANGUAGE sql VOLATILE AS 'RESET enable_tidscan; SELECT 1';
+CREATE FUNCTION hides_field_call() RETURNS int LANGUAGE sql STABLE AS $$SELECT ('x'::text).overloaded$$;
 CREATE FUNCTION a.by_schema() RETURNS int LANGUAGE sql STABLE AS 'SELECT 1';
 CREATE FUNCTION b.by_schema() RETURNS int LANGUAGE sql VOLATILE AS 'RESET enable_tidscan; SELECT 1';
 CREATE FUNCTION uses_by_schema() RETURNS int LANGUAGE sql STABLE AS 'SELECT by_schema()';

@@ -98,6 +98,7 @@ inline std::string describe(const Statement& statement) {
   describe_names(out, "r", statement.relations);
   describe_names(out, "w", statement.written_relations);
   describe_names(out, "f", statement.functions);
+  describe_names(out, "f?", statement.possible_calls);
   describe_names(out, "o", statement.operators);
   describe_names(out, "t", statement.types);
   if (!statement.identifier.empty()) out += " id=" + statement.identifier;
