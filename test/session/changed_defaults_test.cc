@@ -72,6 +72,38 @@ TEST(ChangedDefaults, an_open_read_only_transaction_waits_for_its_standby_instea
   EXPECT_EQ(reader.query("COMMIT"), "C:COMMIT Z:I");
 }
 
+// set_config() opens the transaction on a standby, and leaves its anchor to the next statement.
+TEST(ChangedDefaults, a_transaction_that_has_only_set_a_parameter_goes_on_with_the_new_defaults) {
+  Stage stage;
+  warm_up(stage);
+  Client client(stage);
+  Client other(stage);
+  const std::string set_tenant = "SELECT set_config('app.tenant', 'acme', true)";
+  const std::string read =
+      "SELECT concat(current_setting('app.tenant'), current_setting('work_mem')) FROM plain LIMIT 1";
+  const std::string write = "INSERT INTO audit (what) VALUES ('late')";
+  for (const auto& [size, next] : {std::pair("5MB", read), {"6MB", write}}) {
+    for (int i = 0; i < 30; ++i) {
+      for (const std::string& sql : {std::string("BEGIN"), set_tenant, read}) client.query(sql);
+      ASSERT_EQ(client.query("COMMIT"), "C:COMMIT Z:I");
+      stage.run_for(100ms);
+    }
+    ASSERT_EQ(client.query("BEGIN"), "C:BEGIN Z:T");
+    ASSERT_EQ(client.query(set_tenant), "T D:acme C:SELECT 1 Z:T");
+    stage.servers().direct(0).must(std::string("ALTER ROLE ") + Client::kUser +
+                                   " SET work_mem = '" + size + "'");
+    for (int i = 0; i < 30; ++i) {
+      other.query(write);
+      other.node_of_read();
+      stage.run_for(100ms);
+    }
+    EXPECT_TRUE(client.query(next).ends_with(" Z:T")) << next;
+    EXPECT_EQ(client.query(read), std::string("T D:acme") + size + " C:SELECT 1 Z:T");
+    EXPECT_EQ(client.query(write), "C:INSERT 0 1 Z:T");
+    ASSERT_EQ(client.query("COMMIT"), "C:COMMIT Z:I");
+  }
+}
+
 // A read that waits for the primary looks at its standby only every 100 ms.
 TEST(ChangedDefaults, it_stays_there_if_the_standby_catches_up_just_before_the_primary_is_free) {
   Stage stage({{"default_pool_size", "1"},

@@ -140,11 +140,20 @@ Step PoolingPart::reuse(Backend& backend) {
 }
 
 Step PoolingPart::avoid_other_defaults(const Backend& backend, const Batch& batch) {
+  const bool is_open_there = backend.node() == core_.transaction.node();
+  const bool has_only_set_parameters = core_.transaction.on_standby() &&
+                                       core_.transaction.can_move() &&
+                                       core_.transaction.split().defaults() == 0;
   const bool has_no_choice =
-      backend.node() == core_.transaction.node() || !core_.exchange.at_sync_point();
+      (is_open_there && !has_only_set_parameters) || !core_.exchange.at_sync_point();
   const bool only_ends = core_.transaction.status() == 'E' || begins_with_end(batch);
   if (has_no_choice || only_ends) return Step::Next;
   has_mixed_defaults_ = true;
+  if (is_open_there) {
+    core_.attempt.require_primary(lb::Reason::OtherDefaults);
+    core_.attempt.choose_again();
+    return Step::Restart;
+  }
   if (!client_.is_home(backend) && !client_.is_primary(backend)) {
     core_.attempt.exclude(backend.node());
     core_.attempt.override_reason(lb::Reason::OtherDefaults);

@@ -34,6 +34,15 @@ bool is_commit_or_rollback(const parser::Statement& statement) {
   return is_one_of(statement.kind, StatementKind::Commit, StatementKind::Rollback);
 }
 
+bool reads_nothing(const Attempt& attempt, const Batch& batch) {
+  const auto may_read = [&attempt](const parser::Statement& one) {
+    // Before its lookup, set_config() counts as a read.
+    const bool only_sets = only_calls_set_config(one) && !attempt.reads_tables();
+    return !is_commit_or_rollback(one) && !only_sets;
+  };
+  return batch.any(&BatchItem::executes) && !batch.any_executed(may_read);
+}
+
 // The second transaction could get no anchor.
 bool reads_in_next_transaction(const Batch& batch) {
   bool has_ended = false;
@@ -105,13 +114,7 @@ bool SplitRules::needs_anchor(const Batch& batch) const {
   if (core_.transaction.on_primary())
     return core_.attempt.target().aside && split_.anchoring() != Anchoring::Complete;
   // The anchor can wait for the first read, and then takes its locks in the same request.
-  const auto may_read = [this](const parser::Statement& one) {
-    // Before its lookup, set_config() counts as a read.
-    const bool only_sets = only_calls_set_config(one) && !core_.attempt.reads_tables();
-    return !is_commit_or_rollback(one) && !only_sets;
-  };
-  const bool reads_nothing = batch.any(&BatchItem::executes) && !batch.any_executed(may_read);
-  return !reads_nothing && core_.anchor() == nullptr && expects_primary();
+  return !reads_nothing(core_.attempt, batch) && core_.anchor() == nullptr && expects_primary();
 }
 
 // The primary has or will get a transaction that holds the locks of the batch.
@@ -143,6 +146,9 @@ std::optional<lb::Reason> SplitRules::objection(const Batch& batch, const RouteP
     return lb::Reason::TransactionControl;
   const bool needs_other_level = split_.anchoring() == Anchoring::Refused && applies(batch, target);
   if (needs_other_level) return lb::Reason::BeginReadWrite;
+  if (core_.attempt.primary_only() &&
+      core_.attempt.overriding_reason() == lb::Reason::OtherDefaults)
+    return lb::Reason::OtherDefaults;
   const bool lock_has_failed = core_.attempt.overriding_reason() == lb::Reason::TableLocks;
   // Otherwise the batch waits for its anchor like any other, and may go on without one.
   const bool has_primary = core_.transaction.on_primary() || core_.anchor() != nullptr ||
@@ -183,8 +189,12 @@ void SplitRules::on_routed(const Batch& batch, const lb::Target& target) {
 }
 
 void SplitRules::on_sent(const Backend& backend, const Batch& batch, const RoutePlan& plan) {
-  if (is_in_transaction(batch)) split_.set_defaults(backend.defaults);
-  if (!client_.is_writable(backend)) {
+  const bool is_standby = !client_.is_writable(backend);
+  // Such a batch has no anchor, so the primary may have other defaults when the transaction needs
+  // it.
+  const bool ignores_defaults = is_standby && reads_nothing(core_.attempt, batch);
+  if (is_in_transaction(batch) && !ignores_defaults) split_.set_defaults(backend.defaults);
+  if (is_standby) {
     if (core_.attempt.reads_tables() && applies(batch, core_.attempt.target()))
       core_.transaction.on_standby_read(backend.node());
     return;
