@@ -173,8 +173,7 @@ std::optional<FailoverPlan> find_candidates(const shmem::NodeView& view,
     }
     if (seen(id).asked_at_ms < facts.fresh_since_ms)
       return wait(fmt::format("the WAL position of node {} is not known yet", id));
-    if (from_record ? !was_streaming(view.at(id), seen(id), *facts.stored)
-                    : had_stopped(seen(id), before)) {
+    if (stopped_before_loss(view, observations, facts, id)) {
       stopped = id;
       others.push_back(standby);
       continue;
@@ -386,6 +385,14 @@ bool had_stopped(const Observation& standby, const Observation& primary) {
   return was_disconnected(standby, primary) ||
          (could_send && standby.lsn < primary.lsn && standby.lsn_moved_at_ms != 0 &&
           standby.lsn_moved_at_ms + kStalledMs < primary.asked_at_ms);
+}
+
+bool stopped_before_loss(const shmem::NodeView& view, const std::vector<Observation>& observations,
+                         const FailoverFacts& facts, int standby) {
+  const Observation& seen = observations.at(static_cast<std::size_t>(standby));
+  const Observation& primary = observations.at(static_cast<std::size_t>(facts.lost));
+  if (primary.asked_at_ms != 0) return had_stopped(seen, primary);
+  return facts.stored && !was_streaming(view.at(standby), seen, *facts.stored);
 }
 
 LastPrimary last_primary(const shmem::NodeView& view,

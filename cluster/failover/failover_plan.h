@@ -104,6 +104,10 @@ bool was_disconnected(const shmem::Observation& standby, const shmem::Observatio
 
 // Its receiver was gone, or was connected and got nothing, while the primary went on. Pure.
 bool had_stopped(const shmem::Observation& standby, const shmem::Observation& primary);
+// The same for `facts.lost`, by the stored record if it has not answered since the start.
+bool stopped_before_loss(const shmem::NodeView& view,
+                         const std::vector<shmem::Observation>& observations,
+                         const FailoverFacts& facts, int standby);
 
 // Of the standbys that are well the one that a planned change makes the primary if nobody names
 // one; -1: there is none. Pure.

@@ -388,6 +388,11 @@ void PrimaryChange::require_proof() {
     return one.belief == shmem::Belief::Up && one.streams && one.asked_at_ms < known.fresh_since_ms;
   });
   std::string loss = promotion_loss(state_.target.number(), cluster_.nodes.sight(seen));
+  // No check has seen the primary's last commits. One that still answers has shown its position.
+  const bool is_silent = seen.at(state_.primary.index()).belief != shmem::Belief::Up;
+  if (loss.empty() && is_silent &&
+      stopped_before_loss(cluster_.view(), seen, known, state_.target.number()))
+    loss = "it had stopped streaming before the primary was lost";
   if (const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous) {
     const CommitProof proof = proof_for(seen, known, *set);
     is_pending = proof.is_pending;

@@ -106,6 +106,9 @@ TEST_F(SafeFailoverTest, a_standby_that_had_stopped_streaming_needs_an_operator)
   cluster_.kill_hard(0);
   expect_logged("had stopped streaming");
   EXPECT_FALSE(promoted());
+  const Output refusal = run_pcp(*weir_, {"pcp_promote_node", "-s", "2"});
+  EXPECT_NE(refusal.code, 0);
+  EXPECT_TRUE(refusal.out.contains("PROMOTE NODE 2 FORCE")) << refusal.out;
   const Answer promotion = console("PROMOTE NODE 2 FORCE");
   EXPECT_TRUE(promotion.ok()) << promotion.text();
   EXPECT_EQ(shown(*weir_, 2, "role"), "primary");
