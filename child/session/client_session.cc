@@ -200,7 +200,7 @@ void ClientSession::fail(Error error) {
   } else {
     log_client_error(client_.services.runtime, client_.log_context(), error);
   }
-  end(error.message, cut_off ? nullptr : &error);
+  end(error.message, cut_off || core_.exchange.forwarded_fatal() ? nullptr : &error);
 }
 
 void ClientSession::end(std::string_view why, const Error* last) {

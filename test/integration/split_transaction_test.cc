@@ -325,6 +325,16 @@ TEST_F(SplitTransactionTest, a_new_idle_timeout_of_the_server_ends_a_reader_on_a
   EXPECT_FALSE(client.ok());
 }
 
+TEST_F(SplitTransactionTest, an_idle_timeout_on_both_servers_is_reported_once) {
+  start_pool();
+  RawClient client(weir_->port());
+  client.login();
+  for (const char* sql : {"BEGIN", "SET LOCAL idle_in_transaction_session_timeout = '2s'", kRead})
+    client.ask(msg::query(sql));
+  EXPECT_EQ(outline(client.read_to_ready()), "E:25P03");
+  EXPECT_TRUE(client.closed());
+}
+
 TEST_F(SplitTransactionTest, an_idle_timeout_costs_no_transaction_its_standby_reads) {
   set_idle_timeout();
   start_pool();
