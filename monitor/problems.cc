@@ -175,7 +175,8 @@ void check_node_state(const Snapshot& now, const NodeState& node, Problems& out)
   if (node.fenced && has_patroni) return add<FencedUnderPatroni>(out, node.id);
   if (node.fenced) return add_fenced(now, node, out);
   if (node.status == "unknown") return add<NodeUnchecked>(out, node.id, reason);
-  if (node.status == "down" && !node.former_primary) return add<StandbyDown>(out, node.id, reason);
+  const bool is_listed_standby = !node.former_primary && !has_patroni;
+  if (node.status == "down" && is_listed_standby) return add<StandbyDown>(out, node.id, reason);
   if (node.status == "drained" || node.status == "detached") return add_withdrawn(node, out);
   if (!node.up()) return add<NodeNotUp>(out, node.id, node.status, reason);
   if (node.replay_blocked) return add<ReplayBlocked>(out, node.id, reason);

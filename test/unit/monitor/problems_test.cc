@@ -58,6 +58,14 @@ TEST(Problems, UnderPatroniTheFixesAreItsCommands) {
   }
 }
 
+TEST(Problems, UnderPatroniNoFixNamesTheNodeList) {
+  Snapshot now = healthy();
+  now.nodes[1].status = "down";
+  EXPECT_TRUE(find_problems(now).at(0).message.contains("backend_hostname1"));
+  now.failover.has_patroni = true;
+  EXPECT_EQ(find_problems(now).at(0).message, "Node 1 is down.");
+}
+
 TEST(Problems, EachConditionIsReportedOnceWithItsSeverity) {
   struct Case {
     const char* expected;
