@@ -100,8 +100,7 @@ void check_machine(const config::Config& config, bool before_takeover, DoctorRep
   const std::filesystem::path pid_file = config.resolve_path(config.pid_file_name);
   if (!config.pid_file_name.empty())
     check_directory(report, "pid_file_name", pid_file.parent_path(), false);
-  check_directory(report, "work_dir", config.resolve_path(config.work_dir),
-                  !config.sources.contains("work_dir"));
+  check_directory(report, "work_dir", config.resolve_path(config.work_dir), true);
   for (const std::string& directory : config.unix_socket_directories)
     check_directory(report, "unix_socket_directories", directory, false);
   for (const std::string& directory : config.pcp_socket_dir)
