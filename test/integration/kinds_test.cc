@@ -291,6 +291,10 @@ TEST_F(KindsTest, a_prepared_statement_keeps_its_columns_on_another_connection) 
         "DEALLOCATE p", "PREPARE p AS SELECT * FROM reshaped", "EXECUTE p", "EXECUTE p"})
     both(sql);
   EXPECT_EQ(direct.value("SELECT count(*) FROM written WHERE v = 'reshaped'"), "0");
+  migration.must("ALTER TABLE reshaped ADD COLUMN c int");
+  for (const char* sql :
+       {"DEALLOCATE p; PREPARE p AS SELECT * FROM reshaped; EXECUTE p", "EXECUTE p"})
+    both(sql);
   migration.must("DROP TABLE reshaped");
 }
 

@@ -35,7 +35,9 @@ struct StatementSetup::Work {
   std::set<std::uint64_t> shared;
   // Of SQL PREPARE. The server compares a statement's columns only with those of the same copy.
   std::vector<std::string> described;
-  std::set<std::string, std::less<>> executed; // by the batch itself
+  // By the batch itself.
+  std::set<std::string, std::less<>> executed;
+  std::set<std::string, std::less<>> redefined;
   bool closes_shared = false;
   bool needs_primary = false;
 
@@ -95,8 +97,13 @@ StatementSetup::Work StatementSetup::missing(const Backend& backend, const Batch
         !core_.names.is_by_sql(item.statement_name))
       continue;
     add_name(backend, item.statement_name, item.parses(), work);
-    if (item.what == Sent::Bind) work.executed.emplace(item.statement_name);
+    const bool binds_old_one = item.what == Sent::Bind && !item.follows_parse() &&
+                               !work.redefined.contains(item.statement_name);
+    if (binds_old_one) work.executed.emplace(item.statement_name);
   }
+  // The batch may restore the columns first.
+  if (plan.any_text([](const Resolution& text) { return text.effects.changes_catalog; }))
+    work.executed.clear();
   return work;
 }
 
@@ -127,10 +134,11 @@ void StatementSetup::add_sql_names(const Backend& backend, const Resolution& tex
     }
   }
   for (const parser::Statement& statement : text.facts->facts.statements) {
-    if (!names_prepared(statement)) continue;
+    if (!names_prepared(statement) || work.redefined.contains(statement.identifier)) continue;
     const bool name_only = is_one_of(statement.kind, Prepare, Deallocate);
     add_name(backend, statement.identifier, name_only, work);
     if (!name_only) work.executed.insert(statement.identifier);
+    if (statement.kind == Prepare) work.redefined.insert(statement.identifier);
   }
 }
 
