@@ -197,8 +197,9 @@ def make_folder():
     """With copies of the programs: the servers' user may not be allowed into the folder of the sources."""
     folder = tempfile.mkdtemp(prefix="pgweir-bench.", dir=os.environ.get("PGWEIR_BENCH_TMP", "/var/tmp"))
     os.mkdir(f"{folder}/bin")
+    build = os.environ.get("PGWEIR_BENCH_BUILD", f"{ROOT}/build/release")
     for program in ("pgweir", "bench_forwarder"):
-        shutil.copy(f"{ROOT}/build/release/{program}", f"{folder}/bin/{program}")
+        shutil.copy(f"{build}/{program}", f"{folder}/bin/{program}")
     if peers.PgweirPrevious.source:
         shutil.copy(peers.PgweirPrevious.source, f"{folder}/bin/{peers.PgweirPrevious.name}")
     if os.geteuid() == 0:
