@@ -389,8 +389,11 @@ void PrimaryChange::require_proof() {
   });
   std::string loss = promotion_loss(state_.target.number(), cluster_.nodes.sight(seen));
   // No check has seen the primary's last commits. One that still answers has shown its position.
-  const bool is_silent = seen.at(state_.primary.index()).belief != shmem::Belief::Up;
-  if (loss.empty() && is_silent &&
+  const shmem::Observation& lost = seen.at(state_.primary.index());
+  const bool is_silent = lost.belief != shmem::Belief::Up;
+  // A server that was refused at the primary's address has acknowledged nothing.
+  const bool was_refused = lost.asked_at_ms != 0 && !cluster_.nodes.required_wal().is_of(lost);
+  if (loss.empty() && is_silent && !was_refused &&
       stopped_before_loss(cluster_.view(), seen, known, state_.target.number()))
     loss = "it had stopped streaming before the primary was lost";
   if (const std::optional<SynchronousSet> set = cluster_.failover_policy().synchronous) {
