@@ -28,6 +28,9 @@ int on_highest_timeline(const std::vector<int>& writable, const std::vector<Obse
 bool may_have_rival(const shmem::NodeView& view, const std::vector<Observation>& seen, int only,
                     const Incumbent& incumbent) {
   if (incumbent.node < 0) return true;
+  // If it was created again, the standbys have the data.
+  const std::uint64_t system = seen_of(seen, only).system;
+  if (system != 0 && incumbent.system != 0 && system != incumbent.system) return true;
   return only != incumbent.node && seen_of(seen, only).timeline > 1 &&
          !has_follower(view, seen, only);
 }

@@ -22,6 +22,7 @@ int chosen(const std::string& nodes, const Incumbent& incumbent) {
     one.streams = nodes[at] != 'P';
     one.timeline = static_cast<std::uint32_t>(nodes[at + 1] - '0');
     one.started_at = kStarted;
+    one.system = 7;
     view->nodes.at(at / 2).role = one.streams ? shmem::NodeRole::Standby : shmem::NodeRole::Primary;
     if (!one.streams) writable.push_back(view->count);
     ++view->count;
@@ -50,6 +51,12 @@ TEST(WriterEndpoint, table) {
        })
     EXPECT_EQ(writer_endpoint(row.primary, row.writable, seen, {.first = row.first}), row.expected)
         << row.what;
+}
+
+TEST(ChoosePrimary, at_the_start_a_server_of_another_cluster_waits_for_the_standbys) {
+  EXPECT_EQ(chosen("P1s0", {.node = 0, .awaits_checks = true, .system = 7}), 0);
+  EXPECT_EQ(chosen("P1s0", {.node = 0, .awaits_checks = true, .system = 8}), -1);
+  EXPECT_EQ(chosen("P1s0", {.node = 0, .system = 8}), 0);
 }
 
 TEST(ChoosePrimary, table) {
