@@ -5,8 +5,9 @@
 // omitted, and unknown fields are skipped, so appending a member is compatible. Removing or
 // reordering members, or changing a type or a default, needs a new kVersion.
 //
-// Members can be integers, enums, double, std::string, described structs, pairs, tuples and arrays,
-// and vectors and optionals of those, which must be empty by default. The caller validates enums.
+// Members can be integers, enums, double, std::string, durations, time points, described structs
+// and classes, pairs, tuples and arrays, and vectors and optionals of those, which must be empty by
+// default. The caller validates enums.
 #pragma once
 
 #include <boost/describe/class.hpp>
@@ -16,6 +17,7 @@
 #include <protozero/pbf_reader.hpp>
 #include <protozero/pbf_writer.hpp>
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -36,15 +38,21 @@ template <typename T>
 constexpr bool kIsVector = boost::mp11::mp_similar<T, std::vector<int>>::value;
 template <typename T>
 constexpr bool kIsOptional = boost::mp11::mp_similar<T, std::optional<int>>::value;
+template <typename T>
+constexpr bool kIsDuration = boost::mp11::mp_similar<T, std::chrono::seconds>::value;
+template <typename T>
+constexpr bool kIsTime = boost::mp11::mp_similar<T, std::chrono::sys_seconds>::value;
 
 // Calls VISIT with each field number and that member of each of OBJECTS.
 template <typename T> void for_each_member(auto visit, auto&... objects) {
   using namespace boost::mp11;
   protozero::pbf_tag_type tag = 0;
   if constexpr (boost::describe::has_describe_members<T>::value) {
-    using Members = boost::describe::describe_members<T, boost::describe::mod_public>;
-    static_assert(mp_size<Members>::value == boost::pfr::tuple_size_v<T>,
-                  "BOOST_DESCRIBE_STRUCT must list every member");
+    using Members = boost::describe::describe_members<T, boost::describe::mod_any_access>;
+    if constexpr (std::is_aggregate_v<T>) {
+      static_assert(mp_size<Members>::value == boost::pfr::tuple_size_v<T>,
+                    "BOOST_DESCRIBE_STRUCT must list every member");
+    }
     mp_for_each<Members>([&](auto member) { visit(++tag, objects.*member.pointer...); });
   } else {
     mp_for_each<mp_iota<std::tuple_size<T>>>(
@@ -58,6 +66,10 @@ template <typename T> void write(std::string& out, protozero::pbf_tag_type tag, 
     for (const auto& element : value) write(out, tag, element);
   } else if constexpr (kIsOptional<T>) {
     if (value) write(out, tag, *value);
+  } else if constexpr (kIsTime<T>) {
+    write(out, tag, value.time_since_epoch());
+  } else if constexpr (kIsDuration<T>) {
+    write(out, tag, value.count());
   } else if constexpr (std::is_same_v<T, std::string>) {
     writer.add_bytes(tag, value);
   } else if constexpr (std::is_same_v<T, double>) {
@@ -89,7 +101,11 @@ template <typename T> void read(protozero::pbf_reader& in, T& value) {
   if constexpr (kIsVector<T>) {
     read(in, value.emplace_back());
   } else if constexpr (kIsOptional<T>) {
-    read(in, value.emplace());
+    read(in, (value = typename T::value_type{}).value());
+  } else if constexpr (kIsTime<T> || kIsDuration<T>) {
+    typename T::rep count{};
+    read(in, count);
+    value = T(std::chrono::duration<typename T::rep, typename T::period>(count));
   } else if constexpr (std::is_same_v<T, std::string>) {
     require(in.has_wire_type(Wire::length_delimited));
     value = in.get_bytes();

@@ -52,6 +52,26 @@ void Command::run(Order order, Done done) {
       launch(order_.line, {order_.input, theirs.get(), order_.purpose == Purpose::Deed});
   if (launched.pid <= 0) return not_started(launched.problem);
   pid_ = launched.pid;
+  watch();
+}
+
+void Command::adopt(Running running, Order order, Done done) {
+  order_ = std::move(order);
+  done_ = std::move(done);
+  pid_ = running.pid;
+  out_ = std::move(running.output);
+  lifeline_ = std::move(running.lifeline);
+  watch();
+}
+
+Command::Running Command::release() {
+  on_output_.release();
+  Running running{pid_, std::move(out_), std::move(lifeline_)};
+  leave();
+  return running;
+}
+
+void Command::watch() {
   on_output_.watch_read(loop_, out_.get(), [this] { read_output(); });
   look_.set(loop_, [this] { look(); });
   process_ = UniqueFd(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
@@ -137,7 +157,7 @@ void Command::ended(int status) {
   if (order_.on_line != nullptr && !line_.empty()) order_.on_line(std::exchange(line_, {}));
   if (!outcome_.problem.empty()) return finish(); // it was killed, and that is the problem
   if (status == -1) {
-    outcome_.exit_code = 0;
+    if (!lifeline_.valid()) outcome_.exit_code = 0;
     outcome_.problem = "ended with an unknown exit status"; // somebody else has reaped it
   } else if (WIFSIGNALED(status)) {
     const int signal = WTERMSIG(status);
@@ -153,6 +173,7 @@ void Command::finish() {
   on_output_.release();
   limit_.disarm();
   out_.reset();
+  lifeline_.reset();
   if (const Done done = std::exchange(done_, nullptr)) done(std::exchange(outcome_, {}));
 }
 

@@ -59,9 +59,21 @@ public:
   // It goes on by itself, and nobody is told how it ends.
   void leave();
 
+  // A running command that goes to another process. It stays the child of the one that started it,
+  // and ends when that does. So that process must wait until `lifeline` is closed.
+  struct Running {
+    pid_t pid = 0;
+    UniqueFd output;
+    UniqueFd lifeline; // from release(): invalid if this process has started it
+  };
+  Running release();
+  // As run(). The exit code will be unknown.
+  void adopt(Running running, Order order, Done done);
+
 private:
   static constexpr std::size_t kMostOutput = 64U << 10U;
   static constexpr std::size_t kLongestLine = 1024;
+  void watch();
   void read_output();
   void take(std::string_view piece);
   void look(); // has it ended?
@@ -73,6 +85,7 @@ private:
   pid_t pid_ = -1;
   UniqueFd process_; // readable when it has ended; none on old kernels
   UniqueFd out_;
+  UniqueFd lifeline_; // of an adopted one
   FdEvent on_end_;
   FdEvent on_output_;
   Timer limit_;

@@ -283,6 +283,17 @@ Transport Stream::release() {
   return transport;
 }
 
+Stream::Remains Stream::detach() {
+  uncork();
+  send_queued();
+  Remains remains{{}, {}, out_.substr(out_sent_)};
+  std::array<std::byte, 4096> bytes;
+  while (tls_ == nullptr && has_buffered_input())
+    remains.unread += as_text(Bytes(bytes).first(read(bytes).count));
+  remains.transport = release();
+  return remains;
+}
+
 void set_tcp_options(int fd) {
   const int on = 1;
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);

@@ -98,6 +98,17 @@ public:
   void close();
   // ... and leaves it open: it is the caller's. Nothing may be pending or buffered.
   Transport release();
+  // The same at any time.
+  struct Remains {
+    Transport transport;
+    std::string unread; // input that has left the socket; TLS keeps its own
+    std::string unsent; // output that the socket has not taken: with TLS, records
+  };
+  Remains detach();
+  // Continues with Remains::unsent.
+  void resend(std::string_view unsent) {
+    if (!unsent.empty()) write_raw(as_bytes(unsent));
+  }
 
 private:
   friend class Inbox;
