@@ -25,7 +25,7 @@ enable_testing()
 
 # The order is the layering: a folder may only use what stands above it (see test/unit/tree/layering_test.cc).
 foreach(folder common/base common/wire common/config common/shmem common/ledger common/process common/command common/auth common/security
-        common/pgclient common/etcd common/admin parser analysis lb child/admin child health pcp monitor watchdog budget cluster parent tools tools/describe tools/password cli)
+        common/pgclient common/etcd common/admin parser analysis lb child/admin child upgrade/link upgrade health pcp monitor watchdog budget cluster parent tools tools/describe tools/password cli)
   add_subdirectory(${folder})
 endforeach()
 include(ColdCode)

@@ -1,1 +1,1 @@
-weir_library(weir_budget USES weir_base weir_config weir_shmem weir_ledger weir_process weir_security weir_pgclient weir_etcd weir_watchdog LINKS Boost::headers)
+weir_library(weir_budget USES weir_upgrade_link weir_base weir_config weir_shmem weir_ledger weir_process weir_security weir_pgclient weir_etcd weir_watchdog LINKS Boost::headers)

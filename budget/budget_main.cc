@@ -19,12 +19,13 @@
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
 #include "common/shmem/mapping.h"
+#include "upgrade/link/follower.h"
 #include "watchdog/settings.h"
 
 namespace weir::budget {
 namespace {
 
-class BudgetProcess final : public process::Role {
+class BudgetProcess final : public process::Role, private upgrade::Follower::Process {
 public:
   explicit BudgetProcess(process::RoleContext& context)
       : context_(context), config_(context.config) {}
@@ -75,7 +76,18 @@ private:
     const std::string id = fmt::format("{:x}", context_.mapping->status().instance_id.load());
     shared_ = std::make_unique<SharedBudget>(loop_, *std::move(store), *config_, id,
                                              [this] { tick_soon(Milliseconds(20)); });
+    const auto carried =
+        context_.predecessor != nullptr ? context_.predecessor->as<CarriedBudget>() : std::nullopt;
+    if (carried) shared_->restore(*carried);
+    has_grant_ = carried.has_value();
     return {};
+  }
+
+  void obey(upgrade::Packet order) override {
+    if (order.word != upgrade::Word::Leave) return;
+    const CarriedBudget carried = shared_ ? shared_->save() : CarriedBudget{};
+    follower_.parent().send(upgrade::Word::State, upgrade::encoded(carried), {}, kStoreLimit);
+    ::_exit(0);
   }
 
   void reload() {
@@ -106,7 +118,7 @@ private:
     if (shared_ &&
         std::ranges::any_of(*pools, [](const ledger::PoolUse& pool) { return pool.waiting > 0; }))
       tick_soon(period / 2);
-    if (shared_ && !std::exchange(resumed_, true)) resume(*pools);
+    if (shared_ && !std::exchange(has_grant_, true)) assume_last_grant(*pools);
     read_nodes();
     const auto is_unused = [](const ledger::PoolUse& pool) {
       return pool.held + pool.waiting == 0;
@@ -125,7 +137,7 @@ private:
   bool is_idle() const { return idle_at_ == ticked_at_; }
 
   // etcd may be down when this process is replaced.
-  void resume(std::span<const ledger::PoolUse> pools) {
+  void assume_last_grant(std::span<const ledger::PoolUse> pools) {
     const auto board = std::make_unique<shmem::BudgetBoard>();
     context_.mapping->budget().read(*board);
     shared_->assume(last_grant(*config_, *board, pools));
@@ -291,7 +303,7 @@ private:
   RoleLimits roles_{loop_};
   std::vector<ledger::PoolPlan> last_plans_;
   Slots last_usable_;
-  bool resumed_ = false;
+  bool has_grant_ = false;
   std::int64_t guaranteed_ = 0; // to all tenants of `config_`
   std::set<int> overcommitted_;
   std::map<int, Starvation> starvation_; // by node
@@ -302,6 +314,7 @@ private:
   Timer tick_;
   FdEvent on_wake_;
   SignalEvent on_hup_;
+  upgrade::Follower follower_{loop_, context_.upgrade_channel, *this};
 };
 
 } // namespace

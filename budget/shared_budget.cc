@@ -80,6 +80,18 @@ ledger::NodeGrant SharedBudget::usable(int node) {
   return claim.grant();
 }
 
+CarriedBudget SharedBudget::save() {
+  CarriedBudget carried{encode(grant()), {}};
+  for (auto& [node, presence] : presences_)
+    carried.claims.emplace_back(node, presence.claim().saved());
+  return carried;
+}
+
+void SharedBudget::restore(const CarriedBudget& carried) {
+  assume(decode_grant(carried.grant).value_or(Grant{}));
+  for (const auto& [node, claim] : carried.claims) presence(node).claim().restore(claim);
+}
+
 shmem::NodeBudget SharedBudget::status(int node) {
   const SlotClaim& claim = presence(node).claim();
   const std::optional<NodeState> state = claim.state(node, monotonic_milliseconds(monotonic_now()));

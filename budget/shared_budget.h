@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "budget/carried_budget.h"
 #include "budget/leader_round.h"
 #include "budget/server_presence.h"
 #include "common/shmem/budget_board.h"
@@ -38,6 +39,9 @@ public:
   ServerPresence& presence(int node);
   void keep_nodes(const std::vector<int>& nodes);
   shmem::NodeBudget status(int node);
+
+  CarriedBudget save();
+  void restore(const CarriedBudget& carried);
 
 private:
   void note_overrides(const config::Config& config);

@@ -76,6 +76,21 @@ const Presence& SlotClaim::announce(std::int32_t held, ServiceNeed need) {
   return own_;
 }
 
+SlotClaim::Saved SlotClaim::saved() const {
+  Saved saved{honored_, room_, budget_, valid_until_ms_, watched_since_ms_, {}};
+  for (const auto& [id, seen] : proxies_) saved.proxies.push_back(seen);
+  return saved;
+}
+
+void SlotClaim::restore(const Saved& saved) {
+  honored_ = saved.honored;
+  room_ = saved.room;
+  budget_ = saved.budget;
+  valid_until_ms_ = saved.valid_until_ms;
+  watched_since_ms_ = saved.watched_since_ms;
+  for (const Seen& seen : saved.proxies) proxies_[seen.presence.proxy] = seen;
+}
+
 bool SlotClaim::needs_sessions() const {
   return std::ranges::any_of(proxies_, [](const auto& one) { return one.second.gone_ms != 0; });
 }

@@ -86,11 +86,23 @@ public:
   // For the operator of a proxy that gets no slot: what has them, by the last look.
   std::string shortage() const;
 
-private:
   struct Seen {
     Presence presence;
     std::int64_t gone_ms = 0; // when its session was first missed; 0: it is there
   };
+  // For an upgrade. A claim that begins anew is usable only after kClaimLeaseMs of watching.
+  struct Saved {
+    std::int32_t honored = 0;
+    std::int32_t room = 0;
+    std::int32_t budget = 0;
+    std::int64_t valid_until_ms = 0;
+    std::int64_t watched_since_ms = 0;
+    std::vector<Seen> proxies;
+  };
+  Saved saved() const;
+  void restore(const Saved& saved);
+
+private:
   void note_proxies(const ServerSight& sight, std::int64_t now_ms);
   void update_departed(const ServerSight& sight, std::int64_t sent_ms, std::int64_t now_ms);
 

@@ -54,6 +54,12 @@ void name_ends(int fd, std::int32_t port, admin::SocketFacts& facts) {
   std::tie(facts.local_address, facts.local_port) = name(socket_end(fd, ::getsockname));
   ucred peer{};
   socklen_t size = sizeof peer;
+  if (const auto relay = facts.address == "unix" ? relay_of(fd) : std::nullopt) {
+    std::tie(facts.local_address, facts.local_port) = name(relay->local);
+    ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    facts.tls = fmt::format("relayed by process {}", peer.pid);
+    return;
+  }
   if (facts.address == "unix" && facts.remote_pid == 0 &&
       ::getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0)
     facts.remote_pid = peer.pid;
@@ -242,6 +248,7 @@ private:
       facts.application_name = client.application_name;
     }
     name_ends(backend.fd(), backend.server.port, facts);
+    if (!facts.tls.empty()) facts.address = backend.server.address; // and not that of a relay
     into_.servers.push_back(std::move(facts));
   }
 

@@ -74,6 +74,14 @@ void Listener::start() {
       events_[i].watch_read(services_.runtime.loop(), sockets[i].fd.get(),
                             [this, i] { accept_from(i); });
   }
+  if (is_held_) hold(true);
+}
+
+void Listener::hold(bool is_held) {
+  is_held_ = is_held;
+  if (!is_held) return arm_all();
+  retry_.disarm();
+  for (auto& event : events_) event.disarm();
 }
 
 void Listener::stop() {

@@ -23,6 +23,8 @@ public:
   void stop_tcp();
   // For good: this process closes its copies of the sockets.
   void stop();
+  // During an upgrade, new clients wait in the sockets' queues.
+  void hold(bool is_held);
   // The load has changed: perhaps this child may accept again.
   void reconsider();
 
@@ -43,12 +45,13 @@ private:
   SessionTable& sessions_;
   std::function<void()> before_accept_;
   std::vector<FdEvent> events_; // by socket; not assigned if it is closed
-  Timer retry_;                 // armed exactly while accepting is paused
+  Timer retry_;                 // armed exactly while accepting is paused, except by hold()
   std::vector<ChildLoad> loads_;
   const int spread_; // see whose_spread_client()
   const Monotonic created_at_ = monotonic_now();
   Milliseconds pause_{}; // how long others are given who should have the client
   SpacedReports failures_{std::chrono::seconds(1)};
+  bool is_held_ = false;
   bool overdue_ = false; // was paused for a while: accept one even so, since a sibling may be stuck
 };
 

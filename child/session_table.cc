@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "child/placement.h"
+#include "child/session/carried_session.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/shmem/mapping.h"
@@ -51,8 +52,13 @@ void SessionTable::add(UniqueFd socket, std::string peer, int peer_port) {
   make_room_for_newcomer(slot);
   ++served_;
   ++rows_.own_row().served;
-  sessions_[static_cast<std::size_t>(slot)] = std::make_unique<ClientSession>(
-      services_, slot, std::move(socket), std::move(peer), peer_port);
+  install(slot, std::make_unique<ClientSession>(services_, slot, std::move(socket), std::move(peer),
+                                                peer_port));
+}
+
+ClientSession& SessionTable::install(int slot, std::unique_ptr<ClientSession> session) {
+  if (gate_ != ClientSession::Gate::Open) session->hold(gate_);
+  return *(sessions_[static_cast<std::size_t>(slot)] = std::move(session));
 }
 
 void SessionTable::remove(int slot) {
@@ -127,10 +133,8 @@ void SessionTable::resume_if(const std::function<bool(const Sleepers::Asleep&)>&
 ClientSession& SessionTable::restore(int slot, Sleepers::Asleep asleep) {
   std::optional<SessionSnapshot> snapshot = decode_snapshot(as_bytes(asleep.bytes()));
   WEIR_CHECK(snapshot.has_value()); // as this process has made it
-  auto& session = sessions_[static_cast<std::size_t>(slot)];
-  session = std::make_unique<ClientSession>(services_, slot, std::move(asleep.socket),
-                                            std::move(*snapshot), asleep.active_at);
-  return *session;
+  return install(slot, std::make_unique<ClientSession>(services_, slot, std::move(asleep.socket),
+                                                       std::move(*snapshot), asleep.active_at));
 }
 
 void SessionTable::set_deadline(Monotonic when) {
@@ -189,7 +193,8 @@ std::size_t SessionTable::room_in(int child) const {
 
 bool SessionTable::migrate(ClientSession& session, int child) {
   runtime_.loop().outbox().send(); // its last answer, before another process can give the next
-  if (runtime_.stopping() || !session.can_sleep()) return false;
+  if (runtime_.stopping() || gate_ != ClientSession::Gate::Open || !session.can_sleep())
+    return false;
   const std::optional<std::string> snapshot = session.snapshot(ClientSession::For::Another);
   if (!snapshot) return false;
   const int slot = session.slot();
@@ -212,7 +217,7 @@ bool SessionTable::migrate(ClientSession& session, int child) {
 // This child ends, and its clients go on: those that are idle with the others, in turn. The rest
 // follows when it is.
 void SessionTable::migrate_idle() {
-  if (runtime_.stopping()) return;
+  if (runtime_.stopping() || gate_ != ClientSession::Gate::Open) return;
   struct Recipient {
     int child;
     std::size_t room;
@@ -247,13 +252,53 @@ void SessionTable::adopt(Bytes bytes, UniqueFd socket) {
   }
   snapshot->number = 0;
   const int slot = take_slot();
-  auto& session = sessions_[static_cast<std::size_t>(slot)];
-  session = std::make_unique<ClientSession>(services_, slot, std::move(socket),
-                                            std::move(*snapshot), runtime_.loop().now());
-  login_ids_.adopt(slot, session->cancel_key());
-  session->publish();
-  if (runtime_.phase() == Runtime::Phase::FastStop) return session->shut_down();
+  ClientSession& session =
+      install(slot, std::make_unique<ClientSession>(services_, slot, std::move(socket),
+                                                    std::move(*snapshot), runtime_.loop().now()));
+  login_ids_.adopt(slot, session.cancel_key());
+  session.publish();
+  if (runtime_.phase() == Runtime::Phase::FastStop) return session.shut_down();
   services_.host.on_idle();
+}
+
+void SessionTable::hold(ClientSession::Gate gate) {
+  gate_ = gate;
+  for_each([gate](ClientSession& session) { session.hold(gate); });
+}
+
+void SessionTable::release_hold() {
+  gate_ = ClientSession::Gate::Open;
+  for_each([](ClientSession& session) { session.release_hold(); });
+}
+
+void SessionTable::leave_all(const std::function<void(ClientSession&)>& leave) {
+  for (int slot = 0; std::cmp_less(slot, sessions_.size()); ++slot) {
+    const bool was_suspended = sleepers_.has(slot);
+    if (ClientSession* session = awake(slot)) leave(*session);
+    // Nothing is deferred for one that was suspended, and thousands of them would need much memory.
+    auto& left = sessions_[static_cast<std::size_t>(slot)];
+    was_suspended ? left.reset() : runtime_.loop().destroy_later(std::move(left));
+  }
+}
+
+bool SessionTable::receive(CarriedSession& carried, UniqueFd socket,
+                           std::span<UniqueFd> connections, const SharedListener::Place* listener) {
+  std::optional<SessionSnapshot> snapshot = decode_snapshot(as_bytes(carried.snapshot));
+  if (!snapshot || !socket.valid()) return false;
+  const int slot = take_slot();
+  if (carried.kind != CarriedSession::Kind::Unread)
+    login_ids_.adopt(slot, {snapshot->cancel_pid, snapshot->cancel_secret});
+  auto& session = sessions_[static_cast<std::size_t>(slot)];
+  session = std::make_unique<ClientSession>(services_, slot, std::move(socket));
+  session->arrive(carried, *std::move(snapshot), connections, listener);
+  if (session == nullptr || carried.kind == CarriedSession::Kind::Unread) return true;
+  session->publish();
+  services_.host.on_idle();
+  const bool is_one_of_many = size() > ReturnHistory::kAwake;
+  if (is_one_of_many && session->idle_for(runtime_.loop().now(), kActive) &&
+      !session->is_too_large() && session->can_sleep())
+    suspend(session);
+  return true;
 }
 
 ClientSession* SessionTable::at(int slot) {

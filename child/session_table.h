@@ -63,7 +63,17 @@ public:
   // For a draining child: distributes the idle sessions over the other children that have room.
   void migrate_idle();
 
+  // An upgrade. While the gate is not open, it applies to later sessions too, and none migrates.
+  void hold(ClientSession::Gate gate);
+  void release_hold();
+  // Passes on every session and removes it. `leave` must carry it, detach it or end it.
+  void leave_all(const std::function<void(ClientSession&)>& leave);
+  // False if `carried` is invalid.
+  bool receive(CarriedSession& carried, UniqueFd socket, std::span<UniqueFd> connections,
+               const SharedListener::Place* listener);
+
 private:
+  ClientSession& install(int slot, std::unique_ptr<ClientSession> session);
   int take_slot();
   void free_slot(int slot);
   std::size_t room_in(int child) const;
@@ -87,6 +97,7 @@ private:
   LoginIds login_ids_{runtime_};
   std::uint64_t session_numbers_ = 0;
   std::uint64_t served_ = 0;
+  ClientSession::Gate gate_ = ClientSession::Gate::Open;
   Timer time_check_;
   Monotonic time_check_at_ = Monotonic::max();
 };

@@ -11,6 +11,8 @@
 
 #include <cstring>
 
+#include "child/runtime/socket_end.h"
+#include "common/base/io/inet_address.h"
 #include "common/shmem/mapping.h"
 
 namespace weir::child {
@@ -104,7 +106,10 @@ void VipClients::close_due() {
   again_.arm(overdue < kLeftoverLook ? kVipClientsLook : kLeftoverLook);
   const bool late = overdue >= Milliseconds::zero();
   const auto is_on_vip = [this](int fd) {
-    return VipWords(fd, runtime_.config().delegate_ip).is_local_address();
+    const std::string& vip = runtime_.config().delegate_ip;
+    if (const auto relay = relay_of(fd))
+      return InetAddress::parse(relay->local.address) == InetAddress::parse(vip);
+    return VipWords(fd, vip).is_local_address();
   };
   sessions_.resume_if(
       [&](const Sleepers::Asleep& client) { return is_on_vip(client.socket.fd()); });

@@ -77,6 +77,19 @@ Status Worker::start() {
   return {};
 }
 
+void Worker::hold(ClientSession::Gate gate) {
+  is_held_ = true;
+  listener_.hold(true);
+  sessions_.hold(gate);
+}
+
+void Worker::release_hold() {
+  is_held_ = false;
+  listener_.hold(false);
+  shared_listener_.resume();
+  sessions_.release_hold();
+}
+
 void Worker::watch_signals() {
   on_term_.watch(loop(), process::smart_stop_signal(), [this] { stop(Runtime::Phase::SmartStop); });
   on_int_.watch(loop(), process::fast_stop_signal(), [this] { stop(Runtime::Phase::FastStop); });
@@ -382,6 +395,7 @@ void Worker::tick() {
       cluster_.blocked_standbys().any()) {
     sessions_.for_each([](ClientSession& session) { session.nodes_changed(false); });
   }
+  if (is_held_) return;
   balancer_.look(now);
   if (runtime_.draining()) {
     sessions_.migrate_idle();

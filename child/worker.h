@@ -43,7 +43,11 @@ public:
   Status start() override;
   EventLoop& loop() override { return runtime_.loop(); }
 
-  // For tests, which add sessions on socket pairs and turn the loop themselves.
+  // During an upgrade, no client is accepted, no transaction begins, and the child does not retire.
+  void hold(ClientSession::Gate gate);
+  void release_hold();
+
+  // For an upgrade, and for tests, which add sessions on socket pairs and turn the loop themselves.
   SessionTable& sessions() { return sessions_; }
   const SessionServices& services() const { return session_services_; }
 
@@ -191,6 +195,7 @@ private:
   std::uint64_t next_file_reload_ = 1; // ReloadChannel::next_attempt() at the last reload
   Monotonic last_activity_ = monotonic_now();
   SpacedReports postponed_retirements_{std::chrono::hours(1)};
+  bool is_held_ = false;
   Monotonic may_exit_at_{}; // what is being closed is waited for till then
 };
 

@@ -10,6 +10,7 @@
 #include "cli/daemonize.h"
 #include "cli/options.h"
 #include "cli/pgbouncer_options.h"
+#include "cli/succession.h"
 #include "common/base/cpu_count.h"
 #include "common/base/findings.h"
 #include "common/base/journal.h"
@@ -39,6 +40,7 @@
 #include "tools/doctor/doctor_report.h"
 #include "tools/init/init.h"
 #include "tools/rejoin/rejoin.h"
+#include "upgrade/command.h"
 #include "watchdog/settings.h"
 #include "watchdog/witness.h"
 
@@ -193,8 +195,12 @@ int run(const weir::config::LoadOutcome& outcome, weir::security::Inputs& inputs
   const weir::parent::StartFlags flags{.discard_status = options.discard_status,
                                        .pgbouncer_signals = options.as_pgbouncer,
                                        .drains = options.drain,
-                                       .replaces = options.reboot};
-  weir::parent::Server server(*std::move(accepted), ready_pipe, flags, *std::move(activation));
+                                       .replaces = options.reboot,
+                                       .is_quiet = options.quiet,
+                                       .is_daemon = !options.foreground,
+                                       .watchdog_us = activation->watchdog.count()};
+  weir::parent::Server server(*std::move(accepted), ready_pipe, flags,
+                              std::move(activation->sockets));
   if (const weir::Status prepared = server.prepare(inputs); !prepared) return exit_status(prepared);
   const std::string urgent = weir::cli::check_password_warning(*outcome.config, *settings);
   if (!urgent.empty()) weir::log::warning("{}", urgent);
@@ -253,6 +259,8 @@ int run_witness(const weir::config::Config& config, const Options& options) {
 int main(int argc, char** argv, char** envp) {
   if (argc == 0) return 1;
   setproctitle_init(argc, argv, envp);
+  if (auto inheritance = weir::upgrade::take_inheritance())
+    return weir::cli::succeed(*std::move(inheritance));
   const std::vector<std::string> arguments(argv + 1, argv + argc);
   if (argc > 1 && std::string_view(argv[1]) == "rejoin") {
     setproctitle("rejoin"); // an argument may hold a password
@@ -304,6 +312,7 @@ int main(int argc, char** argv, char** envp) {
   case Options::Action::ShowConfig: return show_config(*outcome.config);
   case Options::Action::Stop:
   case Options::Action::Reload: return weir::cli::control(*outcome.config, options);
+  case Options::Action::Upgrade: return weir::upgrade::run_command(*outcome.config);
   default: break;
   }
   const int status = is_witness(*outcome.config) ? run_witness(*outcome.config, options)

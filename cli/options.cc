@@ -111,7 +111,7 @@ void declare(CLI::App& app, Options& options, Words& words) {
   app.add_flag("--manual", words.manual, "print the manual page")->group("");
   app.add_option(
          "command", words.commands,
-         "stop, reload, doctor or init CONNINFO; or, with their own --help, console, "
+         "stop, reload, upgrade, doctor or init CONNINFO; or, with their own --help, console, "
          "rejoin, export, install, prepare, add-node, remove-node, replace-member, take-over or uninstall")
       ->type_name("");
 }
@@ -157,7 +157,7 @@ std::string options_manual() {
       ".\\\" Made from the table of options in cli/options.cc\n"
       ".TH PGWEIR 1\n.SH NAME\npgweir \\- proxy in front of a PostgreSQL streaming\\-replication cluster\n.SH SYNOPSIS\n"
       ".B pgweir\n[\\-f FILE] [\\-n] [\\-k FILE] [\\-d]\n.br\n.B pgweir\n[\\-f FILE] [\\-m smart|fast|immediate] stop\n.br\n"
-      ".B pgweir\n[\\-f FILE] reload\n.br\n.B pgweir\n\\-\\-check\\-config FILE\n.br\n.B pgweir\n\\-\\-show\\-config [FILE]\n"
+      ".B pgweir\n[\\-f FILE] reload | upgrade\n.br\n.B pgweir\n\\-\\-check\\-config FILE\n.br\n.B pgweir\n\\-\\-show\\-config [FILE]\n"
       ".br\n.B pgweir\n[\\-f FILE] console [\\-x | \\-\\-table | \\-\\-csv] [COMMAND]\n"
       ".br\n.B pgweir\n[\\-d] [\\-q] [\\-v] [\\-R] [\\-u USER] FILE.ini\n"
       ".SH DESCRIPTION\npgweir pools connections, balances reads over the standbys by weight, and sends all other statements to the primary.\n"
@@ -167,6 +167,8 @@ std::string options_manual() {
   out +=
       ".SH COMMANDS\n.TP\n.B stop\nStops the instance that uses this configuration, and waits until it has exited.\n.TP\n.B reload\n"
       "Reloads the configuration of that instance. If a file has an error, nothing is changed and the exit status is 1.\n"
+      ".TP\n.B upgrade\nReplaces the program of that instance with this one, and disconnects no client.\n"
+      "Exits with status 1 if that fails or must be postponed, and 3 if no instance that supports it is running.\n"
       ".TP\n.B init CONNINFO\nQueries a primary for its standbys, writes the configuration file and pool_passwd,\n"
       "and prints the SQL for the roles that they name. It overwrites no file, and changes the primary only with \\-\\-apply.\n"
       "With \\-\\-auto\\-promote it also writes rejoin.conf, and prints the steps for the database machines.\n"
@@ -248,11 +250,13 @@ ParsedOptions parse_options(const std::vector<std::string>& arguments, std::stri
     options.action = Options::Action::Stop;
   } else if (command == "reload") {
     options.action = Options::Action::Reload;
+  } else if (command == "upgrade") {
+    options.action = Options::Action::Upgrade;
   } else if (command == "doctor") {
     options.action = Options::Action::Doctor;
   } else if (!given.commands.empty()) {
-    parsed.error =
-        "unknown command \"" + command + "\": use stop, reload, console, init, doctor or rejoin";
+    parsed.error = "unknown command \"" + command +
+                   "\": use stop, reload, upgrade, console, init, doctor or rejoin";
   }
   const bool names_file = app.get_option("-f")->count() > 0 || !given.check.empty() ||
                           !given.show.empty() || options.action == Options::Action::Init;

@@ -15,6 +15,7 @@ struct Options : tools::InitOptions {
     Run,
     Stop,
     Reload,
+    Upgrade,
     Init,
     Doctor,
     CheckConfig,

@@ -31,6 +31,13 @@ public:
   void run(const shmem::NodeRequest& request, const Answer& answer) {
     requests_.run(request, answer);
   }
+  // A failover, switchover, recovery or script is running, which an upgrade would interrupt.
+  bool is_changing() const {
+    return !change_.state().is_free() || followers_.busy() || recovery_.node() >= 0 ||
+           cluster_.scripts.is_running();
+  }
+  // The status file has what the next program needs.
+  bool is_stored() { return cluster_.view().count == 0 || cluster_.stored.save(); }
   NodeTableWriter& nodes() { return cluster_.nodes; }
   Coordinator& coordinator() { return *cluster_.coordinator; }
 

@@ -1,1 +1,1 @@
-weir_library(weir_parent USES weir_base weir_config weir_shmem weir_ledger weir_process weir_command weir_auth weir_security weir_child weir_health weir_pcp weir_monitor weir_watchdog weir_budget weir_cluster PkgConfig::LIBBSD PkgConfig::LIBSYSTEMD)
+weir_library(weir_parent USES weir_base weir_config weir_shmem weir_ledger weir_process weir_command weir_auth weir_security weir_upgrade weir_health weir_pcp weir_monitor weir_watchdog weir_budget weir_cluster PkgConfig::LIBBSD PkgConfig::LIBSYSTEMD)

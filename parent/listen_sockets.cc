@@ -69,6 +69,20 @@ void ListenSockets::inherit(std::vector<process::ListenSocket> sockets) {
   inherited_ = !sockets_.empty();
 }
 
+upgrade::Listeners ListenSockets::saved() const {
+  upgrade::Listeners saved{{}, inherited_, {files_.begin(), files_.end()}, spares_};
+  for (const process::ListenSocket& socket : sockets_)
+    saved.sockets.emplace_back(socket.fd.get(), socket.is_unix);
+  return saved;
+}
+
+void ListenSockets::restore(const upgrade::Listeners& saved) {
+  for (const auto& [fd, is_unix] : saved.sockets) sockets_.push_back({UniqueFd(fd), is_unix});
+  inherited_ = saved.are_from_systemd;
+  files_.assign(saved.files.begin(), saved.files.end());
+  spares_ = saved.spare_links;
+}
+
 Status ListenSockets::open(const config::Config& config) {
   if (inherited_) {
     apply_tcp_parameters(config);

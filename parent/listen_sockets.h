@@ -10,6 +10,7 @@
 #include "common/base/result.h"
 #include "common/config/config.h"
 #include "common/process/role_context.h"
+#include "upgrade/generation.h"
 
 namespace weir::parent {
 
@@ -25,6 +26,9 @@ public:
   // None if http_port is 0. Opens every address that it can, and returns the first failure.
   Status open_http(const config::Config& config);
   std::vector<process::ListenSocket>& sockets() { return sockets_; }
+  // For an upgrade. restore() takes the place of opening them.
+  upgrade::Listeners saved() const;
+  void restore(const upgrade::Listeners& saved);
   // Takes the socket files away; the parent only.
   void unlink_files();
   // PgBouncer removes the socket files when it exits, also after -R. A second link to each lets

@@ -58,10 +58,20 @@ Status PoolerControl::apply(const shmem::PoolerRequest& request, std::string_vie
   if (request.action == shmem::PoolerAction::LimitStatement) log_limit(request.statement, asked_by);
   log::info("{}{} command issued by {}", kPoolerCommands[static_cast<std::size_t>(request.action)],
             name.empty() ? "" : fmt::format(" '{}'", name), asked_by);
+  publish();
+  return {};
+}
+
+void PoolerControl::restore(std::unique_ptr<shmem::PoolerState> state) {
+  state_ = std::move(state);
+  state_->changed_at = monotonic_microseconds(monotonic_now());
+  publish();
+}
+
+void PoolerControl::publish() const {
   context_.mapping->pooler().publish(*state_);
   context_.mapping->status().pooler_changed_at.store(state_->changed_at, std::memory_order_release);
   context_.wake_children();
-  return {};
 }
 
 bool PoolerControl::may_exit() const {

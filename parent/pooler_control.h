@@ -16,6 +16,9 @@ public:
   // Logs the command. An error changes nothing.
   Status apply(const shmem::PoolerRequest& request, std::string_view asked_by);
 
+  // The state from before an upgrade.
+  void restore(std::unique_ptr<shmem::PoolerState> state);
+
   bool shutting_down() const { return state_->shutdown != shmem::PoolerAction::None; }
   // What SHUTDOWN waits for has happened.
   bool may_exit() const;
@@ -23,6 +26,8 @@ public:
   bool holds_failover(Monotonic now);
 
 private:
+  void publish() const;
+
   const process::RoleContext& context_;
   std::unique_ptr<shmem::PoolerState> state_ = std::make_unique<shmem::PoolerState>();
   Monotonic shutdown_at_{};

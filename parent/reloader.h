@@ -55,8 +55,9 @@ public:
   std::map<std::string, std::string> security_files() const;
   // Applies the present contents of these files. The other files and SET are not affected.
   Status reread(const std::vector<std::string>& paths);
+  bool is_running() const { return state_.begun != state_.ended; }
   // An attempt has begun and has not yet reached the children.
-  bool is_loading() const { return state_.begun != state_.ended && !children_deadline_; }
+  bool is_loading() const { return is_running() && !children_deadline_; }
 
   // Discovered nodes also apply to the accepted files. They survive reloads and SET.
   const config::Discovered& discovered() const override { return discovered_; }

@@ -22,6 +22,7 @@ public:
   // Runs every request on `desk`. Each answer will wake `asker`.
   void take(shmem::NodeRequestDesk& desk, const Wake& asker) {
     while (const auto asked = desk.take()) {
+      ++unanswered_;
       run_(asked->request, [this, &desk, &asker, ticket = asked->ticket](const auto& outcome) {
         replies_.push_back({&desk, &asker, ticket, outcome});
         answered_();
@@ -31,9 +32,12 @@ public:
 
   void deliver() {
     for (const Reply& reply : std::exchange(replies_, {})) {
+      --unanswered_;
       if (reply.desk->answer(reply.ticket, reply.outcome)) reply.asker->notify();
     }
   }
+
+  bool has_unanswered() const { return unanswered_ > 0; }
 
 private:
   struct Reply {
@@ -45,6 +49,7 @@ private:
   Run run_;
   std::function<void()> answered_;
   std::vector<Reply> replies_;
+  int unanswered_ = 0;
 };
 
 } // namespace weir::parent

@@ -21,6 +21,8 @@
 #include "parent/pid_file.h"
 #include "parent/replacement.h"
 #include "parent/start_failure.h"
+#include "upgrade/program.h"
+#include "upgrade/shared_state.h"
 
 namespace weir::parent {
 namespace {
@@ -57,22 +59,14 @@ void log_start(const config::Config& config, std::int64_t descriptor_limit, bool
             config.num_init_children);
 }
 
-// The handlers end with the Server. A signal after that would replace the exit status.
-void block_control_signals() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2})
-    sigaddset(&signals, number);
-  sigprocmask(SIG_BLOCK, &signals, nullptr);
-}
-
 } // namespace
 
-Server::Server(Accepted accepted, int ready_pipe, const StartFlags& flags, Activation activation)
+Server::Server(Accepted accepted, int ready_pipe, const StartFlags& flags,
+               std::vector<process::ListenSocket> activated)
     : ready_pipe_(ready_pipe), flags_(flags) {
   adopt(std::move(accepted));
-  sockets_.inherit(std::move(activation.sockets));
-  systemd_watchdog_.start(loop_, activation.watchdog);
+  sockets_.inherit(std::move(activated));
+  systemd_watchdog_.start(loop_, std::chrono::microseconds(flags.watchdog_us));
   descriptor_limit_ = process::raise_descriptor_limit();
   context_.client_capacity = process::client_capacity(descriptor_limit_, config_->num_init_children,
                                                       process::connections_per_client(*config_));
@@ -94,8 +88,6 @@ Status Server::open_sockets(pid_t replaced) {
         fmt::format("pid file \"{}\" found, is another pgweir ({}) running?", pid_file(), pid));
   }
   WEIR_TRY(pid_file_possible(pid_file()));
-  if (context_.client_capacity == 0)
-    return cannot_start(descriptor_shortage(descriptor_limit_, *config_));
   warn_of_few_descriptors(descriptor_limit_, *config_);
   if (replaced == 0) WEIR_TRY(sockets_.open(*config_));
   WEIR_TRY(pcp_sockets_.open_pcp(*config_));
@@ -106,9 +98,12 @@ Status Server::open_sockets(pid_t replaced) {
 }
 
 Status Server::prepare(const security::Inputs& inputs) {
-  const Result<pid_t> replaced = flags_.replaces ? find_replaceable(*config_) : 0;
+  const bool is_first_start = takeover_ == nullptr;
+  const Result<pid_t> replaced = flags_.replaces && is_first_start ? find_replaceable(*config_) : 0;
   if (!replaced) return fail(replaced.error());
-  WEIR_TRY(open_sockets(*replaced));
+  if (context_.client_capacity == 0)
+    return cannot_start(descriptor_shortage(descriptor_limit_, *config_));
+  if (is_first_start) WEIR_TRY(open_sockets(*replaced));
   WEIR_TRY(log_rotation_.start(*config_));
   if (config_->use_watchdog) {
     const Result<int> id = config::read_own_id(*config_);
@@ -121,7 +116,7 @@ Status Server::prepare(const security::Inputs& inputs) {
   context_.mapping->status().client_capacity = context_.client_capacity;
   context_.mapping->status().parent_pid = getpid();
   // After a crash, the VIP stays on this machine for a moment. Its new clients would be stranded.
-  if (config_->use_watchdog && has_address(config_->delegate_ip))
+  if (is_first_start && config_->use_watchdog && has_address(config_->delegate_ip))
     context_.mapping->watchdog().vip_closes_at_ms = monotonic_milliseconds(monotonic_now());
   context_.mapping->status().instance_id = secure_random_u64();
   problems_.emplace(context_);
@@ -131,8 +126,9 @@ Status Server::prepare(const security::Inputs& inputs) {
   context_.http_sockets = &http_sockets_.sockets();
   credentials_.tokens = security::TokenSource::of(context_);
   prepare_cluster();
-  supervisor_ = std::make_unique<Supervisor>(loop_, context_,
-                                             [this] { cluster_->coordinator().watchdog_exited(); });
+  supervisor_ = std::make_unique<Supervisor>(
+      loop_, context_, [this] { cluster_->coordinator().watchdog_exited(); },
+      [this] { close_upgrade_descriptors(); });
   if (config_->use_watchdog)
     supervisor_->set_last_act(
         [this](const std::function<void()>& done) { cluster_->coordinator().leave(done); });
@@ -140,7 +136,7 @@ Status Server::prepare(const security::Inputs& inputs) {
     WEIR_TRY(replace_instance(*replaced, *config_));
     WEIR_TRY(sockets_.open(*config_));
   }
-  if (flags_.replaces) sockets_.protect_files();
+  if (flags_.replaces && is_first_start) sockets_.protect_files();
   return {};
 }
 
@@ -168,15 +164,23 @@ int Server::run() {
   patroni_.configure(*config_, context_.security->patroni_tls, reloader_->discovered());
   follow_patroni();
   watch_signals();
+  if (takeover_ != nullptr)
+    pooler_.restore(upgrade::restore_shared_state(takeover_->generation().shared, context_));
   cluster_->start(flags_.discard_status);
+  upgrader_.listen();
   supervisor_->start();
+  if (takeover_ != nullptr) {
+    takeover_->start(loop_, *this, relays_);
+    supervisor_->reap(); // those that the old program has killed
+  }
   on_wake_.watch_read(loop_, context_.wakes->at(process::RoleContext::kParentWake).fd(),
                       [this] { on_wake(); });
   tick_.set(loop_, [this] { tick(); });
   tick_.arm(kTick);
   shutdown_.set(loop_, [this] { await_shutdown(); });
   loop_.run();
-  block_control_signals();
+  // The handlers end with the Server. A signal after that would replace the exit status.
+  upgrade::block_control_signals();
   sockets_.unlink_files();
   pcp_sockets_.unlink_files(); // until now, so that a smart stop can be made a fast one
   // After -R the files belong to the successor.
@@ -336,6 +340,8 @@ void Server::update_cluster() {
   cluster_->update();
   problems_->follow_cluster(cluster_->nodes().view().epoch);
   inbox_.deliver();
+  const std::uint64_t changes = context_.mapping->status().primary_changes;
+  if (std::exchange(primary_changes_, changes) != changes) relays_.end_streams();
 }
 
 void Server::tick() {
@@ -344,6 +350,7 @@ void Server::tick() {
   if (flags_.replaces && ready_ && !pooler_.shutting_down()) restore_files();
   stats_log_.tick(*config_, *context_.mapping);
   orphans_.tick();
+  relays_.update(context_);
   files_.tick(*config_, context_.config_generation, *reloader_);
   report_warnings();
   cluster_->tick();
@@ -367,7 +374,7 @@ void Server::report_warnings() {
 }
 
 void Server::announce_ready() {
-  if (ready_ || !supervisor_->ready()) return;
+  if (ready_ || takeover_ != nullptr || !supervisor_->ready()) return;
   problems_->publish();
   if (const Status written = write_pid_file(pid_file(), getpid()); !written) {
     log::error("{}", written.error().one_line());
@@ -389,6 +396,7 @@ void Server::announce_ready() {
 }
 
 void Server::stop(StopMode mode) {
+  is_stopping_ = true;
   notify_systemd("STOPPING=1");
   log::info("stopping ({})", mode == StopMode::Smart  ? "smart: waiting for clients to disconnect"
                              : mode == StopMode::Fast ? "fast"

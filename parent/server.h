@@ -25,20 +25,19 @@
 #include "parent/systemd.h"
 #include "parent/token_renewer.h"
 #include "parent/warning_reporter.h"
+#include "upgrade/takeover.h"
+#include "upgrade/upgrader.h"
 
 namespace weir::parent {
 
-// What the command line says about this run.
-struct StartFlags {
-  bool discard_status = false;
-  bool pgbouncer_signals = false;
-  bool drains = false;   // --drain
-  bool replaces = false; // -R
-};
+using upgrade::StartFlags;
 
-class Server {
+class Server final : private upgrade::Host {
 public:
-  Server(Accepted accepted, int ready_pipe, const StartFlags& flags, Activation activation);
+  Server(Accepted accepted, int ready_pipe, const StartFlags& flags,
+         std::vector<process::ListenSocket> activated);
+  // In place of the program that has executed this one.
+  Server(Accepted accepted, std::unique_ptr<upgrade::Takeover> takeover);
   // Everything that can go wrong at a start. INPUTS: what the configuration was loaded from.
   Status prepare(const security::Inputs& inputs);
   // Until it is stopped; the exit code.
@@ -69,6 +68,18 @@ private:
   void run_request(const shmem::NodeRequest& request, const cluster::Answer& answer);
   std::string pid_file() const;
 
+  // server_upgrade.cc
+  void close_upgrade_descriptors();
+  std::vector<upgrade::Forked> processes() override;
+  std::string obstacle() override;
+  void describe(upgrade::Generation& generation) override;
+  void kill_processes(bool all) override;
+  bool has_children() override { return supervisor_->ready(); }
+  const shmem::NodeView& nodes() override { return cluster_->nodes().view(); }
+  bool is_changing_nodes() override;
+  void start(upgrade::Member::Kind role, upgrade::Packet* state) override;
+  void on_taken_over() override;
+
   std::shared_ptr<const config::Config> config_;
   security::ServiceCredentials credentials_;
   std::int64_t descriptor_limit_ = 0;
@@ -98,6 +109,10 @@ private:
   cluster::PatroniWatch patroni_{loop_, [this] { update_cluster(); }};
   std::unique_ptr<cluster::Discovery> discovery_;
   std::optional<TokenRenewer> token_renewer_;
+  upgrade::RelayRoster relays_;
+  upgrade::Upgrader upgrader_{loop_, context_, *this, relays_};
+  std::unique_ptr<upgrade::Takeover> takeover_; // until the clients go on
+  std::uint64_t primary_changes_ = 0;           // that the relays know of
   SignalEvent on_chld_, on_term_, on_int_, on_quit_, on_hup_, on_usr1_, on_usr2_;
   FdEvent on_wake_;
   SystemdWatchdog systemd_watchdog_;
@@ -105,6 +120,7 @@ private:
   Timer update_soon_;
   Timer shutdown_;
   bool ready_ = false;
+  bool is_stopping_ = false;
   int exit_code_ = 0;
   int waits_ = 0; // seconds without a usable node
 };

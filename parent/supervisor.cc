@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "budget/budget_main.h"
-#include "child/child_main.h"
 #include "common/base/log.h"
 #include "common/config/config.h"
 #include "common/ledger/ledger.h"
@@ -20,6 +19,7 @@
 #include "health/health_main.h"
 #include "monitor/monitor_main.h"
 #include "pcp/pcp_main.h"
+#include "upgrade/child_main.h"
 #include "watchdog/watchdog_main.h"
 
 namespace weir::parent {
@@ -38,8 +38,9 @@ void close_all(std::vector<process::ListenSocket>& sockets) {
 } // namespace
 
 Supervisor::Supervisor(EventLoop& loop, process::RoleContext& context,
-                       std::function<void()> watchdog_ended)
-    : loop_(loop), context_(context), watchdog_ended_(std::move(watchdog_ended)) {}
+                       std::function<void()> watchdog_ended, std::function<void()> forked)
+    : loop_(loop), context_(context), watchdog_ended_(std::move(watchdog_ended)),
+      forked_(std::move(forked)) {}
 
 void Supervisor::start() {
   lone_signals_.start(loop_, [this](pid_t pid, int signal) { stop_one(pid, signal); });
@@ -57,12 +58,46 @@ void Supervisor::start() {
   for (int i = 0; i < context_.mapping->children(); ++i) {
     Slot& slot = slots_.emplace_back();
     slot.title = "child " + std::to_string(i);
-    slot.entry = child::child_main;
+    slot.entry = upgrade::child_main;
     slot.child = i;
   }
   wanted_children_ = static_cast<int>(context_.config->num_init_children);
   for (auto& slot : slots_) {
-    if (slot.child < wanted_children_) spawn(slot);
+    const bool waits = context_.takes_over && slot.child < 0 && slot.role != Role::Health;
+    if (slot.child < wanted_children_ && !waits) spawn(slot);
+  }
+}
+
+std::optional<upgrade::Member::Kind> Supervisor::kind_of(const Slot& slot) {
+  using enum upgrade::Member::Kind;
+  if (slot.child >= 0) return Child;
+  if (slot.role == Role::Watchdog) return Watchdog;
+  return slot.role == Role::Budget ? std::optional(Budget) : std::nullopt;
+}
+
+void Supervisor::start_role(upgrade::Member::Kind kind) {
+  const auto slot = std::ranges::find(slots_, kind, kind_of);
+  if (slot != slots_.end()) spawn(*slot);
+}
+
+void Supervisor::start_roles() {
+  for (auto& slot : slots_) {
+    if (slot.child < 0 && slot.pid == 0 && !slot.timer.armed()) spawn(slot);
+  }
+}
+
+std::vector<upgrade::Forked> Supervisor::followers() {
+  std::vector<upgrade::Forked> all;
+  for (auto& slot : slots_) {
+    if (const auto kind = kind_of(slot); kind && slot.pid > 0)
+      all.push_back({*kind, slot.pid, &slot.channel});
+  }
+  return all;
+}
+
+void Supervisor::kill_stateless() {
+  for (const auto& slot : slots_) {
+    if (!kind_of(slot) && slot.pid > 0) ::kill(slot.pid, SIGKILL);
   }
 }
 
@@ -92,29 +127,28 @@ void Supervisor::spawn(Slot& slot) {
   slot.started = monotonic_now();
   // Before the fork: the child may be running, and have said so, before this process goes on.
   if (slot.child >= 0) context_.mapping->child_row(slot.child).state = shmem::ChildState::Starting;
-  // Until enter_child(), a signal to the new process would reach this event loop a second time.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  sigprocmask(SIG_SETMASK, &all, &before);
-  const pid_t pid = ::fork();
-  if (pid == 0) run(slot, parent);
-  const int fork_error = errno;
-  sigprocmask(SIG_SETMASK, &before, nullptr);
+  auto ends = upgrade::Channel::pair();
+  const pid_t pid = ends ? process::fork_with_blocked_signals() : -1;
   if (pid < 0) {
-    log::error("cannot fork {}: {}", slot.title, std::strerror(fork_error));
+    log::error("cannot fork {}: {}", slot.title,
+               ends ? std::strerror(errno) : ends.error().message);
     return spawn_later(slot, std::chrono::seconds(1));
   }
+  slot.channel = std::move(ends->first);
+  if (pid == 0) run(slot, parent, std::move(ends->second));
   slot.pid = pid;
 }
 
-void Supervisor::run(const Slot& slot, pid_t parent) {
+void Supervisor::run(const Slot& slot, pid_t parent, upgrade::Channel channel) {
   if (!process::enter_child(&loop_, parent)) _exit(0);
   process::drop_inherited_connections();
   lone_signals_.forward();
   setproctitle("-pgweir: %s", slot.title.c_str());
   process::RoleContext context = context_;
   context.slot = slot.child;
+  context.upgrade_channel = channel.release().release();
+  for (auto& other : slots_) other.channel = {};
+  forked_();
   if (slot.child < 0) close_all(*context.sockets);
   if (slot.role != Role::Pcp) close_all(*context.pcp_sockets);
   if (slot.role != Role::Http) close_all(*context.http_sockets);
@@ -138,6 +172,7 @@ void Supervisor::reap() {
 void Supervisor::ended(Slot& slot, int status) {
   const pid_t pid = slot.pid;
   slot.pid = 0;
+  slot.channel = {};
   if (slot.child >= 0) {
     context_.mapping->reset_child(slot.child);
     slot.has_leases = true;

@@ -15,6 +15,7 @@
 #include "common/process/role_context.h"
 #include "parent/lone_signals.h"
 #include "parent/respawn.h"
+#include "upgrade/roll_call.h"
 
 namespace weir::parent {
 
@@ -22,10 +23,17 @@ enum class StopMode { None, Smart, Fast, Immediate };
 
 class Supervisor {
 public:
-  // WATCHDOG_ENDED is called before that process is replaced.
-  Supervisor(EventLoop& loop, process::RoleContext& context, std::function<void()> watchdog_ended);
-  // All processes of the configuration.
+  // WATCHDOG_ENDED is called before that process is replaced, and FORKED in each new process.
+  Supervisor(EventLoop& loop, process::RoleContext& context, std::function<void()> watchdog_ended,
+             std::function<void()> forked);
+  // All processes of the configuration. While RoleContext::takes_over, only the children and
+  // health; the others follow with start_role() and start_roles().
   void start();
+  void start_role(upgrade::Member::Kind kind);
+  void start_roles();
+  // The processes that have state to pass on in an upgrade.
+  std::vector<upgrade::Forked> followers();
+  void kill_stateless();
   // Takes in who has ended; call it on SIGCHLD.
   void reap();
   void stop(StopMode mode);
@@ -61,17 +69,19 @@ private:
     Monotonic started{};
     RespawnHistory history;
     Timer timer;
+    upgrade::Channel channel;
     bool replaced = false;   // it drains, and another child works in its place
     bool has_leases = false; // its last process is gone, and what that held is not an orphan yet
     std::uint64_t beat = 0;
     int silent_seconds = 0;
   };
 
+  static std::optional<upgrade::Member::Kind> kind_of(const Slot& slot);
   void spawn(Slot& slot);
   void spawn_later(Slot& slot, std::chrono::milliseconds delay);
   bool reclaim(Slot& slot);
   Slot* spare();
-  [[noreturn]] void run(const Slot& slot, pid_t parent);
+  [[noreturn]] void run(const Slot& slot, pid_t parent, upgrade::Channel channel);
   void ended(Slot& slot, int status);
   void stop_one(pid_t pid, int signal);
   void look_at_end();
@@ -83,6 +93,7 @@ private:
   std::deque<Slot> slots_;
   int wanted_children_ = 0;
   const std::function<void()> watchdog_ended_;
+  const std::function<void()> forked_;
   LoneSignals lone_signals_;
   Timer grace_; // of a fast stop
   StopMode stopping_ = StopMode::None;

@@ -19,6 +19,7 @@
 #include "common/pgclient/service_login.h"
 #include "common/security/reload.h"
 #include "common/shmem/mapping.h"
+#include "upgrade/link/follower.h"
 #include "watchdog/agreement/command_relay.h"
 #include "watchdog/agreement/lease_clock.h"
 #include "watchdog/agreement/log_text.h"
@@ -46,6 +47,9 @@ constexpr std::chrono::seconds kHandsOver{5};
 constexpr Milliseconds kWitnessLook{3000};
 // Parent and children show a sign of life each second.
 constexpr std::int64_t kFrozenMs = 3500;
+// A new program may take this long to start, or to return to the old one.
+constexpr std::chrono::seconds kUpgradeLimit{20};
+constexpr Milliseconds kFirstRead{1000};
 
 What what_of(shmem::NodeWish wish) {
   switch (wish) {
@@ -61,7 +65,7 @@ What what_of(shmem::NodeWish wish) {
   return What::Refuse;
 }
 
-class Watchdog {
+class Watchdog final : private upgrade::Follower::Process {
 public:
   explicit Watchdog(process::RoleContext& context)
       : context_(context), config_(context.config), board_(context.mapping->watchdog()),
@@ -104,13 +108,42 @@ public:
     apart_.arm(kApart);
     if (context_.mapping->status().config_generation.load() != context_.config_generation) reload();
     surroundings_.start();
+    if (estate_) silent_until_ = monotonic_now() + kFirstRead;
     start();
+    estate_.reset();
     turn();
     loop_.run();
     return 0;
   }
 
 private:
+  upgrade::Report hold() override {
+    held_until_ = monotonic_now() + kUpgradeLimit;
+    upgrade::Report report;
+    const bool vip_moves =
+        vip_ != nullptr && (!vip_->keeper().is_settled() || vip_->handover().grace());
+    if (vip_moves) report.add_obstacle([] { return "the virtual IP, which is changing hands"; });
+    const bool is_deciding =
+        !token_.empty() || word_.applied < agreed_.serial || agreed_.candidate >= 0;
+    if (is_deciding || begins_anew_ || stands_aside_)
+      report.add_obstacle([] { return "a change in the watchdog cluster"; });
+    return report;
+  }
+
+  void resume() override { held_until_ = {}; }
+
+  void obey(upgrade::Packet order) override {
+    if (order.word != upgrade::Word::Leave) return;
+    Estate estate;
+    if (pgweir_ != nullptr) estate.state.standing = pgweir_->standing();
+    if (vip_ != nullptr) vip_->keeper().bequeath(estate);
+    if (member_ != nullptr) estate.etcd = member_->release();
+    // These end the commands that are not passed on.
+    vip_.reset();
+    member_.reset();
+    bequeath(std::move(estate), follower_.parent());
+  }
+
   Status adopt(const std::shared_ptr<const security::Settings>& settings) {
     auto tls = security::LibpqTls::create(*settings);
     if (!tls) return fail(tls.error());
@@ -198,6 +231,7 @@ private:
   Status use_managed() {
     member_ = std::make_unique<EtcdMember>(loop_, member_settings(*config_, context_.pgweir_id));
     WEIR_TRY(member_->start());
+    if (estate_ && estate_->etcd.pid > 0) member_->adopt(std::move(estate_->etcd));
     watch_witnesses();
     return join({.endpoints = member_->endpoints(),
                  .credentials = member_->credentials(),
@@ -250,8 +284,10 @@ private:
         Participant::Owner{&lease_clock, [this](const Decision& decision) { decided(decision); },
                            [this](const Agreed& agreed) { agreed_ = agreed; },
                            [](const std::string& text) { log::info("{}", text); }, turn_soon});
+    if (estate_) pgweir_->restore(estate_->state.standing);
     vip_ = std::make_unique<VipService>(loop_, context_, *store_, *pgweir_,
-                                        std::bind_front(&Watchdog::login, this), turn_soon);
+                                        std::bind_front(&Watchdog::login, this), turn_soon,
+                                        estate_ ? &*estate_ : nullptr);
     checks_ = std::make_unique<ClusterChecks>(*store_, *pgweir_);
     return {};
   }
@@ -303,7 +339,7 @@ private:
   // One that stands still carries out no decision: the others must not wait for it, nor its
   // children write.
   void watch_parent() {
-    const bool frozen = is_old(board_.parent_beat_ms);
+    const bool frozen = is_old(board_.parent_beat_ms) && monotonic_now() >= held_until_;
     if (frozen && !std::exchange(stands_aside_, true)) {
       log::warning("watchdog: the main process does not respond; this "
                    "member leaves the cluster until it does");
@@ -384,6 +420,9 @@ private:
   }
 
   void publish() {
+    // Before its first read after an upgrade, a member of a pair would call itself alone.
+    const bool has_read = pgweir_ == nullptr || pgweir_->cluster().revision != 0;
+    if (!has_read && monotonic_now() < silent_until_) return;
     WatchdogWord next = said_;
     next.self = context_.pgweir_id;
     if (pgweir_ != nullptr) {
@@ -464,6 +503,8 @@ private:
   std::shared_ptr<const config::Config> config_;
   shmem::WatchdogBoard& board_;
   EventLoop loop_;
+  upgrade::Follower follower_{loop_, context_.upgrade_channel, *this};
+  std::optional<Estate> estate_ = inherit(context_.predecessor); // until start() has used it
   security::ServiceCredentials credentials_;
   const bool pair_;
   const Milliseconds grace_; // see LeaseTimes
@@ -488,6 +529,8 @@ private:
   bool lacks_vip_means_ = !vip_obstacle(*config_).empty();
   bool stands_aside_ = false;
   bool stopping_ = false;
+  Monotonic held_until_{}; // by an upgrade
+  Monotonic silent_until_{};
   std::optional<Monotonic> begins_anew_;
   Surroundings surroundings_{loop_, surroundings_settings(*config_), [this] { turn(); }};
   SignalEvent on_hup_;

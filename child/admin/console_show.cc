@@ -7,6 +7,7 @@
 
 #include "child/admin/console_tables.h"
 #include "common/admin/event_report.h"
+#include "common/admin/show_text.h"
 #include "common/admin/show_version.h"
 #include "common/admin/statement_advice.h"
 #include "common/base/utf8.h"
@@ -75,6 +76,16 @@ Rowset show_warnings(const shmem::ProblemList* problems) {
       message += fmt::format(" ({} more problems are not shown.)", problems->count - shown);
     out.add(row.level.view(), row.code.view(), message);
   }
+  return out;
+}
+
+Rowset show_relays(const ConsoleView& view) {
+  Rowset out{{{"pid", kInt4}, {"version"}, {"since"}, {"connections", kInt4}, {"deadline"}}, {}};
+  if (view.relays == nullptr) return out;
+  const std::int64_t timeout = view.config->upgrade_relay_timeout;
+  for (const shmem::RelayList::Row& row : view.relays->listed())
+    out.add(row.pid, row.release.view(), time_text(row.since), row.connections,
+            time_text(timeout > 0 ? row.since + timeout : 0));
   return out;
 }
 

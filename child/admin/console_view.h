@@ -18,6 +18,7 @@
 #include "common/shmem/budget_board.h"
 #include "common/shmem/counters/connection_events.h"
 #include "common/shmem/pooler_state.h"
+#include "common/shmem/relay_list.h"
 #include "common/shmem/views/node_view.h"
 #include "common/shmem/warnings.h"
 
@@ -35,6 +36,7 @@ struct ConsoleView {
   StatementReport statements;                         // for SHOW STATEMENTS, ADVICE and GAIN
   std::shared_ptr<const shmem::BudgetBoard> budget;   // for SHOW BUDGET and SHOW TENANTS
   std::shared_ptr<const shmem::ProblemList> warnings; // for SHOW WARNINGS
+  std::shared_ptr<const shmem::RelayList> relays;     // for SHOW RELAYS
   const shmem::PoolerState* pooler = nullptr;         // null: no command has set anything
   // By the name with which they logged in. The users of the password file are listed too.
   std::map<std::string, std::int32_t> clients_by_user;

@@ -140,7 +140,6 @@ void Backend::take_over(UniqueFd fd) {
   stream_ = std::make_unique<Stream>(services_.runtime.loop(), std::move(fd), *this);
   state_ = BackendState::Busy;
   find_endpoint();
-  services_.backend_rows.register_backend(*this);
 }
 
 void Backend::leave_to_another() {
@@ -150,6 +149,13 @@ void Backend::leave_to_another() {
   services_.backend_rows.forget_backend(*this);
   stream->close();
   services_.runtime.loop().destroy_later(std::move(stream));
+}
+
+Stream::Remains Backend::detach() {
+  Stream::Remains remains = stream_->detach();
+  remains.unread.insert(0, left_over_);
+  let_go(true, CloseCause::Upgraded);
+  return remains;
 }
 
 void Backend::set_state(BackendState state, bool quietly) {

@@ -139,6 +139,8 @@ public:
   void take_over(UniqueFd fd);
   // It is another child's: only the descriptor is closed.
   void leave_to_another();
+  // Ends it for this process, and leaves the socket open.
+  Stream::Remains detach();
 
   int node() const { return node_; }
   // As they were when it was opened.

@@ -40,6 +40,13 @@ UnpooledConnection::UnpooledConnection(const BackendServices& services, int node
                                           guard_.wrap(std::move(done)));
 }
 
+UnpooledConnection::UnpooledConnection(const BackendServices& services,
+                                       std::unique_ptr<Backend> backend)
+    : services_(services), session_(ServiceSettings{}.search_path), backend_(std::move(backend)) {
+  backend_->set_user(this);
+  services_.addresses.add_unpooled(*backend_, guard_.token());
+}
+
 void UnpooledConnection::apply(ServiceSettings settings,
                                const std::optional<auth::Secret>& secret) {
   settings.server_version = major_version_of(*backend_);

@@ -17,6 +17,8 @@ public:
   UnpooledConnection(const BackendServices& services, int node, BackendKey key,
                      std::optional<auth::Secret> secret, std::optional<ServiceSettings> settings,
                      BackendLogin::Done logged_in, ServerAddress server = {});
+  // One that has logged in already, and takes only query_qualified().
+  UnpooledConnection(const BackendServices& services, std::unique_ptr<Backend> backend);
   ~UnpooledConnection();
   UnpooledConnection(const UnpooledConnection&) = delete;
   UnpooledConnection& operator=(const UnpooledConnection&) = delete;

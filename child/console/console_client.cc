@@ -144,6 +144,19 @@ std::size_t ConsoleClient::memory() const {
   return bytes;
 }
 
+ConsoleClient::Texts ConsoleClient::statement_texts() const {
+  Texts texts;
+  for (const auto& [name, statement] : statements_) texts.emplace_back(name, statement.text);
+  return texts;
+}
+
+void ConsoleClient::define(const Texts& statements) {
+  for (const auto& [name, text] : statements) {
+    if (auto command = parse_console_command(text))
+      statements_.emplace(name, Statement{std::move(*command), text});
+  }
+}
+
 // No message is taken while it runs: the portal stays.
 void ConsoleClient::run_portal(Portal& portal, std::size_t limit) {
   const admin::ConsoleCommand& command = portal.command;
@@ -188,7 +201,8 @@ void ConsoleClient::parse(const wire::ParseMessage& message) {
                              fmt::format("prepared statement \"{}\" already exists",
                                          message.name.substr(0, kNameShown))));
   if (statements_.size() >= kMaxConsoleNames) return refuse(too_many("prepared statements"));
-  statements_.insert_or_assign(std::string(message.name), std::move(*command));
+  statements_.insert_or_assign(std::string(message.name),
+                               Statement{std::move(*command), std::string(message.query)});
   send(wire::encode_parse_complete);
 }
 
@@ -200,7 +214,7 @@ void ConsoleClient::bind(const wire::BindMessage& message, Bytes body) {
         sqlstate::kProtocolViolation,
         fmt::format("bind message supplies {} parameters, but admin console commands take none",
                     message.value_count)));
-  Portal portal{statement->second, LocalPortal(result_formats(body))};
+  Portal portal{statement->second.command, LocalPortal(result_formats(body))};
   const std::size_t columns = runner_.columns(portal.command).size();
   const std::vector<std::int16_t>& formats = portal.result.formats();
   if (std::ranges::any_of(formats, [](std::int16_t format) { return format != 0 && format != 1; }))
@@ -222,7 +236,7 @@ void ConsoleClient::describe(const wire::DescribeMessage& message) {
   if (statement == statements_.end() && portal == portals_.end())
     return refuse(unknown_console_name(of_statement, message.name));
   send(encode_description,
-       runner_.columns(of_statement ? statement->second : portal->second.command),
+       runner_.columns(of_statement ? statement->second.command : portal->second.command),
        of_statement ? nullptr : &portal->second.result);
 }
 

@@ -38,7 +38,18 @@ public:
   // The session ends: nothing calls back any more.
   void abandon() { runner_.abandon(); }
 
+  // For an upgrade, which can take the client while it is at rest.
+  using Texts = std::vector<std::pair<std::string, std::string>>; // of statements, by name
+  bool is_at_rest() const { return !busy_ && !skip_ && portals_.empty(); }
+  ConsoleAccess access() const { return user_.access; }
+  Texts statement_texts() const;
+  void define(const Texts& statements);
+
 private:
+  struct Statement {
+    admin::ConsoleCommand command;
+    std::string text;
+  };
   struct Portal {
     admin::ConsoleCommand command;
     LocalPortal result{};
@@ -65,7 +76,7 @@ private:
   SessionTraffic& traffic_;
   const ConsoleUser user_;
   ConsoleRunner runner_;
-  std::map<std::string, admin::ConsoleCommand, std::less<>> statements_;
+  std::map<std::string, Statement, std::less<>> statements_;
   std::map<std::string, Portal, std::less<>> portals_;
   Portal simple_;         // of the current Query
   bool extended_ = false; // what is under way came by Execute

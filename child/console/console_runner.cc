@@ -180,6 +180,8 @@ admin::ConsoleView ConsoleRunner::view(admin::Census& census) {
     mapping.status().problems.read(*warnings);
     view.warnings = warnings;
   }
+  if (command_.show == admin::ConsoleShow::Relays)
+    view.relays = std::make_shared<shmem::RelayList>(mapping.relays().get());
   if (shows_statements(command_.show) || command_.show == admin::ConsoleShow::StatementLimits) {
     view.statements = admin::read_statement_report(
         mapping, static_cast<std::size_t>(view.config->track_statements_max));

@@ -21,6 +21,11 @@ public:
   void reserve(std::string_view channel) { reserved_.emplace(channel); }
   // ... or has not, after all; before any LISTEN of it was sent.
   void drop(std::string_view channel);
+  // The client has listened to CHANNEL since before an upgrade.
+  void adopt(std::string_view channel) {
+    reserve(channel);
+    listened_.emplace(channel);
+  }
   bool is_reserved(std::string_view channel) const { return reserved_.contains(channel); }
   bool listens(std::string_view channel) const { return listened_.contains(channel); }
   bool listens() const { return !listened_.empty(); }

@@ -23,6 +23,7 @@ public:
   explicit NotificationQueue(std::size_t limit) : limit_(limit) {}
 
   bool empty() const { return waiting_.empty(); }
+  const std::deque<NotificationPtr>& waiting() const { return waiting_; }
   // There were more than may wait: none is kept any more.
   bool overflowed() const { return bytes_ > limit_; }
   void add(NotificationPtr notification);

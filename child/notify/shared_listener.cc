@@ -63,6 +63,35 @@ public:
     ask("", {}, std::move(done));
   }
 
+  bool can_carry() const {
+    return subscriptions_.empty() ||
+           (listens() && asked_.empty() && !subscriptions_.has_changes() &&
+            child::can_carry(connection_->backend()));
+  }
+
+  CarriedConnection carry(const TakeSocket& take) {
+    CarriedConnection carried = carry_connection(connection_->backend(), take);
+    connection_.reset();
+    return carried;
+  }
+
+  void adopt(std::unique_ptr<Backend> backend) {
+    const process::RoleContext& context = services_.runtime.context();
+    if (backend->key().on_nodes) slot_.emplace(*context.ledger, context.slot);
+    backend->pause_reading();
+    connection_ = std::make_unique<UnpooledConnection>(services_, std::move(backend));
+    connection_->backend().set_user(this);
+    wanted_at_ = heard_at_ = services_.runtime.loop().now();
+    worked_ = true;
+  }
+
+  void resume() {
+    if (!listens()) return;
+    Backend& backend = connection_->backend();
+    backend.resume_reading();
+    backend.poke();
+  }
+
   void look_at_nodes() {
     if (!subscriptions_.empty()) open();
     was_paused_ |= is_paused();
@@ -339,6 +368,33 @@ void SharedListener::look(const Place& place) {
 
 void SharedListener::catch_up(const Place& place, std::function<void()> done) {
   connections_.at(place)->catch_up(std::move(done));
+}
+
+bool SharedListener::can_carry() const {
+  return std::ranges::all_of(connections_, [](const auto& one) { return one.second->can_carry(); });
+}
+
+CarriedConnection SharedListener::carry(const Place& place, const TakeSocket& take) {
+  return connections_.at(place)->carry(take);
+}
+
+std::optional<SharedListener::Place> SharedListener::adopt(CarriedConnection& carried,
+                                                           UniqueFd socket, bool is_for_all) {
+  std::unique_ptr<Backend> backend = revive_connection(services_, carried, std::move(socket));
+  if (backend == nullptr) return std::nullopt;
+  const BackendKey& key = backend->key();
+  Place place{backend->servers(), key.database, key.on_nodes ? "" : key.user,
+              std::string(SessionState::value_in(key.fixed, "client_encoding").value_or("")),
+              is_for_all ? 0U : 1U};
+  while (connections_.contains(place)) ++place.origin;
+  auto& connection = connections_[place];
+  connection = std::make_unique<Connection>(services_, waiters_, place);
+  connection->adopt(std::move(backend));
+  return place;
+}
+
+void SharedListener::resume() {
+  for (auto& [place, connection] : connections_) connection->resume();
 }
 
 void SharedListener::nodes_changed() {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "child/backend/backend_services.h"
+#include "child/backend/carried_connection.h"
 #include "child/notify/subscriptions.h"
 #include "child/runtime/wait_queue.h"
 #include "common/base/clock.h"
@@ -32,6 +32,8 @@ public:
     std::string database; // as BackendKey has it
     std::string user; // empty for the check role; otherwise the latest subscriber's secret is used
     std::string encoding;
+    std::uint32_t origin =
+        0; // not 0: a further connection, only for clients from before an upgrade
     std::strong_ordering operator<=>(const Place&) const = default;
   };
 
@@ -55,6 +57,15 @@ public:
   // Once a second: opens what could not be opened, and asks a silent
   // connection for a sign of life.
   void sweep(Monotonic now);
+
+  // An upgrade takes the connections along, so that no notification is lost or repeated.
+  bool can_carry() const;
+  // `place` has subscribers.
+  CarriedConnection carry(const Place& place, const TakeSocket& take);
+  // Returns its place, for subscribe(); nothing if its server is no longer configured. It is not
+  // read until resume(). `is_for_all`: new clients may use it too.
+  std::optional<Place> adopt(CarriedConnection& carried, UniqueFd socket, bool is_for_all);
+  void resume();
 
 private:
   class Connection;

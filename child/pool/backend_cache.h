@@ -98,6 +98,9 @@ public:
   // A connection that a sibling has handed over, Busy; with prepared statements that this process
   // does not know.
   void take_in(std::unique_ptr<Backend> backend, bool has_statements);
+  // Counts a connection that a session has brought through an upgrade, whatever the limits are.
+  // False if the ledger has no room.
+  bool adopt_held(Backend& backend);
   // What was to go to a sibling: it is closed already, or nobody took it.
   void handed_away(std::unique_ptr<Backend> backend);
 

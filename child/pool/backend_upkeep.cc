@@ -425,6 +425,18 @@ void BackendCache::handed_away(std::unique_ptr<Backend> backend) {
   services_.runtime.loop().destroy_later(std::move(backend));
 }
 
+bool BackendCache::adopt_held(Backend& backend) {
+  Group& owner = group(backend.key(), backend.node());
+  if (!leases_.take_unlimited(owner, backend.lease)) return false;
+  backend.home = &owner;
+  backend.generation = owner.generation;
+  ++owner.total;
+  services_.backend_rows.register_backend(backend);
+  leases_.bind(backend);
+  leases_.on_pid(backend);
+  return true;
+}
+
 void BackendCache::take_in(std::unique_ptr<Backend> backend, bool has_statements) {
   Group& owner = group(backend->key(), backend->node());
   backend->home = &owner;

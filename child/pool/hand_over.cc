@@ -147,6 +147,7 @@ bool HandOver::adopt(Arrived& arrived) {
   backend->applied = backend->image != nullptr ? Backend::kAsImage : 0;
   backend->ignored = IgnoredReplies(static_cast<std::uint32_t>(parcel.ignored_replies));
   backend->take_over(std::move(arrived.fd));
+  services_.backend_rows.register_backend(*backend);
   services_.addresses.watch(*backend,
                             group.waiters.empty() ? group.secret : group.waiters.front().secret);
   cache_.leases().bind(*backend);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <string>
+#include <thread>
 
 #include "child/backend/detached_cancels.h"
 #include "common/base/invariant.h"
@@ -159,6 +160,26 @@ bool Leases::ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId&
   request.may_wait = false;
   const ledger::AcquireResult result = ledger_.acquire(slot_, request, now_ms());
   notify(result.wakes);
+  if (result.outcome != ledger::Outcome::Done) return false;
+  lease = result.lease;
+  gained(group, lease);
+  return true;
+}
+
+bool Leases::take_unlimited(BackendGroup& group, ledger::LeaseId& lease) {
+  constexpr std::chrono::seconds kPatience{3}; // the parent kills a stuck holder before then
+  const Monotonic deadline = monotonic_now() + kPatience;
+  ledger::AcquireRequest request;
+  request.pool = group.ledger_name();
+  request.since_ms = now_ms();
+  request.may_wait = false;
+  ledger::AcquireResult result;
+  do {
+    request.overrides_epoch = ledger_.overrides_epoch();
+    result = ledger_.acquire(slot_, request, now_ms());
+    if (result.outcome == ledger::Outcome::Busy) std::this_thread::yield();
+  } while (is_one_of(result.outcome, ledger::Outcome::Busy, ledger::Outcome::Stale) &&
+           monotonic_now() < deadline);
   if (result.outcome != ledger::Outcome::Done) return false;
   lease = result.lease;
   gained(group, lease);

@@ -36,6 +36,8 @@ public:
   // Another connection of GROUP, if all children together have fewer than MIN of that pool. False:
   // they have them, or some limit is in the way.
   bool ask_minimum(BackendGroup& group, std::int32_t min, ledger::LeaseId& lease);
+  // For a connection that exists already. It waits while a sibling has the ledger.
+  bool take_unlimited(BackendGroup& group, ledger::LeaseId& lease);
   // False if the node's connections use TLS, which cannot move to another child.
   bool can_hand_over(int node) const;
   // See Ledger::capacity().

@@ -1,22 +1,12 @@
 // The bytes of a Parcel: see hand_over.h.
+#include "child/backend/carried_connection.h"
 #include "child/pool/hand_over.h"
 #include "child/protocol/reported_parameters.h"
 #include "common/base/record.h"
 #include "common/shmem/views/node_view.h"
 
-namespace weir {
-BOOST_DESCRIBE_STRUCT(Sighting, (), (id, system, timeline, in_recovery))
-} // namespace weir
-
 namespace weir::child {
 
-BOOST_DESCRIBE_STRUCT(StateImage::Setting, (), (parameter, replay))
-BOOST_DESCRIBE_STRUCT(StateImage, (), (settings))
-BOOST_DESCRIBE_STRUCT(Baseline, (), (kind, values, statements, asked, privileged))
-BOOST_DESCRIBE_STRUCT(ServerAddress, (), (host, address, port))
-BOOST_DESCRIBE_STRUCT(BackendFacts, (),
-                      (server, serial, server_id, sighting, pid, cancel_key, uses, login_change,
-                       defaults, baseline, outside_ddl, custom_settings))
 BOOST_DESCRIBE_STRUCT(Parcel, (),
                       (giver, lease, node, place, database, user, facts, has_statements, has_drawn,
                        connected_ms, sent_ms, parameters, image, route, ignored_replies,

@@ -66,6 +66,8 @@ public:
 
   bool has_input() const { return !unread_.empty(); }
   bool mid_message() const { return message_left_ > 0; }
+  // The client has to send more before its request can end.
+  bool is_inside_request() const { return has_open_batch() || mid_message() || skipping_; }
   bool idle() const { return !has_input() && !mid_message() && !skipping_; }
 
 private:

@@ -72,13 +72,18 @@ void ClientSession::run() {
   if (full == stream_.reading()) full ? stream_.pause_reading() : stream_.resume_reading();
 }
 
+bool ClientSession::passes_gate() {
+  if (gate_ != Gate::Ending) return !is_stopped();
+  if (client_.login == nullptr || has_open_work()) return true;
+  shut_down();
+  return false;
+}
+
 // False if it must wait for an event.
 [[gnu::always_inline]] inline bool ClientSession::advance() {
-  if (client_.login != nullptr) {
-    if (!ends_after_transaction_ || has_open_work()) return requests_.advance();
-    shut_down();
+  if (gate_ != Gate::Open && !passes_gate()) [[unlikely]]
     return false;
-  }
+  if (client_.login != nullptr) return requests_.advance();
   const bool was_console = is_console();
   const std::size_t taken = login_.take(core_.reader.unread());
   if (taken == 0) return false;
@@ -116,9 +121,10 @@ void ClientSession::on_end_of_input(Stream::Outcome outcome) {
 }
 
 bool ClientSession::owes_replies() const {
+  const bool is_held = is_one_of(gate_, Gate::Held, Gate::HeldExceptTurns);
   if (login_.pending() != nullptr) return false;
   if (stream_.pending() > 0 ||
-      (core_.reader.has_input() && (requests_.blocked() || scheduler_.due())))
+      (core_.reader.has_input() && (requests_.blocked() || scheduler_.due() || is_held)))
     return true;
   return is_console() ? login_.console()->busy() : parts_.relay.owes_replies();
 }
@@ -222,13 +228,16 @@ bool ClientSession::can_sleep() const {
                      !stream_.has_buffered_input();
   if (!between_transactions() || !quiet || client_.login == nullptr) return false;
   const bool is_ordinary = !identity().is_replication() && client_.overrides.config() == nullptr &&
-                           !ends_after_transaction_;
+                           gate_ != Gate::Ending;
   return scheduler_.idle() && is_ordinary && parts_.can_save();
 }
 
 std::optional<std::string> ClientSession::snapshot(For whom) const {
+  // Encoding copies everything, and the result would be too large to keep or send.
+  constexpr std::size_t kMaxMemory = 8U << 20U;
   SessionSnapshot snapshot;
-  if (!parts_.save(snapshot)) return std::nullopt;
+  if (parts_.relay.replies.session_memory() > kMaxMemory || !parts_.save(snapshot))
+    return std::nullopt;
   if (whom == For::ThisProcess) snapshot.number = client_.number;
   if (whom == For::Another) snapshot.pair = facts_of_pair(*client_.login);
   std::string bytes;

@@ -6,13 +6,25 @@
 
 namespace weir::child {
 
+struct CarriedSession;
+
 class ClientSession final : private StreamHandler, private ClientConnection {
 public:
+  // What becomes of the client's next transaction.
+  enum class Gate : std::uint8_t {
+    Open,
+    HeldExceptTurns, // as Held, unless the session has just taken an advisory lock
+    Held,            // it waits for the end of an upgrade
+    Ending,          // the session is shut down instead
+  };
+
   ClientSession(const SessionServices& services, int slot, UniqueFd fd, std::string peer,
                 int peer_port);
   // Resumes an idle client that was suspended or comes from another process.
   ClientSession(const SessionServices& services, int slot, Transport transport,
                 SessionSnapshot snapshot, Monotonic active_at);
+  // For arrive(). It is Held.
+  ClientSession(const SessionServices& services, int slot, UniqueFd socket);
   ~ClientSession() = default;
   ClientSession(const ClientSession&) = delete;
   ClientSession& operator=(const ClientSession&) = delete;
@@ -39,7 +51,9 @@ public:
   Monotonic check_times(Monotonic now);
   void shut_down() { requests_.kill(); }
   // While this is set, the session is shut down instead of starting another transaction.
-  void end_after_transaction(bool ends) { ends_after_transaction_ = ends; }
+  void end_after_transaction(bool ends) {
+    if (ends || gate_ == Gate::Ending) gate_ = ends ? Gate::Ending : Gate::Open;
+  }
   // A transaction, a batch that waits for its turn, or a reply that the socket has not taken yet.
   bool has_open_work() const {
     return !between_transactions() || core_.reader.has_batch() || stream_.pending() > 0;
@@ -82,7 +96,28 @@ public:
   void should_move(int child) { requests_.should_move(child); } // -1: it stays
   int move_to() const { return requests_.move_to(); }
 
+  // An upgrade. Repeat hold() until can_be_carried(); describe_work() tells why it is not.
+  void hold(Gate gate);
+  void release_hold();
+  bool can_be_carried() const;
+  std::string describe_work() const;
+  // A replication connection cannot be carried. Its two streams are relayed instead.
+  bool is_streaming() const;
+  const SharedListener::Place* listener() const { return parts_.tracking.listen.place(); }
+  // After either of these the session must be destroyed.
+  CarriedSession carry(const TakeSocket& take);
+  std::pair<Stream::Remains, Stream::Remains> detach_stream(); // the client's, and the server's
+  // `sockets` are those of its connections. The session may end.
+  void arrive(CarriedSession& carried, SessionSnapshot snapshot, std::span<UniqueFd> sockets,
+              const SharedListener::Place* listener);
+
 private:
+  bool passes_gate();
+  bool is_stopped() const;
+  bool may_pause() const;
+  Stream::Remains detach();
+  void continue_session(CarriedSession& carried, std::span<UniqueFd> sockets,
+                        const SharedListener::Place* listener);
   bool has_outdated_connection() const {
     return core_.connections.find(BackendCache::is_out_of_date) != nullptr;
   }
@@ -104,7 +139,7 @@ private:
   void end(std::string_view why, const Error* last);
 
   const int slot_;
-  bool ends_after_transaction_ = false;
+  Gate gate_ = Gate::Open;
   bool is_awaited_ = false; // see on_wait_close()
   Monotonic too_large_at_ = Monotonic::max();
   ClientContext client_;

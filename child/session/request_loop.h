@@ -48,6 +48,14 @@ public:
   void should_move(int child) { move_to_ = child; }
   int move_to() const { return move_to_; }
 
+  // For an upgrade. If nothing of the waiting batch has happened yet, it becomes unread input
+  // again.
+  void take_back_batch();
+  // A transaction that was chained to the last one leaves the primary, and is only deferred.
+  void leave_unused_transaction();
+  // As hold(), and closes these statements on the connection.
+  void hold(std::unique_ptr<Backend> backend, const std::vector<std::string>& obsolete);
+
   // One of these is the last call.
   void close();
   void leave() { client_.services.waiters.remove(*this); }

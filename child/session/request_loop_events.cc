@@ -307,6 +307,43 @@ void RequestLoop::cancel_batch() {
   take(recovery.cancel_waiting());
 }
 
+void RequestLoop::take_back_batch() {
+  const bool awaits_server =
+      is_one_of(core.phase, ClientState::AwaitBackend, ClientState::AwaitPrimary);
+  const bool has_had_effect = core.attempt.resent() || resolves_commit() ||
+                              setup.signal != nullptr || !tracking.listen.can_carry();
+  if (!awaits_server || has_had_effect || !core.exchange.at_sync_point()) return;
+  reads.abandon();
+  reads.suspend();
+  core.connections.withdraw();
+  routing.limits.release();
+  set_phase(ClientState::Idle);
+  core.reader.restart();
+  core.attempt = {};
+  recovery.next_batch();
+  reads.next_batch();
+  setup.next_batch();
+  release();
+}
+
+void RequestLoop::leave_unused_transaction() {
+  const bool is_at_rest = core.phase == ClientState::Idle && core.exchange.at_sync_point() &&
+                          !core.reader.has_batch() && core.anchor() == nullptr;
+  if (!is_at_rest || core.connections.is_busy(*core.connections.at(core.transaction.node())))
+    return;
+  core.transaction.detach();
+  roll_back_abandoned();
+}
+
+void RequestLoop::hold(std::unique_ptr<Backend> backend, const std::vector<std::string>& obsolete) {
+  Backend& held = *backend;
+  hold(std::move(backend));
+  std::string messages;
+  for (const std::string& name : obsolete) wire::encode_close(messages, 'S', name);
+  if (!messages.empty() && !closing() && held.alive())
+    start(setup_named(held, std::move(messages)));
+}
+
 void RequestLoop::enforce_limits() {
   if (auto error = fatal_error()) fail(std::move(*error));
 }

@@ -67,6 +67,20 @@ void SessionLogin::welcome(LoginResult& login) {
   log_client_accepted(client_.services.runtime, client_.log_context());
 }
 
+void SessionLogin::open_console(ConsoleAccess access) {
+  const ClientIdentity& identity = client_.identity;
+  console_ = std::make_unique<ConsoleClient>(
+      client_.services.console, connection_, client_.traffic,
+      ConsoleUser{access, describe_console_user(identity), identity.database});
+}
+
+void SessionLogin::continue_console(ConsoleAccess access, const ConsoleClient::Texts& statements) {
+  open_console(access);
+  console_->define(statements);
+  client_.traffic.resume(client_.statistics_row());
+  requests_.on_welcomed();
+}
+
 bool SessionLogin::begin_console(const LoginResult& login, std::string& out) {
   const ClientIdentity& identity = client_.identity;
   connection_.write(login.auth_reply);
@@ -74,9 +88,7 @@ bool SessionLogin::begin_console(const LoginResult& login, std::string& out) {
       login.console == ConsoleAccess::Stats && client_.modes().pgbouncer.limits_stats_users;
   const auto allowed = config::effective_client(client_.config(), identity.database, identity.user);
   if (has_limits && !may_continue(beyond_limits(allowed))) return false;
-  console_ = std::make_unique<ConsoleClient>(
-      client_.services.console, connection_, client_.traffic,
-      ConsoleUser{login.console, describe_console_user(identity), identity.database});
+  open_console(login.console);
   encode_console_parameters(out, client_.config());
   return true;
 }

@@ -21,12 +21,19 @@ public:
   std::size_t console_memory() const { return console_ != nullptr ? console_->memory() : 0; }
   // Returns the number of bytes that it has consumed.
   std::size_t take(Bytes input) {
-    return console_ != nullptr ? console_->take(input) : login_->take(input);
+    const std::size_t taken = console_ != nullptr ? console_->take(input) : login_->take(input);
+    is_untouched_ &= taken == 0;
+    return taken;
   }
+  // The login has consumed nothing yet.
+  bool is_untouched() const { return is_untouched_; }
+  // In place of start(), after an upgrade.
+  void continue_console(ConsoleAccess access, const ConsoleClient::Texts& statements);
   void abandon();
 
 private:
   void welcome(LoginResult& login);
+  void open_console(ConsoleAccess access);
   bool begin_console(const LoginResult& login, std::string& out);
   bool begin_session(LoginResult& login, std::string& out);
   std::optional<Error> beyond_limits(const config::EffectiveClient& allowed) const;
@@ -38,6 +45,7 @@ private:
   RequestLoop& requests_;
   std::unique_ptr<ClientLogin> login_;
   std::unique_ptr<ConsoleClient> console_;
+  bool is_untouched_ = true;
 };
 
 } // namespace weir::child

@@ -62,9 +62,7 @@ StateSize SessionParts::state_size(std::size_t console) const {
 }
 
 bool SessionParts::save(SessionSnapshot& snapshot) const {
-  // Encoding copies everything, and the result would be too large to keep or send.
-  constexpr std::size_t kMaxMemory = 8U << 20U;
-  if (relay.replies.session_memory() > kMaxMemory || !core.save(snapshot)) return false;
+  if (!core.save(snapshot)) return false;
   client_.save(snapshot);
   tracking.writes.save(snapshot);
   tracking.effects.save(snapshot);

@@ -3,6 +3,7 @@
 
 #include "common/admin/pins.h"
 #include <algorithm>
+#include <boost/describe/class.hpp>
 #include <span>
 #include <string>
 #include <vector>
@@ -96,6 +97,11 @@ private:
   bool knows_temp_names_ = false;
   bool has_temp_view_ = false;
   bool has_lasting_temp_ = false;
+
+  // An upgrade carries it: see common/base/record.h.
+  BOOST_DESCRIBE_CLASS(PinSet, (), (), (),
+                       (temp_names_, bits_, code_reason_, knows_temp_names_, has_temp_view_,
+                        has_lasting_temp_))
 };
 
 } // namespace weir::child

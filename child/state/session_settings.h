@@ -28,6 +28,12 @@ public:
   // session logs less than BASE.
   void rebase(const config::Config& base, bool administrator = false);
 
+  // The names and values that were set.
+  std::vector<std::pair<std::string, std::string>> texts() const {
+    std::vector<std::pair<std::string, std::string>> all;
+    for (const auto& [parameter, value] : values_) all.emplace_back(parameter->name, value);
+    return all;
+  }
   // As the session has it; null: as the configuration is.
   const config::Config* config() const { return config_.get(); }
   const config::Modes& modes() const { return modes_; } // only if config() is not null

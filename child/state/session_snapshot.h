@@ -24,6 +24,10 @@ struct SessionSnapshot {
     std::uint64_t generation = 0;
     std::optional<std::string> settings = {}; // by which it was parsed
     ResultShape shape = 0;
+    // Only an upgrade saves the statements of SQL PREPARE.
+    bool by_sql = false;
+    std::string prepare_text = {};
+    bool has_facts = false;
     bool operator==(const Statement&) const = default;
   };
 

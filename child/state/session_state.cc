@@ -55,7 +55,7 @@ void SessionState::set_startup_parameters(Parameters parameters) {
 }
 
 std::optional<SessionState::Saved> SessionState::saved() const {
-  if (block_.is_open() || base_ || owes_startup() || has_local_) return std::nullopt;
+  if (!can_save()) return std::nullopt;
   return Saved{startup_,       entries_,     in_packets_,   version_,
                startup_stamp_, reset_stamp_, discard_stamp_};
 }

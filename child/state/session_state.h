@@ -56,7 +56,11 @@ public:
     StateVersion discard_stamp = 0;
     bool operator==(const Saved&) const = default;
   };
-  // None: something is under way.
+  // Nothing is under way, except that has_only_begun() may be true.
+  bool can_save() const {
+    return (!block_.is_open() || has_only_begun()) && !base_ && !owes_startup() && !has_local_;
+  }
+  // None unless can_save().
   std::optional<Saved> saved() const;
   void restore_saved(Saved saved);
 
@@ -163,6 +167,11 @@ public:
   // What rebuilds the open transaction block elsewhere: BEGIN, SETs and SAVEPOINTs that succeeded
   // in it, in order.
   const std::vector<std::string>& block() const { return block_.texts(); }
+  // The open block has its BEGIN and nothing else.
+  bool has_only_begun() const {
+    return before_queries() && block().size() == 1 && block_is_repeatable() &&
+           !block_has_failed() && !base_ && !has_local_ && !leaves_out();
+  }
   bool block_has_failed() const { return block_.has_failed(); }
   bool block_is_repeatable() const { return block_.is_repeatable(); }
   const parser::TransactionModes& block_modes() const { return block_.modes(); }

@@ -4,6 +4,7 @@
 // the servers tell.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <deque>
 #include <functional>
@@ -47,6 +48,11 @@ public:
   // Runs it, if there is one; ENDED is called later, once, in any case.
   void run(NodeEvent event, const NodeChange& change, const config::Config& config,
            Ended ended = {});
+
+  bool is_running() const {
+    return std::ranges::any_of(
+        kinds_, [](const Kind& kind) { return kind.command->running() || !kind.waiting.empty(); });
+  }
 
 private:
   struct Run {

@@ -23,6 +23,8 @@ public:
   // runs after id() is updated, and not for a lease that was forgotten in the meantime.
   void renew(Monotonic now, Kv::Callback<LeaseAnswer> answered);
   bool awaits_answer() const { return unanswered_ > 0; }
+  // One that another process has obtained.
+  void adopt(LeaseId id) { id_ = id; }
   // The lease is known to be gone. After forget() the next grant waits for its turn; after
   // restart() it is due at once.
   void forget() { id_ = 0; }

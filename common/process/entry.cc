@@ -43,6 +43,16 @@ void drop_inherited_connections() {
   }
 }
 
+pid_t fork_with_blocked_signals() {
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  sigprocmask(SIG_SETMASK, &all, &before);
+  const pid_t pid = ::fork();
+  if (pid != 0) sigprocmask(SIG_SETMASK, &before, nullptr);
+  return pid;
+}
+
 bool enter_child(EventLoop* inherited, pid_t parent) {
   if (inherited != nullptr) EventLoop::abandon_inherited(*inherited);
   for (int signal : {SIGCHLD, SIGPIPE}) std::signal(signal, SIG_DFL);

@@ -7,6 +7,10 @@
 
 namespace weir::process {
 
+// As fork(). Until enter_child(), a signal to the new process would reach this event loop a second
+// time, so all signals are blocked there.
+pid_t fork_with_blocked_signals();
+
 // In the child of a fork: leaves the parent's event loop alone, resets and unblocks signals (none
 // that operators send ends the process), and makes sure that this process ends when the parent does
 // (however that ends). False: the parent is gone already.

@@ -26,6 +26,10 @@ class ReloadChannel;
 struct Settings;
 } // namespace weir::security
 
+namespace weir::upgrade {
+struct Packet;
+}
+
 namespace weir::process {
 
 // A listening socket, made by the parent before the first fork and shared by all children.
@@ -67,6 +71,11 @@ struct RoleContext {
   std::string salt_seed;
   // For the choice of nodes. Without it, each process takes a random seed.
   std::optional<std::uint64_t> balancing_seed;
+
+  int upgrade_channel = -1; // this process's own, for upgrade::Follower
+  // An upgrade is under way. A child starts as if it had been told to hold.
+  bool takes_over = false;
+  upgrade::Packet* predecessor = nullptr; // what the role's last process has passed on
 
   static constexpr std::size_t kParentWake = 0;
   static constexpr std::size_t kHealthWake = 1;

@@ -14,15 +14,16 @@ namespace weir::security {
 class MemoryFile {
 public:
   static Result<MemoryFile> create(std::string_view content = {});
+  // One that was created before exec().
+  explicit MemoryFile(UniqueFd fd) : fd_(std::move(fd)) {}
 
   Status replace(std::string_view content);
   Result<std::string> read() const;
   // A name under which this process can open it.
   std::string path() const;
+  int fd() const { return fd_.get(); }
 
 private:
-  explicit MemoryFile(UniqueFd fd) : fd_(std::move(fd)) {}
-
   UniqueFd fd_;
 };
 

@@ -36,6 +36,7 @@
 #include "common/shmem/observations.h"
 #include "common/shmem/patroni_status.h"
 #include "common/shmem/published.h"
+#include "common/shmem/relay_list.h"
 #include "common/shmem/report_desk.h"
 #include "common/shmem/server_reports.h"
 #include "common/shmem/service_row.h"
@@ -122,6 +123,7 @@ struct ServerStatus {
   // When a child last had no file descriptor for a client, on the monotonic clock; 0: never.
   std::atomic<std::int64_t> lacked_descriptors_at_ms{0};
   std::atomic<std::int64_t> client_capacity{0}; // of each child, by its descriptors; the parent's
+  std::atomic<std::int64_t> oldest_relay_since{0}; // 0: Head::relays is empty
   // By their hash: the functions that the log has named for keeping a session on the primary.
   std::array<std::atomic<std::uint64_t>, 256> logged_pin_causes{};
   // By node: a child has begun to serve clients there. It then wakes the parent, which clears this.
@@ -165,6 +167,7 @@ struct Head {
   Published<BudgetBoard> budget;
   Published<LoginProblem> login_problem;
   PeerIdTable peer_ids;
+  Published<RelayList> relays;
 };
 
 // A child's memory use in bytes, for max_total_client_state_size.

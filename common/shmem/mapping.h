@@ -49,6 +49,7 @@ public:
   HostCursors& host_cursors() { return head().host_cursors; }
   EndpointTable& endpoints() { return head().endpoints; }
   PeerIdTable& peer_ids() { return head().peer_ids; }
+  Published<RelayList>& relays() { return head().relays; }
   NodeTable& node_table() { return head().nodes; }
   Observations& observations() { return head().observations; }
   NodeCounters& suspicions() { return head().suspicions; }

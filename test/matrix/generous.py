@@ -35,6 +35,7 @@ VALUES = {
     **dict.fromkeys("""
         autodb_idle_timeout child_life_time connection_max_age
         login_cache_grace memqcache_expire relcache_expire
+        upgrade_relay_timeout
         """.split(), LONGER_THAN_A_RUN),
     **dict.fromkeys("""
         listen_backlog max_client_conn max_db_client_connections

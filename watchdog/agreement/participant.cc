@@ -34,6 +34,17 @@ Participant::Participant(Kv& kv, ParticipantSettings settings, Owner owner)
   own_.stretch_ms = settings_.times.stretch().count();
 }
 
+void Participant::restore(const Standing& standing) {
+  lease_.adopt(standing.lease);
+  lease_until_ = standing.lease_until;
+  acknowledged_ = standing.acknowledged;
+  term_ = standing.term;
+  given_up_ = standing.given_up;
+  address_wait_ = standing.address_wait;
+  absent_holder_wait_ = standing.absent_holder_wait;
+  waited_ = owner_.now();
+}
+
 void Participant::tick() {
   if (left_) return;
   const Monotonic now = owner_.now();

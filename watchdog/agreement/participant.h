@@ -56,6 +56,22 @@ public:
 
   Participant(Kv& kv, ParticipantSettings settings, Owner owner);
 
+  // For an upgrade, so that the others see no change. Restore it before the first tick().
+  struct Standing {
+    LeaseId lease = 0;
+    Monotonic lease_until{};
+    Monotonic acknowledged{};
+    Revision term = 0;
+    Revision given_up = 0;
+    Milliseconds address_wait{0};
+    Milliseconds absent_holder_wait{0};
+  };
+  Standing standing() const {
+    return {lease_.id(), lease_until_,  acknowledged_,      term_,
+            given_up_,   address_wait_, absent_holder_wait_};
+  }
+  void restore(const Standing& standing);
+
   // Often, and whenever something has changed.
   void tick();
 

@@ -61,6 +61,21 @@ Status EtcdMember::start() {
   return {};
 }
 
+command::Command::Running EtcdMember::release() {
+  const bool is_in_order = phase_ == Phase::Running && has_worked_ && process_.running();
+  return is_in_order ? process_.release() : command::Command::Running{};
+}
+
+void EtcdMember::adopt(command::Command::Running process) {
+  phase_ = Phase::Running;
+  works_ = has_worked_ = true;
+  alone_since_ = silent_since_ = monotonic_now();
+  process_.adopt(
+      std::move(process),
+      {.line = {}, .on_line = [this](std::string_view line) { keep_member_line(lines_, line); }},
+      [this](const command::Outcome& outcome) { ended(outcome); });
+}
+
 Status EtcdMember::make_certificates() {
   auto authority = Authority::derive(settings_.authkey);
   if (!authority) return fail(std::move(authority).error());

@@ -40,6 +40,10 @@ public:
 
   // Makes certificates, which takes a moment, and begins. An error is one of the configuration.
   Status start();
+  // For an upgrade. release() returns no process unless that has worked, and nothing may be called
+  // afterwards. adopt() follows start().
+  command::Command::Running release();
+  void adopt(command::Command::Running process);
   // Ends it. If it is etcd's leader, it first tries for up to LeadTransfer::kLimit to hand over.
   // DONE is called once, never before this returns.
   void stop(std::function<void()> done);

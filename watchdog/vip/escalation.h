@@ -20,6 +20,9 @@ public:
   // The command for the last change has not ended, and is still worth waiting for. One that takes
   // longer goes on in the background.
   bool pending();
+  bool is_running() const { return command_.running(); }
+  // The last process has run the command for becoming the holder.
+  void assume_holder() { wanted_ = done_ = true; }
 
 private:
   void run();

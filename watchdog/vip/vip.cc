@@ -52,10 +52,45 @@ std::string vip_obstacle(const VipSettings& settings) {
   return fmt::format("the program {} does not exist", commands->program);
 }
 
-Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed)
+Vip::Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed, Estate* estate)
     : loop_(loop), settings_(std::move(settings)), changed_(std::move(changed)), holder_(loop),
       announcer_(loop) {
-  if (has_address(settings_.delegate_ip)) remove_stale();
+  if (estate != nullptr && estate->state.address) adopt(*estate);
+  if (!held_ && has_address(settings_.delegate_ip)) remove_stale();
+}
+
+void Vip::bequeath(Estate& estate) {
+  if (state_ != State::Holding) return;
+  estate.holder = holder_.release();
+  estate.holder_input = std::move(pipe_);
+  estate.state.address = {estate.holder.pid, is_on_interface(), until_};
+}
+
+void Vip::adopt(Estate& estate) {
+  auto commands =
+      vip_commands(settings_, {interface_for(settings_.delegate_ip), may_set_addresses()});
+  if (!commands) return;
+  commands_ = *std::move(commands);
+  state_ = State::Holding;
+  held_ = true;
+  evidence_ =
+      estate.state.address->is_on_interface ? Evidence::OnInterface : Evidence::CommandSucceeded;
+  until_ = estate.state.address->until;
+  pipe_ = std::move(estate.holder_input);
+  holder_.adopt(std::move(estate.holder),
+                {.line = {}, .on_line = std::bind_front(&Vip::on_line, this)},
+                std::bind_front(&Vip::ended, this));
+  renewal_.arm(Milliseconds::zero());
+}
+
+void Vip::on_line(std::string_view line) {
+  if (line.empty()) return;
+  if (line == kVipIsUp) {
+    if (evidence_ == Evidence::None) evidence_ = Evidence::CommandSucceeded;
+    return;
+  }
+  if (!line.starts_with("Command failed")) said_ = line;
+  if (commands_.leased && state_ == State::Holding) complain(said_);
 }
 
 void Vip::remove_stale() {
@@ -100,16 +135,9 @@ void Vip::begin() {
   unread_ = 0;
   said_.clear();
   evidence_ = Evidence::None;
-  const auto on_line = [this](std::string_view line) {
-    if (line.empty()) return;
-    if (line == kVipIsUp) {
-      if (evidence_ == Evidence::None) evidence_ = Evidence::CommandSucceeded;
-      return;
-    }
-    if (!line.starts_with("Command failed")) said_ = line;
-    if (commands_.leased && state_ == State::Holding) complain(said_);
-  };
-  holder_.run({.line = commands_.holder, .on_line = on_line, .input = theirs.get()},
+  holder_.run({.line = commands_.holder,
+               .on_line = std::bind_front(&Vip::on_line, this),
+               .input = theirs.get()},
               [this](const command::Outcome& outcome) { ended(outcome); });
   if (state_ != State::Holding) return; // it was not even started
   renew();

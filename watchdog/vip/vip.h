@@ -14,6 +14,7 @@
 #include "common/base/spaced_reports.h"
 #include "common/base/unique_fd.h"
 #include "common/command/command.h"
+#include "watchdog/carried_watchdog.h"
 #include "watchdog/vip/vip_commands.h"
 
 namespace weir::watchdog {
@@ -22,8 +23,10 @@ class Vip {
 public:
   static constexpr Milliseconds kOutlives{2500};
 
-  // CHANGED, if given, is called when the address has come or gone.
-  Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed = {});
+  // CHANGED, if given, is called when the address has come or gone. If ESTATE has the address, it
+  // is held from the start.
+  Vip(EventLoop& loop, VipSettings settings, std::function<void()> changed = {},
+      Estate* estate = nullptr);
   // Does not wait either: what is still held then goes with its lease, or by its guard.
   ~Vip();
   Vip(const Vip&) = delete;
@@ -41,10 +44,17 @@ public:
   // It has tried in vain several times in a row, and not long ago: better if another leads.
   bool is_unable() const;
 
+  // For an upgrade: it is neither being set nor removed.
+  bool is_settled() const { return state_ == State::Holding ? held_ : !holder_.running(); }
+  // Requires is_settled(). Nothing may be called afterwards.
+  void bequeath(Estate& estate);
+
 private:
   enum class State : std::uint8_t { Free, Holding, Leaving };
 
   void remove_stale();
+  void adopt(Estate& estate);
+  void on_line(std::string_view line);
   void begin();
   void look();
   void renew();

@@ -38,6 +38,29 @@ VipArbiter::VipArbiter(int self, bool pair, const LeaseTimes& times, std::int64_
                    times.address_life + kClockSlack),
       next_ping_(first_ping) {}
 
+VipArbiter::Saved VipArbiter::saved() const {
+  return {uptime_,      contact_,          renew_until_, quiet_until_,  lock_node_,
+          primary_,     primary_known_at_, session_,     confirmed_,    ready_at_,
+          established_, contend_at_,       claim_.pong,  granted_until_};
+}
+
+void VipArbiter::restore(const Saved& saved) {
+  uptime_ = saved.uptime;
+  contact_ = saved.contact;
+  renew_until_ = saved.renew_until;
+  quiet_until_ = saved.quiet_until;
+  lock_node_ = saved.lock_node;
+  primary_ = saved.primary;
+  primary_known_at_ = saved.primary_known_at;
+  session_ = saved.session;
+  confirmed_ = saved.confirmed;
+  ready_at_ = saved.ready_at;
+  established_ = saved.established;
+  contend_at_ = saved.contend_at;
+  claim_.pong = saved.pong;
+  granted_until_ = saved.granted_until;
+}
+
 void VipArbiter::update(const ClusterState& cluster, const VipFacts& facts) {
   advance(facts.now);
   stretch_ = facts.stretch;

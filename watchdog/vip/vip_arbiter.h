@@ -68,10 +68,29 @@ public:
   Monotonic renew_until() const { return renew_until_; }
   const VipClaim& claim() const { return claim_; }
 
-private:
   // Time that this process has been seen running. A freeze or a clock jump shortens no wait.
   using Uptime = Monotonic::duration;
+  // For an upgrade. The next process takes the lock again, as after a lost session.
+  struct Saved {
+    Uptime uptime{};
+    Monotonic contact{};
+    Monotonic renew_until{};
+    Uptime quiet_until{};
+    std::int32_t lock_node = -1;
+    std::int32_t primary = -1;
+    Uptime primary_known_at{};
+    std::int32_t session = 0;
+    Monotonic confirmed{};
+    Uptime ready_at{};
+    bool established = false;
+    Uptime contend_at{};
+    std::int64_t pong = 0;
+    Monotonic granted_until{};
+  };
+  Saved saved() const;
+  void restore(const Saved& saved);
 
+private:
   void advance(Monotonic now);
   void update_majority(const VipFacts& facts);
   void update_pair(const ClusterState& cluster, const VipFacts& facts);

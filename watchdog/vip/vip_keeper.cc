@@ -29,7 +29,7 @@ Milliseconds clients_survive(const Participant& participant) {
 } // namespace
 
 VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
-                     PrimaryLock::Login login, std::function<void()> changed)
+                     PrimaryLock::Login login, std::function<void()> changed, Estate* estate)
     : context_(context), participant_(participant), changed_(std::move(changed)),
       arbiter_(participant.settings().self, participant.settings().agreement.pair,
                participant.settings().times,
@@ -44,10 +44,28 @@ VipKeeper::VipKeeper(EventLoop& loop, process::RoleContext& context, Participant
                   context.config->wd_de_escalation_command, changed_),
       drain_(context) {
   if (!context.config->delegate_ip.empty())
-    vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_);
+    vip_ = std::make_unique<Vip>(loop, vip_settings(*context.config), changed_, estate);
+  if (estate != nullptr && estate->state.arbiter) arbiter_.restore(*estate->state.arbiter);
+  if (held()) escalation_.assume_holder();
+  if (held() && vip_ != nullptr) {
+    use_ = Use::Holding;
+    participant_.use_address(true);
+  }
   // A killed predecessor may have left the address, and clients on it.
   if (vip_ != nullptr && (drain_.is_active() || has_address(context.config->delegate_ip)))
     held_at_ = lease_clock();
+}
+
+bool VipKeeper::is_settled() const {
+  const bool is_in_order =
+      vip_ == nullptr || (vip_->is_settled() && use_ == (held() ? Use::Holding : Use::Free));
+  return is_in_order && !escalation_.is_running() && !drain_.is_active();
+}
+
+void VipKeeper::bequeath(Estate& estate) {
+  if (!is_settled()) return;
+  estate.state.arbiter = arbiter_.saved();
+  if (vip_ != nullptr) vip_->bequeath(estate);
 }
 
 void VipKeeper::update(VipFacts facts, std::optional<Milliseconds> handover) {

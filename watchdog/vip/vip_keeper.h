@@ -16,9 +16,9 @@ namespace weir::watchdog {
 
 class VipKeeper {
 public:
-  // `changed` asks for another call of update().
+  // `changed` asks for another call of update(). `estate` may be null.
   VipKeeper(EventLoop& loop, process::RoleContext& context, Participant& participant,
-            PrimaryLock::Login login, std::function<void()> changed);
+            PrimaryLock::Login login, std::function<void()> changed, Estate* estate);
 
   // `facts` needs only `primary`, `fit` and `store_down`. While `handover` is set, the VIP's
   // clients are closed, and their open transactions have that long to finish.
@@ -34,6 +34,10 @@ public:
   bool held() const { return vip_ != nullptr ? vip_->held() : arbiter_.holds(); }
   bool is_on_interface() const { return vip_ != nullptr && vip_->is_on_interface(); }
   bool is_unable() const { return vip_ != nullptr && vip_->is_unable(); }
+
+  // The VIP is not changing hands. Otherwise bequeath() passes nothing on.
+  bool is_settled() const;
+  void bequeath(Estate& estate);
 
 private:
   void apply(const VipFacts& facts);

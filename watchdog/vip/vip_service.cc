@@ -7,12 +7,13 @@
 namespace weir::watchdog {
 
 VipService::VipService(EventLoop& loop, process::RoleContext& context, Kv& store,
-                       Participant& participant, const Login& login, std::function<void()> changed)
+                       Participant& participant, const Login& login, std::function<void()> changed,
+                       Estate* estate)
     : context_(context), participant_(participant),
       keeper_(
           loop, context, participant,
           [login](int node) { return login(node, security::ServiceRole::Monitor); },
-          std::move(changed)),
+          std::move(changed), estate),
       stale_sessions_(loop,
                       [login](int node) { return login(node, security::ServiceRole::Admin); }) {
   const config::Config& config = *context.config;

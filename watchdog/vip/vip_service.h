@@ -15,9 +15,9 @@ namespace weir::watchdog {
 class VipService {
 public:
   using Login = std::function<ServerLogin(int node, security::ServiceRole role)>;
-  // `changed` asks for another call of update().
+  // `changed` asks for another call of update(). `estate` may be null.
   VipService(EventLoop& loop, process::RoleContext& context, Kv& store, Participant& participant,
-             const Login& login, std::function<void()> changed);
+             const Login& login, std::function<void()> changed, Estate* estate);
 
   // `facts` are as for VipKeeper. While `stop` is set, this member is stopping, and open
   // transactions have that long to finish.

@@ -107,8 +107,11 @@ void ClientContext::save(SessionSnapshot& snapshot) const {
   if (secret) save_secret(snapshot, *secret, services.credentials.find(identity.user));
 }
 
-void ClientContext::restore(SessionSnapshot& snapshot) {
-  secret = restore_secret(snapshot, services);
+void ClientContext::save_whole_secret(SessionSnapshot& snapshot) const {
+  if (secret) save_secret(snapshot, *secret, std::nullopt);
+}
+
+void ClientContext::restore_identity(SessionSnapshot& snapshot) {
   identity.user = std::move(snapshot.user);
   identity.database = std::move(snapshot.database);
   identity.application_name = std::move(snapshot.application_name);
@@ -120,6 +123,11 @@ void ClientContext::restore(SessionSnapshot& snapshot) {
   identity.key.fixed = std::move(snapshot.fixed);
   connected_epoch = snapshot.connected_epoch;
   cancel_key = {snapshot.cancel_pid, snapshot.cancel_secret};
+}
+
+void ClientContext::restore(SessionSnapshot& snapshot) {
+  secret = restore_secret(snapshot, services);
+  restore_identity(snapshot);
   pool_mode = snapshot.pool_mode;
   check_deferred = snapshot.check_deferred;
   on_standby_port = snapshot.on_standby_port;

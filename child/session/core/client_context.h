@@ -168,7 +168,11 @@ struct ClientContext {
   }
 
   void save(SessionSnapshot& snapshot) const;
+  // After save(), for a program that may have another password file.
+  void save_whole_secret(SessionSnapshot& snapshot) const;
   void restore(SessionSnapshot& snapshot);
+  // The part of it that applies without `login` too.
+  void restore_identity(SessionSnapshot& snapshot);
 
 private:
   bool has_plain_lead(std::string_view sql) const;

@@ -417,7 +417,7 @@ void ClientStatements::on_probed(ServerStatements& server, const std::vector<std
 
 bool ClientStatements::can_save() const {
   for (const auto& [name, statement] : core_.names.known()) {
-    // restore() could not classify an oversize one.
+    // restore() cannot classify an oversize one, which would then count as unknown code.
     const std::size_t size = statement->parse_message.size();
     if (size == 0 || size > Batch::kLimit) return false;
   }
@@ -426,8 +426,9 @@ bool ClientStatements::can_save() const {
 
 void ClientStatements::save(SessionSnapshot& snapshot) const {
   for (const auto& [name, one] : core_.names.known())
-    snapshot.statements.push_back(
-        {name, one->parse_message, one->under, one->generation, one->settings, one->shape});
+    snapshot.statements.push_back({name, one->parse_message, one->under, one->generation,
+                                   one->settings, one->shape, one->by_sql, one->prepare_text,
+                                   one->by_sql && one->facts != nullptr});
   snapshot.generation = generation_;
 }
 
@@ -439,7 +440,19 @@ void ClientStatements::restore(SessionSnapshot& snapshot) {
     statement->under = saved.under;
     statement->generation = saved.generation;
     statement->shape = saved.shape;
-    classify(*statement);
+    statement->by_sql = saved.by_sql;
+    statement->prepare_text = std::move(saved.prepare_text);
+    const std::size_t size = statement->parse_message.size();
+    if (saved.by_sql) {
+      const std::string& sql = statement->prepare_text;
+      if (saved.has_facts && !sql.empty()) statement->facts = core_.parsing.parse(sql);
+      statement->primary_pattern = client_.keeps_on_primary(sql);
+    } else if (size == 0 || size > Batch::kLimit) {
+      statement->facts = client_.services.resolver.unclassified();
+      statement->primary_pattern = true;
+    } else {
+      classify(*statement);
+    }
     core_.names.define(std::move(statement));
   }
   generation_ = snapshot.generation;

@@ -154,4 +154,19 @@ void CodeHold::clear() {
   mentioned_.reset();
 }
 
+void CodeHold::save(CarriedEffects& carried) const {
+  carried.hold = std::to_underlying(state_);
+  carried.hold_cause = cause_;
+  carried.migrates = migrates_;
+  if (mentioned_ != nullptr) carried.mentioned = mentioned_->saved();
+}
+
+void CodeHold::restore(CarriedEffects& carried) {
+  state_ = std::min(static_cast<State>(carried.hold), State::Hidden);
+  cause_ = std::move(carried.hold_cause);
+  migrates_ = carried.migrates;
+  if (carried.mentioned)
+    mentioned_ = std::make_unique<MentionedSettings>(*std::move(carried.mentioned));
+}
+
 } // namespace weir::child

@@ -53,6 +53,9 @@ public:
   bool ends_without_findings();
   void clear();
 
+  void save(CarriedEffects& carried) const;
+  void restore(CarriedEffects& carried);
+
 private:
   bool has_unknown_setting() const;
   std::optional<bool> sets_its_argument(const parser::Name& function) const; // empty: not known

@@ -252,6 +252,34 @@ bool ListenState::delays_ready(bool may_delay) {
   return true;
 }
 
+bool ListenState::can_carry() const {
+  if (!active()) return true;
+  const bool is_changing = state_->channels.is_unsettled() || state_->channels.has_left_behind();
+  return !is_changing && !state_->owes_ready && !state_->loss && !overflowed() &&
+         state_->catch_up != State::CatchUp::Requested;
+}
+
+void ListenState::save(std::vector<std::string>& channels,
+                       std::vector<Notification>& queued) const {
+  if (!listens()) return;
+  channels.assign(state_->channels.listened().begin(), state_->channels.listened().end());
+  for (const NotificationPtr& one : state_->queue.waiting()) queued.push_back(*one);
+}
+
+void ListenState::restore(const SharedListener::Place& place,
+                          const std::vector<std::string>& channels,
+                          std::vector<Notification> queued) {
+  state_ = std::make_unique<State>(State{
+      place, NotificationQueue(static_cast<std::size_t>(client_.config().shared_listen_buffer))});
+  for (const std::string& channel : channels) {
+    listener().subscribe(place, client_.secret, channel, *this);
+    state_->channels.adopt(channel);
+  }
+  for (Notification& one : queued)
+    state_->queue.add(std::make_shared<const Notification>(std::move(one)));
+  on_event_();
+}
+
 void ListenState::stop() {
   if (!active()) return;
   for (const std::string& channel : state_->channels.reserved())

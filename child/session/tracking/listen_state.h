@@ -44,6 +44,13 @@ public:
   Step before_send(const Batch& batch, const RoutePlan& plan);
   void stop();
 
+  // For an upgrade, which takes the shared connection along.
+  bool can_carry() const;
+  const SharedListener::Place* place() const { return listens() ? &state_->place : nullptr; }
+  void save(std::vector<std::string>& channels, std::vector<Notification>& queued) const;
+  void restore(const SharedListener::Place& place, const std::vector<std::string>& channels,
+               std::vector<Notification> queued);
+
   // The remaining functions require active().
   // Before a batch that notifies, waits for the notifications of the connection's earlier users.
   // Later ones from its process are the client's own. False while it waits.

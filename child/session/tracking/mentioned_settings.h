@@ -8,6 +8,7 @@
 
 #include "child/protocol/batch.h"
 #include "child/routing/route_plan.h"
+#include "child/state/carried_effects.h"
 
 namespace weir::child {
 
@@ -16,6 +17,15 @@ std::string_view text_to_run(const Batch& batch, const BatchItem& item);
 
 class MentionedSettings {
 public:
+  MentionedSettings() = default;
+  explicit MentionedSettings(CarriedEffects::Mentioned saved)
+      : computed_calls_(std::move(saved.computed_calls)),
+        in_sql_{std::move(saved.in_sql), saved.has_all_in_sql}, values_{std::move(saved.values),
+                                                                        saved.has_all_values} {}
+  CarriedEffects::Mentioned saved() const {
+    return {computed_calls_, in_sql_.list, values_.list, in_sql_.is_complete, values_.is_complete};
+  }
+
   // True if the batch may run such code. A string that is nothing but a name then counts too.
   bool add(const Batch& batch, const RoutePlan& plan);
   // The functions whose first argument is neither a constant nor a bound value.

@@ -53,6 +53,17 @@ public:
     hold_.clear();
   }
 
+  void save(CarriedEffects& carried) const {
+    carried.needs_probe = is_requested();
+    carried.temp_parameters = temp_parameters_;
+    hold_.save(carried);
+  }
+  void restore(CarriedEffects& carried) {
+    if (carried.needs_probe) request();
+    temp_parameters_ = std::move(carried.temp_parameters);
+    hold_.restore(carried);
+  }
+
 private:
   enum class Need : std::uint8_t {
     None,

@@ -4,6 +4,7 @@
 
 #include "child/routing/route_plan.h"
 #include "child/session/core/client_context.h"
+#include "child/state/carried_effects.h"
 #include "child/state/transaction.h"
 
 namespace weir::child {
@@ -67,6 +68,17 @@ public:
     reads_values_ = snapshot.asks_sequences;
     connection_ = snapshot.nextval_connection;
     unread_tables_ = snapshot.unread_tables;
+  }
+  // The hold begins again, because the client could not send its call during the upgrade.
+  void save(CarriedEffects& carried) const {
+    carried.nextval_table = table_;
+    carried.nextval_hold = hold_;
+    carried.nextval_gave_way = gave_way_;
+  }
+  void restore(const CarriedEffects& carried) {
+    table_ = carried.nextval_table;
+    hold_ = carried.nextval_hold;
+    gave_way_ = carried.nextval_gave_way;
   }
 
 private:

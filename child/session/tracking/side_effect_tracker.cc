@@ -493,6 +493,32 @@ void SideEffectTracker::restore(const SessionSnapshot& snapshot) {
   core_.connections.custom_settings().has_converted = snapshot.has_converted;
 }
 
+void SideEffectTracker::save(CarriedEffects& carried) const {
+  carried.pins = pins_;
+  carried.locked_since = core_.locked_since;
+  carried.code = code_.bits();
+  carried.code_parameters = code_.parameters();
+  carried.unverified = names_.finished();
+  carried.has_unusual_isolation = isolation_.unusual;
+  carried.is_serializable = isolation_.serializable;
+  carried.used_sql_prepare = sql_prepared_;
+  probes_.save(carried);
+  sequences_.save(carried);
+}
+
+void SideEffectTracker::restore(CarriedEffects carried) {
+  pins_ = std::move(carried.pins);
+  core_.locked_since = carried.locked_since;
+  for (const std::string& name : carried.code_parameters) code_.add_parameter(name);
+  code_.restore(carried.code);
+  if (!names_.add_running(carried.unverified) || !names_.finish_running()) on_too_many_names();
+  isolation_ = {carried.has_unusual_isolation, carried.is_serializable};
+  sql_prepared_ = carried.used_sql_prepare;
+  probes_.restore(carried);
+  sequences_.restore(carried);
+  on_commit();
+}
+
 void SideEffectTracker::on_probe_failed() {
   if (!probes_.on_failure()) return;
   on_pin_given_up({});

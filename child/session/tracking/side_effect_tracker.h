@@ -117,6 +117,10 @@ public:
 
   void save(SessionSnapshot& snapshot) const;
   void restore(const SessionSnapshot& snapshot);
+  // For an upgrade, in addition.
+  bool can_carry() const { return !names_.has_running() && loss_.is_settled(); }
+  void save(CarriedEffects& carried) const;
+  void restore(CarriedEffects carried);
 
 private:
   using Hold = CodeHold::State;

@@ -9,6 +9,7 @@ namespace weir::child {
 class StateLoss {
 public:
   bool is_lost() const { return state_ == State::Lost; }
+  bool is_settled() const { return state_ == State::None; }
   // A finished transaction may have left session state, which a later rollback does not undo.
   bool has_committed_unknown() const { return committed_unknown_; }
 

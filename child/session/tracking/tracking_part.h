@@ -33,6 +33,9 @@ public:
     return !listen.active() && effects.idle() && !effects.used_sql_prepare() && writes.idle();
   }
 
+  // The same for an upgrade, which takes pins and channels along.
+  bool can_carry() const { return listen.can_carry() && effects.can_carry() && writes.idle(); }
+
   ListenState listen;
   SideEffectTracker effects;
   WriteTracker writes;

@@ -28,6 +28,7 @@ public:
 
   bool empty() const { return finished_.empty() && running_.empty(); }
   bool has_finished() const { return !finished_.empty(); }
+  const std::vector<lb::Unverified>& finished() const { return finished_; }
   bool has_running() const { return !running_.empty(); }
   // One of the names may be a user-defined function.
   bool has_unknown_function() const;

@@ -1,0 +1,1 @@
+weir_library(weir_upgrade_link USES weir_base)
