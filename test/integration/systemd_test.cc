@@ -12,6 +12,8 @@
 
 #include "common/base/unique_fd.h"
 #include "test/support/ini_fixture.h"
+#include "test/support/paths.h"
+#include "test/support/provoked_events.h"
 
 namespace weir::test {
 namespace {
@@ -131,6 +133,39 @@ TEST_F(SystemdTest, only_a_running_parent_feeds_the_watchdog) {
   expect_notification("WATCHDOG=1");
   service.signal(SIGHUP);
   expect_notification("RELOADING=1");
+  stop(service);
+}
+
+TEST_F(SystemdTest, the_package_upgrades_a_running_service) {
+  const UniqueFd tcp = bind_port();
+  ASSERT_EQ(::listen(tcp.get(), 8), 0);
+  ChildProcess service = start("pgweir -n -f pgweir.conf", {tcp.get()});
+  ASSERT_TRUE(expect_notification("READY=1"));
+  const auto install = [this](const std::string& is_active) {
+    const char* script = R"sh(PATH=$PWD:$PATH
+      systemctl() { [ "$2" != is-active ] || $0; }
+      eval "$(sed "/^systemd-/d; s|/run/systemd/system|.|; s|/etc/pgweir|$PWD|" postinst)")sh";
+    auto done = std::async(std::launch::async, [&] {
+      return run(
+          {.argv = {"/bin/sh", "-c", script, is_active, "configure"}, .folder = weir_.folder()});
+    });
+    while (done.wait_for(std::chrono::milliseconds(10)) != std::future_status::ready)
+      notifications();
+    const Output output = done.get();
+    EXPECT_EQ(output.code, 0) << output.out;
+    return output.out;
+  };
+  write_file(weir_.folder() + "/postinst", read_file(source_dir() + "/packaging/postinst"));
+  provoke("@upgrade");
+  Connection client(weir_.conninfo());
+  EXPECT_EQ(install("false"), "");
+  EXPECT_TRUE(install("true").starts_with("upgraded from"));
+  notifications();
+  expect_notification("WATCHDOG=1");
+  weir_.set("no_such_parameter", "1");
+  EXPECT_TRUE(contains(install("true"), "The earlier pgweir is still running"));
+  client.must("SELECT 1");
+  Connection(weir_.conninfo()).must("SELECT 1");
   stop(service);
 }
 
