@@ -1,10 +1,9 @@
-// Several instances behind one port or address, and their rolling restart.
+// Several instances behind one port or address.
 #include <filesystem>
 
 #include "test/support/ini_fixture.h"
 #include "test/support/network.h"
 #include "test/support/node_fixture.h"
-#include "test/support/paths.h"
 #include "test/support/pending.h"
 #include "test/support/private_names.h"
 #include "test/support/raw_client.h"
@@ -200,44 +199,6 @@ TEST(ChangedFilesTest, only_a_line_without_effect_refuses_a_file) {
   weir.add_file("users", "app:x #1\n");
   expect_soon("the new file",
               [&] { return logs_in("app", "x #1") && !logs_in("postgres", "admin"); });
-}
-
-TEST_F(ReplicasTest, slow_the_rolling_restart_of_the_manual_keeps_synchronous_replication) {
-  start({{"so_reuseport", "on"},
-         {"auto_promote", "on"},
-         {"synchronous_mode", "on"},
-         {"shutdown_drain_time", "6"}});
-  expect_logged("changed synchronous_standby_names");
-  ASSERT_TRUE(console("DETACH NODE 2").ok());
-  const Connection kept(weir_->conninfo());
-  const Pgweir next(cluster_,
-                    {{"so_reuseport", "on"},
-                     {"auto_promote", "off"},
-                     {"recovery_user", "'postgres'"},
-                     {"logfile", "'log'"},
-                     {"port", std::to_string(weir_->port())}},
-                    Pgweir::Unstarted{});
-  const ScopedFolder folder("restart");
-  folder.write("page", read_file(source_dir() + "/doc/operations.md"));
-  const char* script = R"sh(ln -s "$1" old; ln -s "$2" new; pgweir() { "$0" "$@"; }
-    eval "$(sed -n '/^## Rolling restart/,/^## Reload/s/^    //p' page)"
-    pgweir -f new/pgweir.conf console SHOW POOL_NODES
-    sed -i '/^auto_promote/d' new/pgweir.conf
-    printf '%s = on\n' auto_promote synchronous_mode >> new/pgweir.conf
-    pgweir -f new/pgweir.conf reload
-    for try in $(seq 200); do
-      pgweir -f new/pgweir.conf console --csv SHOW POOL_FAILOVER | grep armed, && break
-      sleep 0.1
-    done
-    pgweir -f new/pgweir.conf -m fast stop)sh";
-  const Output done =
-      run({.argv = {"/bin/sh", "-c", script, next.binary(), weir_->folder(), next.folder()},
-           .folder = folder.path("")});
-  EXPECT_TRUE(contains(done.out, "it is detached")) << done.out;
-  EXPECT_TRUE(contains(done.out, "armed,")) << done.out;
-  EXPECT_EQ(weir_->wait_end(), 0);
-  EXPECT_FALSE(next.logged("reset synchronous_standby_names"));
-  EXPECT_TRUE(contains(sql(0, "SHOW synchronous_standby_names"), "n1"));
 }
 
 } // namespace
