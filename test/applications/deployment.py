@@ -125,6 +125,9 @@ class Deployment(ExitStack):
     def console(self, command):
         return self.run("./pgweir", "console", "-f", "pgweir.conf", command)
 
+    def upgrade(self):
+        return self.run("./pgweir", "-f", "pgweir.conf", "upgrade")
+
     def create_database(self, name):
         """Creates a database, and an ordinary role of that name to own it."""
         self.sql(f"CREATE ROLE {name} LOGIN PASSWORD '{PASSWORD}';"

@@ -79,6 +79,8 @@ def drive(application, user):
     for step in range(STEPS):
         if user == USERS[0] and step % STEPS_PER_DDL == 0:
             application.deployment.sql(NEIGHBOR_DDL, "neighbor")
+        if user == USERS[1] and step == STEPS // 2:
+            print(application.deployment.upgrade())
         label = f"user {user} step {step}"
         try:
             if (step + user) % STEPS_PER_WRITE:

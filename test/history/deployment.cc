@@ -11,6 +11,7 @@
 #include "test/history/statements.h"
 #include "test/support/shown.h"
 #include "test/support/statement_total.h"
+#include "test/support/upgrade_command.h"
 
 namespace weir::test::history {
 namespace {
@@ -270,6 +271,12 @@ std::string Deployment::inject(Fault fault) {
     sql(standby, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
                  "WHERE usename IN ('app', 'weir_check') AND random() < 0.5");
     return fmt::format("terminated backends of node {}", standby);
+  case Fault::Upgrade: {
+    // A transaction that waits for a lagging standby postpones it.
+    const Output done = upgrade(proxy);
+    EXPECT_TRUE(done.code == 0 || done.out.contains("nothing is changed")) << done.out;
+    return fmt::format("upgrade of proxy {}: {}", index, done.out.substr(0, done.out.find('\n')));
+  }
   case Fault::CrashPrimary:
   case Fault::Switchover: return replace_primary(fault);
   }

@@ -23,6 +23,7 @@ enum class Fault {
   KillProxy,
   KillStandby,
   KillStandbyBackend,
+  Upgrade,
   CrashPrimary, // only with Topology::Failovers
   Switchover,   // likewise
 };

@@ -68,8 +68,8 @@ private:
 
 // Each kind of fault once, in random order.
 std::vector<Fault> round_of_faults(Topology topology, Random& random) {
-  std::vector<Fault> faults{Fault::KillChild, Fault::KillHealthProcess, Fault::KillProxy,
-                            Fault::KillStandby, Fault::KillStandbyBackend};
+  std::vector<Fault> faults{Fault::KillChild,   Fault::KillHealthProcess,  Fault::KillProxy,
+                            Fault::KillStandby, Fault::KillStandbyBackend, Fault::Upgrade};
   if (topology == Topology::Failovers)
     faults.insert(faults.end(), {Fault::CrashPrimary, Fault::Switchover});
   for (std::size_t i = 1; i < faults.size(); ++i)

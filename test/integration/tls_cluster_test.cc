@@ -13,6 +13,7 @@
 #include "test/support/pending.h"
 #include "test/support/shown.h"
 #include "test/support/tls_files.h"
+#include "test/support/upgrade_command.h"
 #include "test/support/writers.h"
 
 namespace weir::test {
@@ -357,6 +358,29 @@ TEST_F(ServerTlsTest, fails_over_after_a_failed_reload) {
   writers.stop();
   EXPECT_LE(writers.lost_connections(), 4);
   EXPECT_EQ(writers.compare(local(primary)), "");
+}
+
+TEST_F(ServerTlsTest, an_upgrade_keeps_the_connections_of_both_sides) {
+  start({{"shared_listen", "on"}});
+  Connection pinned(conninfo());
+  Connection listener(conninfo());
+  pinned.must("CREATE TEMP TABLE mine AS SELECT pg_backend_pid() AS pid");
+  listener.must("LISTEN kept");
+  for (int round = 0; round < 2; ++round) {
+    expect_upgrade(*weir);
+    EXPECT_EQ(pinned.value("SELECT ssl FROM mine JOIN pg_stat_ssl USING (pid) "
+                           "WHERE pid = pg_backend_pid()"),
+              "t");
+    pinned.must("NOTIFY kept");
+    expect_soon("the notification", [&] {
+      PQconsumeInput(listener.raw());
+      return std::unique_ptr<PGnotify, decltype(&PQfreemem)>(PQnotifies(listener.raw()),
+                                                             PQfreemem) != nullptr;
+    });
+  }
+  pinned = Connection(conninfo());
+  listener = Connection(conninfo());
+  expect_soon("the relays end", [&] { return weir->processes_named("relay").empty(); });
 }
 
 TEST_F(ServerTlsTest, switchover_and_commands_use_tls) {

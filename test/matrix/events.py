@@ -28,6 +28,11 @@ def reload(stage):
         stage.amid_transactions(proxy.console, "RELOAD")
 
 
+def upgrade(stage):
+    for proxy in stage.proxies:
+        stage.amid_transactions(proxy.upgrade, seconds=0.5)
+
+
 def switchover(stage):
     stage.amid_transactions(stage.console,
                             f"SWITCHOVER TO {stage.standby.node}")
@@ -359,6 +364,8 @@ class Event:
 
 EVENTS = {
     "reload": Event(reload, "primary"),
+    "upgrade": Event(upgrade, "primary"),
+    "workers_upgrade": Event(beside(locking_workers, upgrade), "primary"),
     "restart_primary": Event(lambda s: drained_restart(s, s.primary),
                              "primary", breaks=("listen",), short=True),
     "restart_standby": Event(lambda s: drained_restart(s, s.standby),

@@ -57,6 +57,9 @@ class Proxy:
                                   "--csv", command)
         return list(csv.DictReader(output.splitlines()))
 
+    def upgrade(self):
+        self.machine.run("./pgweir", "-f", self.config, "upgrade")
+
     def pcp(self, program, *arguments):
         self.machine.run(f"./{program}", "-h", self.folder, "-p",
                          self.pcp_port, "-U", "operator", "-w", *arguments)

@@ -4,6 +4,7 @@
 #include "test/support/pair_fixture.h"
 #include "test/support/scoped_folder.h"
 #include "test/support/small_disk.h"
+#include "test/support/upgrade_command.h"
 
 namespace weir::test {
 namespace {
@@ -23,6 +24,27 @@ TEST_F(PairTest, TheHolderFreezes) {
   signal_machine(first, SIGCONT);
   expect_all_present();
   expect_served("its thawing");
+}
+
+TEST_F(PairTest, AnUpgradeLeavesTheAddressWhereItIs) {
+  make(2);
+  const int first = holder();
+  const int changes = observer_->changes();
+  Connection client(conninfo(vip_));
+  client.must("CREATE TEMP TABLE mine AS SELECT 42 AS v");
+  ASSERT_TRUE(console(first, "DETACH NODE 2").ok());
+  for (const int id : {1 - first, first, first}) {
+    const InNetwork inside(network_->fd(id));
+    expect_upgrade(weir(id));
+    EXPECT_EQ(client.value("TABLE mine"), "42");
+    expect_served("the upgrade of member " + std::to_string(id));
+  }
+  expect_all_present();
+  EXPECT_EQ(console(first, "SHOW POOL_NODES").rows.at(2).at(3), "down");
+  EXPECT_EQ(observer_->changes(), changes);
+  // The new program must also remove the address that the old one has added.
+  weir(first).stop();
+  expect_takeover(first, "a stop after the upgrade");
 }
 
 // The address outlives a killed holder for a moment. Here it is on the loopback interface instead.

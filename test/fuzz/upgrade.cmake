@@ -1,0 +1,1 @@
+fuzz_target(hand_over weir_upgrade)
