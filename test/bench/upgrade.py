@@ -26,6 +26,7 @@ held: list[socket.socket] = []  # of this holder
 
 def connect(port: int, context: ssl.SSLContext | None) -> socket.socket:
     client = socket.create_connection(("127.0.0.1", port), timeout=60)
+    client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if context:
         client.sendall(struct.pack("!ii", 8, 80877103))
         client.recv(1)
@@ -75,7 +76,8 @@ def measure(run: bench.Bench, login: str, count: int) -> list[float]:
         stack.callback(peer.stop)
         holders = [stack.enter_context(ProcessPoolExecutor(1))
                    for _ in range(HOLDERS)]
-        for _ in range(ROUNDS):
+        # The handshakes of so many clients take minutes.
+        for _ in range(1 if login == "tls" and count > 1000 else ROUNDS):
             for job in [one.submit(replace_clients, peer.port, login == "tls",
                                    count // HOLDERS) for one in holders]:
                 job.result()

@@ -10,6 +10,7 @@
 #include "test/support/load.h"
 #include "test/support/pgweir.h"
 #include "test/support/pooled_backends.h"
+#include "test/support/upgrade_command.h"
 
 namespace weir::test {
 namespace {
@@ -199,6 +200,26 @@ TEST_F(SharedBudgetTest, tenants_on_different_proxies_share_and_outlive_etcd) {
   etcd.start();
   web.stop();
   expect_soon("lent again", [&] { return connections("weir_trust") == "8"; });
+  batch.stop();
+  EXPECT_EQ(web.errors() + batch.errors(), "");
+  EXPECT_EQ(sampler.most_of_database(), 10);
+}
+
+TEST_F(SharedBudgetTest, an_upgrade_keeps_a_proxys_slots_even_without_etcd) {
+  const auto first = join(10);
+  const auto second = join(10);
+  Sampler sampler(cluster);
+  Load batch;
+  Load web;
+  add(batch, *first, "weir_trust", 16);
+  add(web, *second, "app", 16);
+  expect_split(6, 4);
+  expect_upgrade(*first);
+  expect_split(6, 4);
+  etcd.kill();
+  expect_upgrade(*second);
+  expect_split(6, 4);
+  web.stop();
   batch.stop();
   EXPECT_EQ(web.errors() + batch.errors(), "");
   EXPECT_EQ(sampler.most_of_database(), 10);

@@ -181,6 +181,24 @@ TEST(OnlineUpgradeTest, unfinished_input_goes_along) {
   EXPECT_EQ(unnamed.exec_prepared("", {"1"}).value(), "2");
 }
 
+TEST(OnlineUpgradeTest, the_keys_of_a_scram_login_still_open_server_connections) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster, {{"auth_type", "scram-sha-256"}, {"pool_passwd", "'verifiers'"}},
+              Pgweir::Unstarted{});
+  weir.add_file(
+      "verifiers",
+      Connection(cluster.conninfo(0, "postgres"))
+          .value(
+              "SELECT 'weir_scram:' || rolpassword FROM pg_authid WHERE rolname = 'weir_scram'"));
+  weir.launch();
+  ASSERT_TRUE(weir.wait_ready());
+  Connection client(weir.conninfo("weir_scram") + " password='scram secret'");
+  const char* sql = "/*pgweir: primary*/ SELECT pg_backend_pid()";
+  const std::string before = client.value(sql);
+  expect_upgrade(weir);
+  EXPECT_NE(client.value(sql), before);
+}
+
 TEST(OnlineUpgradeTest, it_waits_for_a_transaction_and_names_a_long_one) {
   Pgweir weir(Cluster::shared());
   Connection open(weir.conninfo());

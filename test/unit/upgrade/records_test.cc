@@ -66,8 +66,9 @@ template <typename T> std::string describe(Schema& schema) {
 
 TEST(HandOverRecords, change_only_by_new_members_at_their_ends) {
   Schema schema;
-  describe<std::tuple<Generation, Report, LeaveOrder, SessionBatch, child::SessionSnapshot,
-                      child::Pin, watchdog::CarriedWatchdog, budget::CarriedBudget>>(schema);
+  describe<
+      std::tuple<Generation, Report, LeaveOrder, SessionBatch, child::SessionSnapshot, child::Pin,
+                 parser::Effect, watchdog::CarriedWatchdog, budget::CarriedBudget>>(schema);
   std::string current = fmt::format("{}\n", kHandOverVersion);
   for (const auto& [name, members] : schema) current += name + members + "\n";
   const std::string released = read_text(test::source_dir() + "/test/tables/hand_over.txt");
