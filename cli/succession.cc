@@ -9,6 +9,7 @@
 #include "parent/passphrase.h"
 #include "parent/server.h"
 #include "tools/console_client/instance.h"
+#include "upgrade/node_logins.h"
 #include "upgrade/startup_values.h"
 #include "upgrade/takeover.h"
 #include "watchdog/settings.h"
@@ -73,6 +74,8 @@ Result<std::string> check(const upgrade::Generation& generation) {
       generation, config.num_init_children,
       process::client_capacity(process::raise_descriptor_limit(), config.num_init_children,
                                process::connections_per_client(config))));
+  WEIR_TRY(upgrade::check_node_logins(generation.shared.nodes, config,
+                                      {loaded->accepted.security, loaded->accepted.libpq_tls}));
   return loaded->inputs.record();
 }
 

@@ -36,6 +36,13 @@ public:
     return !change_.state().is_free() || followers_.busy() || recovery_.node() >= 0 ||
            cluster_.scripts.is_running();
   }
+  bool has_lost_primary() const {
+    const auto is_in_doubt = [](const shmem::Node& node) {
+      return node.holds_place && node.status == shmem::NodeStatus::Suspect;
+    };
+    return change_.state().outage.down_since ||
+           std::ranges::any_of(cluster_.view().nodes, is_in_doubt);
+  }
   // The status file has what the next program needs.
   bool is_stored() { return cluster_.view().count == 0 || cluster_.stored.save(); }
   NodeTableWriter& nodes() { return cluster_.nodes; }

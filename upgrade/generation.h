@@ -96,11 +96,18 @@ struct NodeState {
   std::string hostname;
   std::int32_t port = 0;
   bool serves = false;
-  bool is_primary = false; // by the health checks
+  bool is_primary = false;
   shmem::Belief belief = shmem::Belief::Unknown;
-  std::string trouble;
+  std::string trouble{};
+  std::string address{};
+  bool is_checked = false; // it serves, and the health check has read its role
+  // Otherwise clients' connections may have reported that. See shmem::Observation.
+  std::int8_t reported_in_recovery = -1;
+  std::int64_t reported_started_at = 0;
 };
-BOOST_DESCRIBE_STRUCT(NodeState, (), (hostname, port, serves, is_primary, belief, trouble))
+BOOST_DESCRIBE_STRUCT(NodeState, (),
+                      (hostname, port, serves, is_primary, belief, trouble, address, is_checked,
+                       reported_in_recovery, reported_started_at))
 
 // The part of the shared memory that nothing else would restore.
 struct SharedState {

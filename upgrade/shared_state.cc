@@ -27,28 +27,35 @@ std::vector<NodeState> save_nodes(shmem::Mapping& mapping) {
   for (int id = 0; id < view->count; ++id) {
     const shmem::Node& node = view->at(id);
     const shmem::Observation& observation = seen[static_cast<std::size_t>(id)];
-    const bool is_primary = id == view->primary && !shmem::has_client_roles(*view);
     // Only the new program's own checks may lead to a failover.
     const bool may_be_primary = view->primary < 0 || id == view->primary;
-    nodes.push_back({std::string(node.hostname.view()), node.port, node.usable(), is_primary,
+    nodes.push_back({std::string(node.hostname.view()), node.port, node.usable(),
+                     id == view->primary,
                      may_be_primary ? shmem::Belief::Unknown : observation.belief,
-                     std::string(observation.text.view())});
+                     std::string(observation.text.view()), std::string(node.address.view()),
+                     node.usable() && observation.in_recovery >= 0,
+                     observation.reported_in_recovery, observation.reported_started_at});
   }
   return nodes;
 }
 
 // A first check of a silent standby takes its whole timeout, and writes may wait for all checks.
-void remember_failed_nodes(const std::vector<NodeState>& nodes, process::RoleContext& context) {
+// The roles that clients have reported would be unknown until a client has used the wrong node.
+void remember_nodes(const std::vector<NodeState>& nodes, process::RoleContext& context) {
   for (const NodeState& node : nodes) {
-    if (node.belief != shmem::Belief::Down && node.belief != shmem::Belief::Doubtful) continue;
+    const bool has_failed =
+        node.belief == shmem::Belief::Down || node.belief == shmem::Belief::Doubtful;
+    if (!has_failed && node.reported_in_recovery < 0) continue;
     for (int id = 0; id < std::ssize(context.config->backends); ++id) {
       const config::BackendConfig& backend = context.config->backends[static_cast<std::size_t>(id)];
       if (backend.hostname != node.hostname || backend.port != node.port) continue;
       shmem::Observation seen;
       seen.hostname.assign(node.hostname);
       seen.port = node.port;
-      seen.belief = node.belief;
-      seen.text.assign(node.trouble);
+      seen.belief = has_failed ? node.belief : shmem::Belief::Unknown;
+      seen.text.assign(has_failed ? node.trouble : "");
+      seen.reported_in_recovery = node.reported_in_recovery;
+      seen.reported_started_at = node.reported_started_at;
       context.mapping->observations().publish(id, seen);
     }
   }
@@ -91,10 +98,8 @@ std::unique_ptr<shmem::PoolerState> restore_shared_state(const SharedState& stat
     mapping.logins(slot) = state.logins + kMargin;
   mapping.status().connection_serial = state.connection_serial + kMargin;
   mapping.status().currval_called = state.currval_called;
-  // No health check has watched the roles' defaults in between, so the children read them again.
-  ++mapping.status().login_changes;
   for (const ledger::Override& limit : state.limits) context.ledger->set_override(limit);
-  remember_failed_nodes(state.nodes, context);
+  remember_nodes(state.nodes, context);
 
   auto pooler = std::make_unique<shmem::PoolerState>();
   pooler->suspended = state.suspended;
@@ -116,7 +121,9 @@ std::string missing_nodes(const std::vector<NodeState>& before, const shmem::Nod
       return one.hostname == node.hostname.view() && one.port == node.port;
     });
     if (old == before.end() || !old->serves) continue;
-    if (node.keeps_connections() && (!old->is_primary || view.primary >= 0)) continue;
+    // Health checks may have found another primary, but client roles are only assumed so far.
+    const bool has_primary = shmem::has_client_roles(view) ? view.primary == id : view.primary >= 0;
+    if (node.keeps_connections() && (!old->is_primary || has_primary)) continue;
     const std::string_view reason = node.reason.view();
     return fmt::format("node {} was in use, but the new program cannot use it: {}", id,
                        reason.empty() ? "it has not answered" : reason);

@@ -67,7 +67,8 @@ void restore_startup_values(const Pairs& running, config::Config& config) {
     if (parameter->kind == config::Kind::SECRET) {
       config::field_of<std::string>(config, *parameter) = value;
     } else {
-      (void)config::set_parameter(config, *parameter, value); // this program has accepted it
+      std::ignore =
+          config::set_parameter(config, *parameter, value); // this program has accepted it
     }
   }
 }

@@ -3,6 +3,7 @@
 #include <fstream>
 
 #include "test/support/ini_fixture.h"
+#include "test/support/node_fixture.h"
 #include "test/support/upgrade_command.h"
 #include "test/support/writers.h"
 
@@ -55,6 +56,14 @@ TEST_F(FailedUpgradeTest, the_old_program_goes_on_and_the_command_says_why) {
   expect_failure("no_such_parameter");
   weir_.set("no_such_parameter", "");
 
+  weir_.set("sr_check_user", "'nobody'");
+  expect_failure("health check cannot log in");
+  weir_.set("sr_check_user", "'weir_check'");
+
+  weir_.set("backend_port0", "1");
+  expect_failure("lacks the primary");
+  weir_.set("backend_port0", std::to_string(Cluster::shared().port(0)));
+
   expect_failure("pgweir hand-over 9", patched("pgweir hand-over 1", "pgweir hand-over 9"));
   // It does not recognize the check, and tries to start beside the running instance.
   expect_failure("has ended during its check", patched("WEIR_UPGRADE", "WEIR_UNKNOWN"));
@@ -66,6 +75,26 @@ TEST_F(FailedUpgradeTest, a_program_that_fails_after_its_check_returns_to_the_ol
   expect_failure("the old program goes on");
   weir_.set("logfile", "");
   expect_upgrade(weir_);
+}
+
+using UpgradeOutageTest = NodeFixture;
+
+TEST_F(UpgradeOutageTest, it_is_refused_if_a_new_program_would_not_find_the_primary) {
+  start({{"auto_promote", "on"}, {"synchronous_mode", "off"}, {"promote_delay", "60s"}});
+  const auto expect_refusal = [&](const std::string& cause) {
+    const Output failed = upgrade(*weir_);
+    EXPECT_TRUE(contains(failed.out, "nothing is changed") && contains(failed.out, cause))
+        << failed.out;
+  };
+  sql(0, "ALTER ROLE weir_check NOLOGIN");
+  expect_refusal("not permitted to log in");
+  EXPECT_TRUE(insert());
+  sql(0, "ALTER ROLE weir_check LOGIN");
+
+  cluster_.kill_hard(0);
+  expect_refusal("");
+  expect_logged(") is down");
+  expect_refusal("the primary is down");
 }
 
 TEST(UpgradeCommandTest, without_an_instance_it_says_so) {
