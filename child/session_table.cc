@@ -224,9 +224,10 @@ void SessionTable::migrate_idle() {
   };
   std::vector<Recipient> others;
   for (int slot = 0; slot < runtime_.context().mapping->children(); ++slot) {
-    if (slot == runtime_.context().slot || !runtime_.context().mapping->child_row(slot).running())
-      continue;
-    if (const std::size_t room = room_in(slot); room > 0) others.push_back({slot, room});
+    const bool is_sibling =
+        slot != runtime_.context().slot && runtime_.context().mapping->child_row(slot).running();
+    if (const std::size_t room = room_in(slot); is_sibling && room > 0)
+      others.push_back({slot, room});
   }
   std::size_t next = 0;
   for (int slot = 0; std::cmp_less(slot, sessions_.size()) && !others.empty(); ++slot) {

@@ -32,6 +32,8 @@ std::string Server::obstacle() {
   if (reloader_->is_running()) return "a reload is running";
   if (is_changing_nodes())
     return "a change of the primary, a recovery or a node's script is running";
+  // A new program would wait for promote_startup_delay.
+  if (cluster_->has_lost_primary()) return "the primary is down or does not answer";
   if (!cluster_->is_stored()) return "the status file cannot be written";
   if (!ready_) return "pgweir is starting";
   if (inbox_.has_unanswered()) return "a command of the console or of PCP is running";
@@ -65,6 +67,8 @@ void Server::start(upgrade::Member::Kind role, upgrade::Packet* state) {
 
 void Server::on_taken_over() {
   context_.takes_over = false;
+  // No health check has watched the roles' defaults in between, so the children read them again.
+  ++context_.mapping->status().role_settings_changes;
   supervisor_->start_roles(); // first, so that they close the descriptors of the takeover
   loop_.destroy_later(std::move(takeover_));
   relays_.update(context_);

@@ -84,7 +84,10 @@ void ChildUpgrade::close_overdue() {
     if (!is_overdue(session.fd()) && std::ranges::none_of(session.held(), leads_through_relay))
       return;
     session.end_after_transaction(true);
-    if (session.is_console() || !session.has_open_work()) session.shut_down();
+    if (!session.is_console() && session.has_open_work()) return;
+    log::info("upgrade_relay_timeout has expired; disconnecting a client of user \"{}\"",
+              session.identity().user);
+    session.shut_down();
   });
 }
 

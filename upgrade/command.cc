@@ -114,8 +114,8 @@ int run_command(const config::Config& config) {
   if (names.empty()) {
     print_error(config.use_watchdog && config.wd_role == "witness"
                     ? "a witness has no clients, so restart it instead"
-                    : "no pgweir that can be upgraded is running with this configuration; release "
-                      "1.0.0 needs a restart");
+                    : "no pgweir that can be upgraded is running with this configuration; if "
+                      "release 1.0.0 or an earlier one is running, restart it");
     return kNoInstance;
   }
   int status = 0;

@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 
 #include <map>
+#include <ranges>
 
 #include "child/backend/detached_cancels.h"
 #include "child/runtime/socket_end.h"
@@ -58,8 +59,8 @@ public:
   }
 
   void flush() {
-    std::vector<int> fds;
-    for (const UniqueFd& socket : sockets_) fds.push_back(socket.get());
+    const auto fds =
+        std::views::transform(sockets_, &UniqueFd::get) | std::ranges::to<std::vector>();
     if (!fds.empty() && !successor_.send(Word::Sessions, encoded(batch_), fds, kSendPatience))
       log::error("upgrade: {} clients are disconnected, because the new child process does not "
                  "take them: {}",

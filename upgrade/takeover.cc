@@ -175,8 +175,8 @@ void Takeover::finish() {
   for (const Forked& process : host_->processes()) process.channel->send(Word::Resume);
   const auto held = std::chrono::ceil<Milliseconds>(monotonic_now() - generation_.held_since);
   const bool has_failed = !generation_.failure.empty();
-  std::string text = fmt::format("upgraded from {} to {}; {} clients were held for {} ms",
-                                 generation_.release, release_version(), clients_, held.count());
+  std::string text = fmt::format("upgraded from {} to {}; the pause was {} ms (clients: {})",
+                                 generation_.release, release_version(), held.count(), clients_);
   if (has_failed) text += ", but " + generation_.failure;
   if (generation_.purpose == Purpose::Return)
     text = "upgrade failed, and the old program goes on: " + generation_.failure;

@@ -44,6 +44,7 @@ public:
   ConsoleAccess access() const { return user_.access; }
   Texts statement_texts() const;
   void define(const Texts& statements);
+  PoolerCommand& pooler() { return runner_.pooler(); }
 
 private:
   struct Statement {

@@ -45,6 +45,7 @@ public:
   // or abandoned first.
   void run(const admin::ConsoleCommand& command, Done done);
   void cancel() { pooler_.cancel(); }
+  PoolerCommand& pooler() { return pooler_; }
   void abandon();
 
 private:

@@ -24,6 +24,8 @@ public:
   void cancel();
   // The console client has left. That ends its SUSPEND, but not a PAUSE.
   void abandon();
+  // For an upgrade, in which the client leaves but its SUSPEND goes on. Returns the old value.
+  bool exchange_suspended(bool suspended) { return std::exchange(suspended_, suspended); }
 
 private:
   void find_client(const admin::Census& census);

@@ -42,11 +42,13 @@ struct CarriedSession {
 
   ConsoleAccess console_access = ConsoleAccess::None;
   std::vector<std::pair<std::string, std::string>> console_statements; // names and texts
+  bool has_suspended = false;      // the console client's SUSPEND ends when it leaves
+  bool has_stale_defaults = false; // a statement may have changed them
 };
 BOOST_DESCRIBE_STRUCT(CarriedSession::Begun, (), (text, hint, hinted_node, matches_pattern))
 BOOST_DESCRIBE_STRUCT(CarriedSession, (),
                       (kind, snapshot, backlog, active_at, connections, effects, overrides,
                        catalog_epoch, begun, listener, channels, notifications, console_access,
-                       console_statements))
+                       console_statements, has_suspended, has_stale_defaults))
 
 } // namespace weir::child

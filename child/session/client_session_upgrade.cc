@@ -139,9 +139,12 @@ bool ClientSession::can_be_carried() const {
 std::string ClientSession::describe_work() const {
   const ClientIdentity& client = identity();
   const std::string port = client.is_local() ? "" : fmt::format(":{}", client.peer_port);
-  if (client_.login == nullptr)
-    return fmt::format("{} from {}{}", is_console() ? "a console command" : "a login", client.peer,
-                       port);
+  if (client_.login == nullptr) {
+    const std::string user =
+        client.user.empty() ? "" : fmt::format(" of user \"{:.30}\"", client.user);
+    return valid_utf8(fmt::format("{}{} from {}{}", is_console() ? "a console command" : "a login",
+                                  user, client.peer, port));
+  }
   const char* state =
       core_.transaction.idle() ? "in the middle of a request" : "idle in a transaction";
   if (core_.phase != ClientState::Idle) state = waits() ? "waiting" : "running a statement";
@@ -175,6 +178,7 @@ CarriedSession ClientSession::carry(const TakeSocket& take) {
     client_.save_whole_secret(snapshot);
     snapshot.pair = facts_of_pair(*client_.login);
     snapshot.pair->checked_change = 0; // the new program counts from its own start
+    carried.has_stale_defaults = client_.services.logins.is_stale(*client_.login);
     carried.catalog_epoch = client_.catalog_epoch();
     carried.overrides = client_.overrides.texts();
     if (!held().empty() || !parts_.tracking.effects.idle() ||
@@ -191,6 +195,7 @@ CarriedSession ClientSession::carry(const TakeSocket& take) {
     if (is_console()) {
       carried.console_access = login_.console()->access();
       carried.console_statements = login_.console()->statement_texts();
+      carried.has_suspended = login_.console()->pooler().exchange_suspended(false);
     }
   }
   encode_snapshot(carried.snapshot, snapshot);
@@ -224,17 +229,19 @@ void ClientSession::arrive(CarriedSession& carried, SessionSnapshot snapshot,
   core_.timers.on_activity(carried.active_at);
   if (carried.kind == CarriedSession::Kind::Unread) return login_.start();
   login_.continue_console(carried.console_access, carried.console_statements);
+  login_.console()->pooler().exchange_suspended(carried.has_suspended);
 }
 
 void ClientSession::continue_session(CarriedSession& carried, std::span<UniqueFd> sockets,
                                      const SharedListener::Place* listener) {
   if (!client_.route().server) return kill("database removed");
+  client_.login->check_again |= carried.has_stale_defaults;
   if (!client_.shares_connections()) client_.shared_status().session_pool_used = true;
   for (const auto& [name, value] : carried.overrides) {
     // The new program may lack a parameter, which then has no effect either.
     if (const config::Parameter* parameter = config::find_parameter(name))
-      (void)client_.overrides.set(client_.services.runtime.config(), *parameter, value,
-                                  client_.is_administrator());
+      std::ignore = client_.overrides.set(client_.services.runtime.config(), *parameter, value,
+                                          client_.is_administrator());
   }
   if (carried.effects) parts_.tracking.effects.restore(*std::move(carried.effects));
   bool has_lost_state = !carried.channels.empty() && listener == nullptr;

@@ -260,6 +260,50 @@ TEST(OnlineUpgradeTest, it_works_with_a_pgbouncer_ini_and_keeps_the_consoles_cha
   EXPECT_EQ(waiting.answer().value(), "7MB");
 }
 
+TEST(OnlineUpgradeTest, a_suspend_still_ends_when_its_client_leaves) {
+  const IniPgweir weir(Cluster::shared(), "app = @0");
+  Connection client(weir.conninfo());
+  auto console = std::make_unique<Connection>(weir.conninfo("postgres", "pgbouncer"));
+  console->must("SUSPEND");
+  EXPECT_EQ(
+      run({.argv = {weir.binary(), "-f", "pgbouncer.ini", "upgrade"}, .folder = weir.folder()})
+          .code,
+      0);
+  EXPECT_EQ(weir.cell("STATE", "key", "suspended", "value"), "yes");
+  console.reset();
+  EXPECT_EQ(Pending(client, "SELECT 1").answer().value(), "1");
+}
+
+TEST(OnlineUpgradeTest, a_login_needs_no_connection_of_a_full_pool) {
+  Pgweir weir(Cluster::shared(),
+              {{"pool_mode", "session"}, {"default_pool_size", "1"}, {"load_balance_mode", "off"}});
+  Connection holder(weir.conninfo());
+  holder.must("SELECT 1");
+  expect_upgrade(weir);
+  std::vector<Connection> others; // of both children
+  for (int i = 0; i < 6; ++i)
+    ASSERT_TRUE(others.emplace_back(weir.conninfo() + " connect_timeout=20").ok());
+  expect_upgrade(weir);
+}
+
+TEST(OnlineUpgradeTest, the_roles_that_clients_have_reported_are_kept) {
+  const Cluster& cluster = Cluster::shared();
+  Pgweir weir(cluster,
+              {{"sr_check_user", "''"},
+               {"health_check_user", "''"},
+               {"backend_port0", std::to_string(cluster.port(1))},
+               {"backend_port1", std::to_string(cluster.port(0))}},
+              Pgweir::Unstarted{});
+  weir.launch();
+  ASSERT_TRUE(weir.wait_ready());
+  Connection client(weir.conninfo());
+  client.must("CREATE TEMP TABLE mine AS SELECT 42 AS v");
+  const std::size_t seen = weir.log_size();
+  expect_upgrade(weir);
+  EXPECT_EQ(client.value("UPDATE mine SET v = v RETURNING v"), "42");
+  EXPECT_EQ(weir.log().find("node 0 is the primary", seen), std::string::npos);
+}
+
 using UpgradeNodesTest = NodeFixture;
 
 TEST_F(UpgradeNodesTest, nodes_keep_their_state_and_no_read_is_stale) {
