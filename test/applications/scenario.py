@@ -73,13 +73,13 @@ def require(path):
         sys.exit(77)
 
 
-def drive(application, user):
+def drive(application, user, upgrades):
     """Runs one user's steps, and returns the errors and stale reads."""
     failures = []
     for step in range(STEPS):
         if user == USERS[0] and step % STEPS_PER_DDL == 0:
             application.deployment.sql(NEIGHBOR_DDL, "neighbor")
-        if user == USERS[1] and step == STEPS // 2:
+        if upgrades and user == USERS[1] and step == STEPS // 2:
             print(application.deployment.upgrade())
         label = f"user {user} step {step}"
         try:
@@ -119,21 +119,27 @@ def warm_up(application):
         print(f"warm-up: {error}")  # the share decides the result
 
 
+def run_load(application, upgrades):
+    with ThreadPoolExecutor(len(USERS)) as pool:
+        return sum(pool.map(
+            lambda user: drive(application, user, upgrades), USERS), [])
+
+
 def measure(application):
     """Runs the load, and returns a message for each failed assertion."""
     deployment = application.deployment
     nodes = (deployment.primary, *deployment.standbys)
+    failures = run_load(application, upgrades=True)
     warm_up(application)
     deployment.console("RESET STATEMENTS")
     for port in nodes:
         deployment.sql("SELECT pg_stat_statements_reset()", port=port)
-    with ThreadPoolExecutor(len(USERS)) as pool:
-        failures = sum(pool.map(lambda u: drive(application, u), USERS), [])
+    failures += run_load(application, upgrades=False)
 
     reads = [count_reads(application, port) for port in nodes]
     share = sum(reads[1:]) / max(sum(reads), 1)
-    steps = STEPS * len(USERS)
-    print(f"{application.name}: {len(failures)} of {steps} steps failed; "
+    steps = STEPS * len(USERS)  # of each load
+    print(f"{application.name}: {len(failures)} steps failed; "
           f"{share:.0%} of {sum(reads)} reads ran on standbys")
     if sum(reads) < steps:
         failures.append("fewer reads than steps were counted")
