@@ -35,6 +35,7 @@ health_check_period = 10
 health_check_user = 'pgweir'
 health_check_password = '{password}'
 primary_weight = 0
+auto_promote = on
 synchronous_mode = on
 {nodes}
 """
