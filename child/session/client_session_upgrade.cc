@@ -59,9 +59,8 @@ std::unique_ptr<Backend> revive_held(CarriedConnection& carried, UniqueFd socket
   if (carried.is_outdated || carried.route != backend->home->route->fingerprint)
     backend->generation = 0;
   backend->applied = carried.applied;
-  backend->image = carried.image
-                       ? client.services.backends.images().intern(*std::move(carried.image))
-                       : unknown_image();
+  backend->image =
+      carried.image ? client.services.backends.images().intern(*carried.image) : unknown_image();
   if (carried.ran_code) backend->ran_code_for = client.number;
   if (carried.sequences != Sequences::Unused)
     backend->drawn_by = carried.sequences == Sequences::Own ? client.number : Backend::kSeveral;

@@ -7,6 +7,7 @@
 
 #include "test/support/ini_fixture.h"
 #include "test/support/node_fixture.h"
+#include "test/support/paths.h"
 #include "test/support/pending.h"
 #include "test/support/raw_client.h"
 #include "test/support/tls_files.h"
@@ -161,6 +162,25 @@ TEST(OnlineUpgradeTest, busy_clients_and_new_logins_notice_nothing) {
   EXPECT_EQ(writers.compare(cluster.conninfo(0)), "");
 }
 
+// The tests usually run with another compiler, sanitizers and no optimization.
+TEST(OnlineUpgradeTest, the_release_build_takes_over_and_hands_back) {
+  const std::string release = source_dir() + "/build/release/pgweir";
+  if (!std::filesystem::exists(release))
+    GTEST_SKIP() << release << " is missing; ./check builds it";
+  const TlsFiles tls;
+  Pgweir weir(Cluster::shared(), tls.for_clients());
+  const std::string other = weir.folder() + "/other";
+  std::filesystem::copy_file(release, other);
+  Connection client(weir.conninfo() + tls.verifying());
+  client.must("SET work_mem = '7MB'; CREATE TEMP TABLE mine AS SELECT 42 AS v");
+  ASSERT_TRUE(client.prepare("named", "SELECT v || current_setting('work_mem') FROM mine").ok());
+  for (const std::string& program : {other, weir.binary()}) {
+    expect_upgrade(weir, program);
+    EXPECT_EQ(std::filesystem::read_symlink(fmt::format("/proc/{}/exe", weir.pid())), program);
+    EXPECT_EQ(client.exec_prepared("named", {}).value(), "427MB");
+  }
+}
+
 TEST(OnlineUpgradeTest, unfinished_input_goes_along) {
   Pgweir weir(Cluster::shared());
   RawClient silent(weir.port());
@@ -307,22 +327,24 @@ TEST(OnlineUpgradeTest, the_roles_that_clients_have_reported_are_kept) {
 using UpgradeNodesTest = NodeFixture;
 
 TEST_F(UpgradeNodesTest, nodes_keep_their_state_and_no_read_is_stale) {
-  start({{"auto_promote", "on"}, {"synchronous_mode", "on"}});
+  start({{"auto_promote", "on"}, {"synchronous_mode", "on"}, {"causal_reads_timeout", "100ms"}});
   expect_logged("changed synchronous_standby_names");
   ASSERT_TRUE(console("DRAIN NODE 2").ok());
   const std::string drained = shown(*weir_, 2, "status");
-  const std::string synchronous = sql(0, "SHOW synchronous_standby_names");
-  expect_reads_on(1);
+  const auto synchronous = [&] { return sql(0, "SHOW synchronous_standby_names"); };
+  expect_soon("one synchronous standby", [&] { return synchronous() == "ANY 1 ( \"n1\" )"; });
   Connection client(weir_->conninfo());
+  expect_upgrade(*weir_);
+  expect_reads_on(1);
+  EXPECT_EQ(shown(*weir_, 2, "status"), drained);
+  EXPECT_EQ(synchronous(), "ANY 1 ( \"n1\" )");
+  EXPECT_FALSE(weir_->logged("\" )' to ''"));
+
   sql(1, "SELECT pg_wal_replay_pause()");
   Connection(weir_->conninfo())
       .must("SET synchronous_commit = local; INSERT INTO written(v) VALUES ('counted')");
-
   expect_upgrade(*weir_);
-  EXPECT_EQ(client.value(kCount), "1");
-  EXPECT_EQ(count(), "1");
-  EXPECT_EQ(shown(*weir_, 2, "status"), drained);
-  EXPECT_EQ(sql(0, "SHOW synchronous_standby_names"), synchronous);
+  for (int read = 0; read < 3; ++read) EXPECT_EQ(client.value(kCount), "1");
   sql(1, "SELECT pg_wal_replay_resume()");
   expect_reads_on(1);
   expect_metric("failover_blocked 0");

@@ -115,6 +115,9 @@ TEST_F(ConsoleShowTest, each_row_has_as_many_values_as_columns) {
   const auto warnings = std::make_shared<shmem::ProblemList>();
   warnings->count = 1;
   view_.warnings = warnings;
+  const auto relays = std::make_shared<shmem::RelayList>();
+  relays->count = 1;
+  view_.relays = relays;
   view_.census.peers.push_back({1, 0, 0});
   view_.census.memory.push_back({1, 1});
   view_.traffic.push_back({"shop", {}, {}, {}, {}});
