@@ -24,7 +24,7 @@ using Schema = std::map<std::string, std::string>; // the members of each struct
 // Empty if no enumerator has that value.
 template <auto Value> std::string enumerator() {
   const std::string_view function = std::source_location::current().function_name();
-  std::string_view text = function.substr(function.rfind(" = ") + 3);
+  std::string_view text = function.substr(function.find(" = ") + 3);
   text = text.substr(0, text.find_first_of(";]"));
   return text.starts_with('(') ? "" : std::string(text.substr(text.rfind(':') + 1));
 }
