@@ -88,8 +88,8 @@ TEST_P(UpgradeModeTest, sessions_keep_their_state) {
   const Pending sleep(plain, "/*pgweir: primary*/ SELECT pg_sleep(600)");
   Connection direct(Cluster::shared().conninfo(0));
   expect_soon("the statement", [&] {
-    return direct.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
-           "1";
+    return direct.value("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' "
+                        "AND application_name = 'kept'") == "1";
   });
   ASSERT_TRUE(cancel(plain));
   EXPECT_EQ(sleep.answer().sqlstate, "57014");
